@@ -187,7 +187,7 @@ static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_i
 static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
 {
     if (o->kind == DR_OBSTACLE_TRIGGER) {
-        return "the purge or its rollback would run these triggers or rules, and what they change "
+        return "the purge or its rollback would run them, and what they change "
                "is not archived; set \"allow_triggers\": true to let them run";
     }
     if (o->kind == DR_OBSTACLE_HEIR) {
@@ -220,7 +220,8 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     if (first == NULL) {
         return DR_OK;
     }
-    if (first->table == NULL && first->kind != DR_OBSTACLE_TRIGGER) {
+    const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
+    if (first->table == NULL && !is_trigger) {
         return dr_fail(err, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
     }
     for (const struct dr_sql_obstacle *o = first; o != NULL; o = o->next) {
@@ -233,8 +234,10 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     if (count > NAMES_MAX) {
         dr_str_addf(&names, " and %u more", count - NAMES_MAX);
     }
-    enum dr_code rc = dr_fail(err, DR_REFUSED, "%s cannot be purged because of %s: %s", shown,
-                              dr_str_text(&names), explain(first, intent));
+    enum dr_code rc =
+        dr_fail(err, DR_REFUSED, "%s %s%s%s: %s", shown,
+                is_trigger ? "has triggers or rules (" : "cannot be purged because of ",
+                dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
     dr_str_fini(&names);
     return rc;
 }
