@@ -201,9 +201,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
         bad |= json_object_set(j, "conflict_list", s->conflicts);
     }
     json_t *space = dr_space_json(s->summary, op);
-    if (space != NULL) {
-        bad |= json_object_set_new(j, "space", space);
-    }
+    bad |= json_object_set_new(j, "space", space != NULL ? space : json_null());
     if (s->certificate != NULL) {
         bad |= json_object_set(j, "certificate", s->certificate);
     }
@@ -315,6 +313,7 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
     bad |= set_took(j, took_ms);
     bad |= set_account(j, a);
     bad |= json_object_set_new(j, "archive", json_null());
+    bad |= json_object_set_new(j, "space", json_null());
     return bad | json_object_set_new(j, "notes", notes_of(summary));
 }
 

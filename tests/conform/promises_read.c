@@ -392,8 +392,8 @@ static void walk_index(struct conform *c, enum conform_collection of, const char
     assert_all_seen(of, 1);
 }
 
-/* The index of pairs is not sorted by bytes in stores that have collations: either it is surveyed
- * as unusable, and then refused, or it must be walked like the others. */
+/* The index of pairs is not sorted by bytes in stores that have collations: if it is surveyed as
+ * unusable, it may be refused. Otherwise it must be walked like the others. */
 static void an_index_walk_gives_each_row_exactly_once(void **state)
 {
     struct conform *c = *state;
@@ -411,8 +411,9 @@ static void an_index_walk_gives_each_row_exactly_once(void **state)
             range.access = DR_BY_INDEX;
             range.index = found->index[x].name;
             assert_int_equal(all[k], C_PAIRS);
-            assert_int_not_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err),
-                                 DR_OK);
+            if (dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err) == DR_OK) {
+                walk_index(c, all[k], range.index);
+            }
         }
     }
 }

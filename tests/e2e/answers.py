@@ -32,7 +32,7 @@ def differences(usual, idle, path=""):
     if isinstance(usual, dict) and isinstance(idle, dict) and path != ".selection":  # that has the job's own keys
         return [found for key in usual for found in (
             differences(usual[key], idle[key], f"{path}.{key}") if key in idle else [f"{path}.{key}"])]
-    may_be_null = path in (".id", ".operation", ".archive_until", ".archive")
+    may_be_null = path in (".id", ".operation", ".archive_until", ".archive", ".space")
     return [] if usual is None or type(usual) is type(idle) or (idle is None and may_be_null) else [path]
 
 

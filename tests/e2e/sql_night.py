@@ -125,7 +125,7 @@ def the_summary_says_what_is_free_and_what_gives_it_back(db):
     space = json.loads(db.drover("--json", "report", "1"))["space"]
     assert 600 * 1500 * 0.6 < space["free_bytes"] < 600 * 1500 * 2.5, space
     db.drover("rollback", "1", "--yes")
-    assert "space" not in json.loads(db.drover("--json", "report", "1"))
+    assert json.loads(db.drover("--json", "report", "1"))["space"] is None
 
 
 @contextlib.contextmanager

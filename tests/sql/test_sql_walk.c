@@ -405,16 +405,16 @@ static void an_expression_cannot_leave_its_parentheses(void **state)
     static const char *const bad[] = {
         "id = 1; DROP TABLE shop.w",
         "id = 1) OR (1 = 1",
-        "id = 1 -- x",
-        "id = 1 # x",
+        "id = 1 -- (\\n) OR (1 = 1",
+        "id = 1 /* ( */ ) OR (1 = 1",
         "id = 1 /* x",
         "t = 'open",
         "(id = 1",
         "id = ?",
-        "t = 'a\\\\' OR 1=1 OR t = '",
+        "t = 'a\\\\'') OR (1 = 1",
         "  ",
         "t = \\\"open",
-        "$$x$$ = t",
+        "$$ = t) OR (1 = 1",
     };
     make_numbers(s, "w", 5);
     struct dr_budget b = {.items_max = 9, .bytes_max = 1 << 20, .ms_max = 1000};

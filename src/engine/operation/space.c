@@ -40,7 +40,7 @@ enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store, struct 
 json_t *dr_space_json(const json_t *summary, const struct dr_op *op)
 {
     const json_t *space = json_object_get(summary, "space");
-    if (space == NULL || op->items_estimated == 0 || op->items_done <= op->items_undone ||
+    if (!json_is_object(space) || op->items_estimated == 0 || op->items_done <= op->items_undone ||
         op->status == DR_O_ROLLED_BACK) {
         return NULL;
     }

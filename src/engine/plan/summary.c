@@ -178,15 +178,21 @@ static json_t *summary_json(const struct dr_plan *p)
     return NULL;
 }
 
+static json_t *space_json(const struct dr_plan *p)
+{
+    if (p->space_remedy == NULL) {
+        return json_null();
+    }
+    return json_pack("{s:I, s:s}", "free_bytes", (json_int_t)p->free_bytes, "remedy",
+                     p->space_remedy);
+}
+
 enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                              struct dr_err *err)
 {
     json_t *o = summary_json(p);
     bool is_good = o != NULL && (!p->is_atomic || set(o, "atomic", json_true())) &&
-                   (p->space_remedy == NULL ||
-                    set(o, "space",
-                        json_pack("{s:I, s:s}", "free_bytes", (json_int_t)p->free_bytes, "remedy",
-                                  p->space_remedy))) &&
+                   set(o, "space", space_json(p)) &&
                    (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
                    (p->add_details == NULL || p->add_details(p, with_steps, o)) &&
                    (!with_steps || set(o, "step_list", json_array()));
