@@ -106,8 +106,8 @@ def sleepers(where="true"):
 def case_migrated_user_gets_a_record_on_the_spanner_node():
     forced = add_sleeper()
     same("the dry run", (len(once(*forced, "--dryrun", env=SPANNER).events(action="move_record")), w.left()), (1, 1))
-    killed = end(begin("--oneshot", *forced, env={**SPANNER, "DROVER_FAULT": "tokenserver.confirmed"}))
-    truth("killed between the two writes", sleepers() == 2, killed.log)
+    killed = end(begin("--oneshot", *forced, env={**SPANNER, "DROVER_FAULT": "tokenserver.confirmed=kill"}))
+    same("killed between the two writes", (killed.code, sleepers()), (-signal.SIGKILL, 2))
     e = once(*forced, env=SPANNER)
     live = sleepers("nodeid = 1 AND replaced_at IS NULL AND generation = 1234 AND client_state = 'aabbccdd'")
     same("one live record", (e.code, sleepers(), live, w.requests()), (DONE, 1, 1, 0))
