@@ -158,7 +158,10 @@ const char *sa_lock_words(const struct sa_store *s)
 uint64_t sa_keys_each(const struct sa_table *t)
 {
     uint64_t fit = SA_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
-    return fit < SA_KEYS_MAX ? fit : SA_KEYS_MAX;
+    /* Keys of several columns are joined by OR there, and each row is compared with all of them. */
+    const bool is_chain = t->key_count > 1 && t->described->dialect == DR_SQL_MARIADB;
+    const uint64_t most = is_chain ? SA_KEYS_MAX / 10 : SA_KEYS_MAX;
+    return fit < most ? fit : most;
 }
 
 void sa_add_looked_columns(struct sa_change *c, struct sa_query *q)
