@@ -98,6 +98,7 @@ def measure(site: Any, users: int) -> None:
 
 
 def main() -> None:
+    os.makedirs(sys.argv[2], exist_ok=True)
     for kind in sys.argv[4:] or ("postgres", "mariadb", "sqlite"):
         with tempfile.TemporaryDirectory(dir=os.path.abspath(sys.argv[2])) as folder:
             os.chmod(folder, 0o755)
