@@ -44,6 +44,8 @@ class Site(Operator):
         self.cluster.wait_for_shards(NAME)
 
     def promote_cluster(self, *words):
+        self.cluster.wait_for_shards(self.name)
+        self.cluster.settle()
         self.cluster.stop()
         self.promote(self.storages, *words)
         self.promote(self.storages, "--confirm", *words)
