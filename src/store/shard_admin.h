@@ -58,6 +58,7 @@ DR_MUST enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_i
 
 struct dr_front {
     struct dr_shard_id id; /* its name is that of the sharded table */
+    json_t *tables;        /* the name of each shard */
     json_t *urls;          /* of the node of each shard */
     json_t *node_urls;     /* of all nodes that may get a shard */
     bool is_alone;         /* no other front is in use or can return: it may number rows */
@@ -81,7 +82,8 @@ DR_MUST enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f,
  * The lock ends by itself if no call follows for `wait_ms` and ten seconds more. */
 DR_MUST enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_t wait_ms,
                                    struct dr_err *err);
-/* Points a locked front at f->urls, and unlocks it. */
+/* Points a locked front at f->tables and f->urls, whatever their number was, and unlocks it. Its
+ * numbering goes on. */
 DR_MUST enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f,
                                     struct dr_err *err);
 void dr_front_unlock(struct dr_store *s);

@@ -43,6 +43,13 @@ json_t *adm_keep(struct adm_script *x, json_t *value)
     return value;
 }
 
+void adm_put(struct adm_script *x, json_t *object, const char *key, json_t *value)
+{
+    if (json_object_set_new_nocheck(object, key, value) != 0) {
+        x->rc = dr_fail_nomem(x->err);
+    }
+}
+
 static const char *keep_text(struct adm_script *x, const char *text)
 {
     const json_t *kept = adm_keep(x, json_string_nocheck(text));
@@ -70,8 +77,7 @@ const char *adm_take(struct adm_script *x, struct dr_str *text)
     return kept;
 }
 
-static const char *replace(struct adm_script *x, const char *text, const char *what,
-                           const char *with)
+const char *adm_replace(struct adm_script *x, const char *text, const char *what, const char *with)
 {
     struct dr_str out;
     dr_str_init(&out);
@@ -85,13 +91,13 @@ static const char *replace(struct adm_script *x, const char *text, const char *w
 
 const char *adm_literal(struct adm_script *x, const char *text)
 {
-    const char *escaped = x->dialect == ADM_MARIADB ? replace(x, text, "\\", "\\\\") : text;
-    return adm_format(x, "'%s'", replace(x, escaped, "'", "''"));
+    const char *escaped = x->dialect == ADM_MARIADB ? adm_replace(x, text, "\\", "\\\\") : text;
+    return adm_format(x, "'%s'", adm_replace(x, escaped, "'", "''"));
 }
 
 const char *adm_fill(struct adm_script *x, const char *text)
 {
-    return replace(x, text, "{shard}", x->id->name);
+    return adm_replace(x, text, "{shard}", x->id->name);
 }
 
 const char *adm_at(const json_t *list, size_t i)
@@ -104,6 +110,13 @@ void adm_exec(struct adm_script *x, const char *statement)
 {
     if (x->rc == DR_OK) {
         x->rc = x->store->ops->shard->sql(x->store->impl, statement, NULL, x->err);
+    }
+}
+
+void adm_exec_all(struct adm_script *x, const json_t *statements)
+{
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        (void)adm_query(x, adm_at(statements, i));
     }
 }
 
@@ -125,7 +138,7 @@ json_t *adm_comment(struct adm_script *x, const char *table)
         [ADM_POSTGRES] = "SELECT coalesce(obj_description(oid, 'pg_class'), '') FROM pg_class "
                          "WHERE oid = to_regclass(quote_ident(current_schema()) || '.\"{table}\"')",
     };
-    return adm_query(x, replace(x, query[x->dialect], "{table}", table));
+    return adm_query(x, adm_replace(x, query[x->dialect], "{table}", table));
 }
 
 /* Spider reads a table's comment as parameters. Every partition overrides this one. */

@@ -24,11 +24,14 @@ struct adm_script adm_begin(struct dr_store *s, const struct dr_shard_id *id, st
 enum dr_code adm_end(struct adm_script *x);
 /* Takes a new value; NULL fails the script. */
 json_t *adm_keep(struct adm_script *x, json_t *value);
+void adm_put(struct adm_script *x, json_t *object, const char *key, json_t *value); /* takes it */
 const char *adm_format(struct adm_script *x, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *adm_take(struct adm_script *x, struct dr_str *text); /* releases `text` */
 const char *adm_literal(struct adm_script *x, const char *text);
+const char *adm_replace(struct adm_script *x, const char *text, const char *what, const char *with);
 const char *adm_fill(struct adm_script *x, const char *text); /* replaces {shard} */
 void adm_exec(struct adm_script *x, const char *statement);
+void adm_exec_all(struct adm_script *x, const json_t *statements); /* ignores their rows */
 
 json_t *adm_query(struct adm_script *x, const char *statement);
 const char *adm_at(const json_t *list, size_t i);

@@ -64,6 +64,7 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, enum
     const char *prefix = server_prefix(x);
     json_t *known = upkeep == NAME_ONLY ? NULL : adm_query(x, engine_of(x)->list_servers);
     json_t *names = adm_keep(x, json_array());
+    const size_t known_count = json_array_size(known);
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
         unsigned long long hash = adm_hash_of_url(adm_at(urls, i));
         json_t *name = adm_keep(x, json_sprintf("%s%016llx", prefix, hash));
@@ -76,10 +77,22 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, enum
             put_server(x, json_string_value(name), adm_at(urls, i), true);
         }
     }
+    if (engine_of(x)->tune_servers != NULL &&
+        (upkeep == RENEW_PASSWORDS || json_array_size(known) > known_count)) {
+        engine_of(x)->tune_servers(x, prefix);
+    }
     if (x->rc == DR_EXISTS) { /* another move adds the same server */
         x->rc = DR_BUSY;
     }
     return names;
+}
+
+static struct adm_layout layout_of(struct adm_script *x, const struct dr_front *f)
+{
+    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(f->urls); i++) {
+        x->rc = dr_shard_check_name(adm_at(f->tables, i), x->err);
+    }
+    return (struct adm_layout){.tables = f->tables, .servers = find_servers(x, f->urls, NAME_ONLY)};
 }
 
 static void drop_servers_except(struct adm_script *x, const json_t *kept)
@@ -104,11 +117,11 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
         return adm_end(&x);
     }
     if (model == NULL) {
-        x.rc = dr_fail(err, DR_UNREACHABLE, "the node of %s_s0 does not answer", f->id.table);
+        x.rc = dr_fail(err, DR_UNREACHABLE, "the node of %s does not answer", adm_at(f->tables, 0));
         return adm_end(&x);
     }
     struct dr_shard_id first = f->id;
-    first.name = adm_format(&x, "%s_s0", f->id.table);
+    first.name = adm_at(f->tables, 0);
     struct adm_script m = adm_begin(model, &first, err);
     if (json_array_size(adm_comment(&x, f->id.name)) > 0) {
         x.rc = dr_fail(err, DR_REFUSED, "the front already has another table named %s", f->id.name);
@@ -121,9 +134,9 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     }
     engine_of(&x)->prepare(&x);
     (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
-    const json_t *servers = find_servers(&x, f->urls, NAME_ONLY);
+    const struct adm_layout layout = layout_of(&x, f);
     if (x.rc == DR_OK) {
-        engine_of(&x)->make(&x, &m, servers);
+        engine_of(&x)->make(&x, &m, layout);
     }
     if (adm_end(&m) != DR_OK) {
         x.rc = m.rc;
@@ -195,7 +208,7 @@ enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_
 enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
 {
     struct adm_script x = adm_begin(s, &f->id, err);
-    engine_of(&x)->point(&x, find_servers(&x, f->urls, NAME_ONLY));
+    engine_of(&x)->point(&x, layout_of(&x, f));
     dr_front_unlock(s);
     drop_servers_except(&x, find_servers(&x, f->node_urls, NAME_ONLY));
     return adm_end(&x);

@@ -6,9 +6,15 @@
 
 #include <text/store/shard_admin/postgres_front.sql.h>
 #include <text/store/shard_admin/postgres_numbers.sql.h>
+#include <text/store/shard_admin/postgres_primary_key.sql.h>
+#include <text/store/shard_admin/postgres_servers.sql.h>
 
 #define PARTITION "drover_part_"
 #define KEY_GUARD "drover_key_"
+
+#define PRIMARY_KEY                                                                                \
+    "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p' AND conrelid = "      \
+    "'\"%s\"'::regclass"
 
 enum { DEFAULT_PORT = 5432 };
 
@@ -89,16 +95,21 @@ static void drop_server(struct adm_script *x, const char *server)
         server, server);
 }
 
-static void add_partition(struct adm_script *x, const json_t *servers, size_t shard,
+static void tune_servers(struct adm_script *x, const char *prefix)
+{
+    adm_exec(x, adm_replace(x, postgres_servers_sql, "{prefix}", prefix));
+}
+
+static void add_partition(struct adm_script *x, struct adm_layout layout, size_t shard,
                           const char *schema)
 {
-    const char *table = x->id->table;
+    const char *table = adm_at(layout.tables, shard);
     adm_run(x,
             "CREATE FOREIGN TABLE \"" PARTITION
-            "%s_s%zu\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
-            "OPTIONS (schema_name %s, table_name '%s_s%zu')",
-            table, shard, table, json_array_size(servers), shard, adm_at(servers, shard),
-            adm_literal(x, schema), table, shard);
+            "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
+            "OPTIONS (schema_name %s, table_name '%s')",
+            table, x->id->name, json_array_size(layout.servers), shard,
+            adm_at(layout.servers, shard), adm_literal(x, schema), table);
 }
 
 /* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
@@ -123,16 +134,20 @@ static void guard_key(struct adm_script *x)
             key, table, table);
 }
 
-/* A front that replaces another goes on after the last number in the table. */
-static void continue_numbers(struct adm_script *x)
+/* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
+ * index; the shards enforce the key. */
+static void declare_key(struct adm_script *x, struct adm_script *model)
 {
-    const json_t *statements = adm_query(x, adm_fill(x, postgres_numbers_sql));
-    for (size_t i = 0; i < json_array_size(statements); i++) {
-        (void)adm_query(x, adm_at(statements, i));
+    const char *key = adm_text(model, PRIMARY_KEY, model->id->name);
+    if (key[0] != '\0' && strcmp(key, adm_text(x, PRIMARY_KEY, x->id->name)) != 0) {
+        adm_run(x,
+                "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
+                "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
+                x->id->name, x->id->name, x->id->name, key);
     }
 }
 
-static void make(struct adm_script *x, struct adm_script *model, const json_t *servers)
+static void make(struct adm_script *x, struct adm_script *model, struct adm_layout layout)
 {
     const char *schema = adm_text(model, "SELECT current_schema()");
     const char *shape = adm_at(adm_query(model, adm_fill(model, postgres_front_sql)), 0);
@@ -148,10 +163,11 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
     adm_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
     adm_run(x, "COMMENT ON TABLE \"%s\" IS '" DR_SHARD_STAMP "%s'", x->id->name, x->id->owner);
     guard_key(x);
-    for (size_t shard = 0; shard < json_array_size(servers); shard++) {
-        add_partition(x, servers, shard, schema);
+    for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
+        add_partition(x, layout, shard, schema);
     }
-    continue_numbers(x);
+    declare_key(x, model);
+    adm_exec_all(x, adm_query(x, adm_fill(x, postgres_numbers_sql)));
     adm_exec(x, "COMMIT");
 }
 
@@ -162,6 +178,21 @@ static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
     adm_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
     adm_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
     adm_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
+    const char *user = adm_text(
+        x,
+        "SELECT pg_describe_object(classid, objid, 0) FROM pg_constraint k JOIN pg_depend ON "
+        "(refclassid, refobjid, deptype) = (k.tableoid, k.oid, 'n') WHERE conrelid = "
+        "'\"%s\"'::regclass AND contype = 'p' AND NOT EXISTS (SELECT FROM pg_rewrite r JOIN "
+        "pg_class "
+        "v ON v.oid = ev_class WHERE (r.tableoid, r.oid, relkind) = (classid, objid, 'v') AND "
+        "pg_has_role(relowner, 'USAGE'))",
+        x->id->name);
+    if (user[0] != '\0') {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "%s relies on the primary key of %s, which a switch must replace; name all "
+                        "selected columns in its GROUP BY",
+                        user, x->id->name);
+    }
 }
 
 static void unlock(struct adm_script *x)
@@ -169,28 +200,52 @@ static void unlock(struct adm_script *x)
     adm_exec(x, "ROLLBACK");
 }
 
-/* A foreign table cannot change its server, so it is replaced. */
-static void point(struct adm_script *x, const json_t *servers)
+/* A foreign table cannot change its server, so it is replaced. PostgreSQL adds none to a table that
+ * has a primary key. */
+static void point(struct adm_script *x, struct adm_layout layout)
 {
-    const char *table = x->id->table;
-    const json_t *now =
-        adm_list(x,
-                 "SELECT coalesce(srvname, '') FROM generate_series(0, %zu - 1) n LEFT JOIN "
-                 "pg_foreign_table ON ftrelid = to_regclass('\"" PARTITION
-                 "%s_s' || n || '\"') LEFT JOIN pg_foreign_server s ON s.oid = ftserver ORDER BY n",
-                 json_array_size(servers), table);
-    const char *schema =
-        adm_text(x,
-                 "SELECT option_value FROM pg_inherits JOIN pg_foreign_table ON ftrelid = "
-                 "inhrelid, pg_options_to_table(ftoptions) WHERE inhparent = '\"%s\"'::regclass "
-                 "AND option_name = 'schema_name' LIMIT 1",
-                 table);
-    for (size_t shard = 0; shard < json_array_size(now); shard++) {
-        if (strcmp(adm_at(now, shard), adm_at(servers, shard)) != 0) {
-            adm_run(x, "DROP FOREIGN TABLE IF EXISTS \"" PARTITION "%s_s%zu\"", table, shard);
-            add_partition(x, servers, shard, schema);
+    const size_t count = json_array_size(layout.servers);
+    const char *partitions = adm_fill(
+        x,
+        "pg_inherits JOIN pg_class c ON c.oid = inhrelid AND inhparent = '\"{shard}\"'::regclass "
+        "JOIN pg_foreign_table ON ftrelid = c.oid JOIN pg_foreign_server s ON s.oid = ftserver");
+    const char *schema = adm_text(x,
+                                  "SELECT option_value FROM %s, pg_options_to_table(ftoptions) "
+                                  "WHERE option_name = 'schema_name' LIMIT 1",
+                                  partitions);
+    const json_t *found = adm_list(
+        x, "SELECT concat_ws(' ', c.relname, srvname, pg_get_expr(relpartbound, c.oid)) FROM %s",
+        partitions);
+    json_t *outdated = adm_keep(x, json_object());
+    json_t *missing = adm_keep(x, json_array());
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        adm_put(x, outdated, adm_at(found, i), json_true());
+    }
+    for (size_t shard = 0; shard < count; shard++) {
+        const char *wanted =
+            adm_format(x, PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
+                       adm_at(layout.tables, shard), adm_at(layout.servers, shard), count, shard);
+        if (json_object_del(outdated, wanted) != 0 &&
+            json_array_append_new(missing, json_integer((json_int_t)shard)) != 0) {
+            x->rc = dr_fail_nomem(x->err);
         }
     }
+    const char *key = adm_fill(x, postgres_primary_key_sql);
+    const json_t *put_back = NULL;
+    if (json_array_size(missing) > 0) {
+        put_back = adm_list(x, "%s WHERE place > 0 ORDER BY place", key);
+        adm_exec_all(x, adm_list(x, "%s WHERE place < 0 ORDER BY place", key));
+    }
+    const char *line;
+    const json_t *unused;
+    json_object_foreach(outdated, line, unused)
+    {
+        adm_run(x, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
+    }
+    for (size_t i = 0; i < json_array_size(missing); i++) {
+        add_partition(x, layout, (size_t)json_integer_value(json_array_get(missing, i)), schema);
+    }
+    adm_exec_all(x, put_back);
     adm_exec(x, "COMMIT");
 }
 
@@ -202,6 +257,7 @@ const struct adm_front adm_front_postgres = {
             "{shard}\"(); END$$",
     .prepare = prepare,
     .add_server = add_server,
+    .tune_servers = tune_servers,
     .set_password = set_password,
     .ask_server = ask_server,
     .drop_server = drop_server,

@@ -5,6 +5,8 @@
 
 #include "store/shard_admin/front_private.h"
 
+enum { COUNTER_WAIT_S = 2 };
+
 static void prepare(struct adm_script *x)
 {
     const json_t *found = adm_query(
@@ -51,20 +53,28 @@ static void drop_server(struct adm_script *x, const char *server)
     adm_run(x, "DROP SERVER IF EXISTS %s", server);
 }
 
-static const char *partitioning(struct adm_script *x, const char *key, const json_t *servers)
+static const char *place_of(struct adm_script *x, struct adm_layout layout, size_t shard)
+{
+    return adm_format(x, "srv \"%s\", table \"%s\"", adm_at(layout.servers, shard),
+                      adm_at(layout.tables, shard));
+}
+
+/* In mode 1 the front counts by itself. By default, every insert would lock the last row of every
+ * shard, and two inserts would wait for each other on different nodes. */
+static const char *partitioning(struct adm_script *x, const char *key, struct adm_layout layout)
 {
     struct dr_str out;
     dr_str_init(&out);
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
-    for (size_t shard = 0; shard < json_array_size(servers); shard++) {
-        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = 'srv \"%s\", table \"%s_s%zu\"'",
-                    shard == 0 ? "" : ", ", shard, adm_at(servers, shard), x->id->table, shard);
+    for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
+        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, auto_increment_mode \"1\"'",
+                    shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
     }
     dr_str_addc(&out, ')');
     return adm_take(x, &out);
 }
 
-static void make(struct adm_script *x, struct adm_script *model, const json_t *servers)
+static void make(struct adm_script *x, struct adm_script *model, struct adm_layout layout)
 {
     const char *shard = model->id->name;
     const char *key = adm_text(model,
@@ -81,7 +91,7 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
     if (upto != NULL) {
         adm_run(x, "CREATE TABLE \"%s\" %.*s) ENGINE = SPIDER COLLATE = %s COMMENT = '%s' %s",
                 x->id->name, (int)(upto - from), from, collation, adm_stamp(x),
-                partitioning(x, key, servers));
+                partitioning(x, key, layout));
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
@@ -101,14 +111,36 @@ static void unlock(struct adm_script *x)
     adm_exec(x, "SET SESSION wait_timeout = DEFAULT");
 }
 
-static void point(struct adm_script *x, const json_t *servers)
+/* A front starts counting from the shards' counters. Those of new copies know nothing of rows that
+ * were deleted before they were copied. */
+static void hand_over_counter(struct adm_script *x, const char *definition,
+                              struct adm_layout layout)
+{
+    static const char before[] = "\n) ENGINE=SPIDER AUTO_INCREMENT=";
+    const char *next = strstr(definition, before);
+    for (size_t shard = 0; next != NULL && shard < json_array_size(layout.servers); shard++) {
+        if (strstr(definition, place_of(x, layout, shard)) == NULL) {
+            const char *digits = next + strlen(before);
+            (void)adm_list(x,
+                           "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
+                           "%.*s', '', 'srv \"%s\"')",
+                           adm_at(layout.tables, shard), COUNTER_WAIT_S,
+                           (int)strspn(digits, "0123456789"), digits,
+                           adm_at(layout.servers, shard));
+        }
+    }
+}
+
+static void point(struct adm_script *x, struct adm_layout layout)
 {
     static const char before[] = "\n PARTITION BY KEY (";
-    const char *from = strstr(adm_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), before);
+    const char *definition = adm_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
+    const char *from = strstr(definition, before);
     if (from != NULL) {
+        hand_over_counter(x, definition, layout);
         from += strlen(before);
         const char *key = adm_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
-        adm_run(x, "ALTER TABLE \"%s\" %s", x->id->name, partitioning(x, key, servers));
+        adm_run(x, "ALTER TABLE \"%s\" %s", x->id->name, partitioning(x, key, layout));
     } else if (x->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
                         x->id->name);

@@ -21,21 +21,30 @@ static bool is_new(const json_t *record, const json_t *node)
     return dr_record_flag(node, "coming") || strcmp(dr_record_text(record, "state"), "making") == 0;
 }
 
+static const char *shard_name(const json_t *record, size_t shard)
+{
+    return dr_record_text(json_array_get(json_object_get(record, "shards"), shard), "table");
+}
+
 static const char *first_holder(const json_t *record, size_t shard)
 {
     const json_t *one = json_array_get(json_object_get(record, "shards"), shard);
     return json_string_value(json_array_get(json_object_get(one, "holders"), 0));
 }
 
-/* The caller releases the two lists, which are NULL when memory is short. */
+/* The caller releases the three lists, which are NULL when memory is short. */
 static struct dr_front describe(const json_t *record, const struct dr_shard_id *id,
                                 const char *name)
 {
-    struct dr_front front = {
-        .id = *id, .urls = json_array(), .node_urls = json_array(), .is_alone = true};
+    struct dr_front front = {.id = *id,
+                             .tables = json_array(),
+                             .urls = json_array(),
+                             .node_urls = json_array(),
+                             .is_alone = true};
     const json_t *nodes = json_object_get(record, "nodes");
     front.id.name = id->table;
     for (size_t i = 0; i < json_array_size(json_object_get(record, "shards")); i++) {
+        dr_json_push(&front.tables, json_string(shard_name(record, i)));
         dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
     }
     for (size_t i = 0; i < json_array_size(nodes); i++) {
@@ -62,8 +71,9 @@ static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const 
         return rc;
     }
     struct dr_front front = describe(record, id, node);
-    rc = front.urls == NULL || front.node_urls == NULL ? dr_fail_nomem(err)
-                                                       : fl_open_node(f, id->table, node, &s, err);
+    rc = front.tables == NULL || front.urls == NULL || front.node_urls == NULL
+             ? dr_fail_nomem(err)
+             : fl_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
         /* A front that is there already needs no model. */
         if (fl_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
@@ -92,6 +102,7 @@ out:
         dr_wrap(err, "%s", node);
         fl_close_node(f, node); /* which releases its lock */
     }
+    json_decref(front.tables);
     json_decref(front.urls);
     json_decref(front.node_urls);
     json_decref(record);
