@@ -65,6 +65,8 @@ check_library_header() {
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
     zstd.h) case "$path" in archive/*) ;;
         *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
+    sodium.h) case "$path" in base/cipher.c | archive/keys/*) ;;
+        *) complain "$file: <sodium.h> belongs to base/cipher.c and archive/keys/" ;; esac ;;
     grpc/* | protobuf-c/*) case "$path" in api/*) ;;
         *) complain "$file: <$include> belongs to api/" ;; esac ;;
     raft.h | raft/* | uv.h) case "$path" in raft/*) ;;

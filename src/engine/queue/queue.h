@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cipher.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/json.h"
@@ -223,6 +224,9 @@ struct dr_put {
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
     const struct dr_spool *slices; /* engine/request/slices.h; or NULL */
+    /* An encrypted operation has both before it is stored (engine/custody/secrecy.h). */
+    int64_t op_id;   /* from dr_queue_reserve_number; 0: the next */
+    const char *uid; /* NULL: a random one */
 };
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
@@ -281,8 +285,9 @@ struct dr_lease {
     char *rollback_query; /* NULL: none */
     char *cleanup;        /* NULL: none */
     char *store_url;
-    bool has_new_url; /* the operator has replaced the plan's URL */
-    dr_mono_ms until; /* after this moment the lease must not be used any more */
+    bool has_new_url;         /* the operator has replaced the plan's URL */
+    dr_mono_ms until;         /* after this moment the lease must not be used any more */
+    struct dr_cipher_key key; /* not the queue's: dr_secrecy_open_lease sets it */
 };
 void dr_lease_fini(struct dr_lease *l); /* frees what it owns; fine on a zeroed one */
 

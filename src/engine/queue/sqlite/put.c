@@ -78,7 +78,8 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
         " idempotency_key, created_at, atomic, give_up_s)"
         " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
     static const char name[] =
-        "UPDATE operations SET operation_group=?, uid=lower(hex(randomblob(16))) WHERE id=?";
+        "UPDATE operations SET operation_group=?, uid=coalesce(?, lower(hex(randomblob(16))))"
+        " WHERE id=?";
     static const char texts[] =
         "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
         " store_hosts) VALUES(?,?,?,?,?,?)";
@@ -94,7 +95,7 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
         return rc;
     }
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
-    rc = dr_q_run(&q->w, err, name, "si", group, op_id);
+    rc = dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id);
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, texts, "isssss", op_id, or_empty(p->request_json),
                       p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
@@ -230,7 +231,8 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
             return DR_OK;
         }
     }
-    if (rc == DR_OK) {
+    w->op_id = w->put->op_id;
+    if (rc == DR_OK && w->op_id == 0) {
         rc = dr_q_choose_number(q, w->put->archive_days > 0, &w->op_id, err);
     }
     if (rc == DR_OK) {

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Seals and opens messages. No state but libsodium's; any thread. */
+#include "base/cipher.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "base/mem.h"
+
+enum { BASE64 = sodium_base64_VARIANT_ORIGINAL };
+
+static_assert(DR_CIPHER_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key");
+static_assert(DR_CIPHER_NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "nonce");
+static_assert(DR_CIPHER_OVERHEAD_BYTES ==
+                  DR_CIPHER_NONCE_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES,
+              "tag");
+
+static void start_library(void)
+{
+    const int result = sodium_init(); /* fails only if it cannot lock its own mutex */
+    assert(result >= 0);
+}
+
+void dr_cipher_start(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, start_library);
+}
+
+void dr_cipher_key_make(struct dr_cipher_key *out)
+{
+    dr_cipher_start();
+    randombytes_buf(out->bytes, sizeof out->bytes);
+    out->is_set = true;
+}
+
+void dr_cipher_key_wipe(struct dr_cipher_key *key)
+{
+    sodium_memzero(key, sizeof *key);
+}
+
+void dr_cipher_seal(const struct dr_cipher_key *key, const void *label, size_t label_bytes,
+                    uint8_t *message, size_t bytes)
+{
+    uint8_t *body = message + DR_CIPHER_NONCE_BYTES;
+    assert(key->is_set);
+    dr_cipher_start();
+    randombytes_buf(message, DR_CIPHER_NONCE_BYTES);
+    (void)crypto_aead_xchacha20poly1305_ietf_encrypt(body, NULL, body, bytes, label, label_bytes,
+                                                     NULL, message, key->bytes);
+}
+
+bool dr_cipher_open(const struct dr_cipher_key *key, const void *label, size_t label_bytes,
+                    const uint8_t *message, size_t bytes, void *plain_out)
+{
+    dr_cipher_start();
+    return key->is_set && bytes >= DR_CIPHER_OVERHEAD_BYTES &&
+           crypto_aead_xchacha20poly1305_ietf_decrypt(
+               plain_out, NULL, NULL, message + DR_CIPHER_NONCE_BYTES,
+               bytes - DR_CIPHER_NONCE_BYTES, label, label_bytes, message, key->bytes) == 0;
+}
+
+char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, const char *text)
+{
+    const size_t length = strlen(text);
+    const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
+    const size_t room = sodium_base64_encoded_len(bytes, BASE64);
+    uint8_t *message = dr_malloc(bytes);
+    char *sealed = message == NULL ? NULL : dr_malloc(room);
+    if (sealed != NULL) {
+        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length);
+        dr_cipher_seal(key, label, strlen(label), message, length);
+        (void)sodium_bin2base64(sealed, room, message, bytes, BASE64);
+    }
+    dr_free(message);
+    return sealed;
+}
+
+enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *label,
+                                 const char *sealed, char **out, struct dr_err *err)
+{
+    const size_t length = sealed == NULL ? 0 : strlen(sealed);
+    size_t bytes = 0;
+    uint8_t *message = dr_malloc(length + 1);
+    enum dr_code rc = DR_OK;
+    *out = message == NULL ? NULL : dr_calloc(length + 1, 1);
+    if (*out == NULL) {
+        rc = dr_fail_nomem(err);
+    } else if (length == 0 ||
+               sodium_base642bin(message, length, sealed, length, NULL, &bytes, NULL, BASE64) !=
+                   0 ||
+               !dr_cipher_open(key, label, strlen(label), message, bytes, *out)) {
+        dr_free(*out);
+        *out = NULL;
+        rc = dr_fail(err, DR_CORRUPT, "an encrypted %s was changed or damaged", label);
+    }
+    dr_free(message);
+    return rc;
+}
