@@ -15,7 +15,8 @@ table='mongodb mongodb=8.0
 mongo-tools mongo-tools=100
 mysql mysql-server=8.4 mysql-client=8.4
 valkey valkey-server=9
-duckdb duckdb-cli=1.5'
+duckdb duckdb-cli=1.5
+seaweedfs seaweedfs=4.18'
 
 look_up() { # NAME: sets $packages, $prefix and $given
     packages=$(echo "$table" | sed -n "s/^$1 //p")
