@@ -37,6 +37,7 @@ module(DROVER_STORE_MANTICORE manticore drover-manticore "^src/store/manticore/"
 module(DROVER_GRPC collections drover-collections "${DROVER_GRPC_SOURCES}|/api_proto/" src/api/grpc_loader.c)
 # These belong to the core package. As modules they spare short commands the start-up of two TLS libraries.
 module(DROVER_HTTP http drover "^src/store/http/" src/store/http_loader.c)
+module(DROVER_S3 s3 drover "^src/store/s3/" src/store/s3_loader.c)
 module(DROVER_TOKENSERVER tokenserver drover "^src/tokenserver/" src/tokenserver/purge_loader.c)
 if(DROVER_RAFT)
     module(DROVER_API daemon drover "^src/(api/|${RAFT_SOURCES})"

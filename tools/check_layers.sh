@@ -73,9 +73,9 @@ check_library_header() {
         *) complain "$file: <$include> belongs to raft/*" ;; esac ;;
     microhttpd.h) case "$path" in api/*) ;;
         *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
-    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | store/redis/tls.c | raft/transport*) ;;
-        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/, store/redis/tls.c and raft/transport*" ;; esac ;;
-    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*) case "$path" in store/*/*) ;;
+    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | store/s3/* | store/redis/tls.c | raft/transport*) ;;
+        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/, store/s3/, store/redis/tls.c and raft/transport*" ;; esac ;;
+    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*|expat.h) case "$path" in store/*/*) ;;
         *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
     esac
 }

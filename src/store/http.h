@@ -22,6 +22,18 @@ enum dr_http_failure {
     DR_HTTP_BROKEN,  /* the connection broke, or no valid HTTP came: outcome unknown */
 };
 
+struct dr_http_header {
+    const char *name;
+    char value[256]; /* "" if the answer lacks it */
+};
+
+/* AWS Signature Version 4. libcurl 7.88 signs the URL as it stands, so sort the query, give every
+ * parameter a "=", encode in upper case, and send x-amz-content-sha256. */
+struct dr_http_signer {
+    const char *scope; /* "aws:amz:REGION:SERVICE" */
+    const char *key_id, *secret;
+};
+
 struct dr_http_request {
     const char *method;          /* "DELETE" */
     const char *url;             /* copied */
@@ -31,9 +43,12 @@ struct dr_http_request {
     void *tag;                   /* handed back */
     const void *body;            /* copied; NULL: none */
     size_t body_bytes;
-    const char *content_type; /* of the body; NULL: "application/octet-stream"; copied */
-    size_t answer_bytes_max;  /* keep the answer's body up to so much; 0: only its first bytes */
-    bool is_once;             /* never over a kept connection, which libcurl may try twice */
+    const char *content_type;   /* of the body; NULL: "application/octet-stream"; copied */
+    size_t answer_bytes_max;    /* keep the answer's body up to so much; 0: only its first bytes */
+    bool is_once;               /* never over a kept connection, which libcurl may try twice */
+    const char *const *headers; /* more "Name: value" lines, up to a NULL; copied */
+    const struct dr_http_signer *signer;   /* or NULL; copied */
+    struct dr_http_header *answer_headers; /* up to a NULL name; kept, and filled by the answer */
 };
 
 struct dr_http_answer {
@@ -46,6 +61,7 @@ struct dr_http_answer {
     char detail[256]; /* for people: the failure, or the answer's first bytes */
     char *body;       /* NUL-terminated; the caller's (dr_free); NULL unless asked for and whole */
     size_t body_bytes;
+    bool is_untrusted; /* the failure is about the server's certificate */
 };
 
 struct dr_http_config {

@@ -122,14 +122,11 @@ static void a_failed_visit_ends_a_listing(void **state)
     assert_int_equal(visits, 1);
 }
 
-static void an_object_has_one_appender(void **state)
+static inline void an_object_has_one_appender(void **state)
 {
     const struct dr_repository *r = *state;
     struct dr_appender *a = NULL;
     struct dr_appender *second = NULL;
-    if (r->ops->open == NULL) {
-        skip();
-    }
     assert_int_equal(r->ops->open(r, "op-1/a", false, &a, NULL), DR_NOT_FOUND);
     assert_int_equal(r->ops->open(r, "op-1/a", true, &a, NULL), DR_OK);
     assert_int_equal(r->ops->open(r, "op-1/a", true, &second, NULL), DR_BUSY);
@@ -146,14 +143,18 @@ static void an_object_has_one_appender(void **state)
     suite_expect(r, "op-1/a", 0, 9, "a\0d", 3);
 }
 
-#define REPOSITORY_SUITE(setup, teardown)                                                          \
+/* For a repository whose objects cannot grow. */
+#define REPOSITORY_PLAIN_SUITE(setup, teardown)                                                    \
     cmocka_unit_test_setup_teardown(an_object_is_read_by_ranges_and_replaced_whole, setup,         \
                                     teardown),                                                     \
         cmocka_unit_test_setup_teardown(a_missing_object_is_not_found_but_can_be_removed, setup,   \
                                         teardown),                                                 \
         cmocka_unit_test_setup_teardown(a_listing_is_complete_and_stays_in_its_folder, setup,      \
                                         teardown),                                                 \
-        cmocka_unit_test_setup_teardown(a_failed_visit_ends_a_listing, setup, teardown),           \
+        cmocka_unit_test_setup_teardown(a_failed_visit_ends_a_listing, setup, teardown)
+
+#define REPOSITORY_SUITE(setup, teardown)                                                          \
+    REPOSITORY_PLAIN_SUITE(setup, teardown),                                                       \
         cmocka_unit_test_setup_teardown(an_object_has_one_appender, setup, teardown)
 
 #endif

@@ -35,6 +35,7 @@ struct open_request {
     CURL *easy;
     struct curl_slist *headers;
     void *tag;
+    struct dr_http_header *answer_headers;
     dr_mono_ms started;
     size_t answer_bytes;
     size_t answer_bytes_max;
@@ -191,16 +192,22 @@ out:
     return rc;
 }
 
-static bool add_header(struct open_request *r, const char *name, const char *value)
+static bool add_line(struct open_request *r, const char *line)
 {
-    char *line = dr_asprintf("%s:%s%s", name, value[0] == '\0' ? "" : " ", value);
     struct curl_slist *more = line == NULL ? NULL : curl_slist_append(r->headers, line);
-    dr_free(line);
     if (more == NULL) {
         return false;
     }
     r->headers = more;
     return true;
+}
+
+static bool add_header(struct open_request *r, const char *name, const char *value)
+{
+    char *line = dr_asprintf("%s:%s%s", name, value[0] == '\0' ? "" : " ", value);
+    const bool is_added = add_line(r, line);
+    dr_free(line);
+    return is_added;
 }
 
 static bool set_headers(struct open_request *r, const struct dr_http_request *request)
@@ -213,14 +220,29 @@ static bool set_headers(struct open_request *r, const struct dr_http_request *re
         !add_header(r, "Idempotency-Key", request->idempotency_key)) {
         return false;
     }
-    /* No "Expect: 100-continue": waiting for permission costs more than sending. */
+    for (const char *const *line = request->headers; line != NULL && *line != NULL; line++) {
+        if (!add_line(r, *line)) {
+            return false;
+        }
+    }
     if (request->body != NULL &&
-        (!add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type) ||
-         !add_header(r, "Expect", ""))) {
+        !add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type)) {
         return false;
     }
-    return add_header(r, "Accept", "*/*") &&
-           curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
+    /* No "Expect: 100-continue": waiting for permission costs more than sending. But libcurl 7.88
+     * would sign the removed header. */
+    if (request->body != NULL && request->signer == NULL && !add_header(r, "Expect", "")) {
+        return false;
+    }
+    return curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
+}
+
+static bool set_signer(CURL *easy, const struct dr_http_signer *signer)
+{
+    return signer == NULL ||
+           (curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, signer->scope) == CURLE_OK &&
+            curl_easy_setopt(easy, CURLOPT_USERNAME, signer->key_id) == CURLE_OK &&
+            curl_easy_setopt(easy, CURLOPT_PASSWORD, signer->secret) == CURLE_OK);
 }
 
 static bool set_body(struct open_request *r, const struct dr_http_request *request)
@@ -284,6 +306,9 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_WRITEDATA, r),
         curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, timeout_ms),
         curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS, (long)h->connect_timeout_ms),
+        curl_easy_setopt(e, CURLOPT_EXPECT_100_TIMEOUT_MS, 1L),
+        /* A name server that does not answer must not hold a request past its time limit. */
+        curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L),
         curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L),
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L),
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1),
@@ -299,7 +324,8 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
             return false;
         }
     }
-    return set_authorities(h, e) && set_headers(r, request) && set_body(r, request);
+    return set_authorities(h, e) && set_headers(r, request) && set_body(r, request) &&
+           set_signer(e, request->signer);
 }
 
 enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, struct dr_err *err)
@@ -314,6 +340,7 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
         return dr_fail_nomem(err);
     }
     open->tag = r->tag;
+    open->answer_headers = r->answer_headers;
     open->is_kept = r->answer_bytes_max > 0;
     open->answer_bytes_max = open->is_kept ? r->answer_bytes_max : ANSWER_BYTES_MAX;
     dr_str_init(&open->kept);
@@ -362,12 +389,17 @@ static void write_head(const struct open_request *r, char *buf, size_t buf_bytes
     buf[len] = '\0';
 }
 
-static uint64_t read_backoff_ms(CURL *easy)
+static const char *read_header(CURL *easy, const char *name)
 {
     struct curl_header *header = NULL;
+    return curl_easy_header(easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value
+                                                                                   : "";
+}
+
+static uint64_t read_backoff_ms(CURL *easy)
+{
     uint64_t seconds = 0;
-    if (curl_easy_header(easy, "X-Weave-Backoff", 0, CURLH_HEADER, -1, &header) != CURLHE_OK ||
-        !dr_parse_u64(header->value, &seconds)) {
+    if (!dr_parse_u64(read_header(easy, "X-Weave-Backoff"), &seconds)) {
         return 0;
     }
     return (seconds > RETRY_AFTER_S_MAX ? RETRY_AFTER_S_MAX : seconds) * 1000;
@@ -377,6 +409,7 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
 {
     *out = (struct dr_http_answer){.tag = r->tag, .failure = classify_failure(r->easy, code)};
     out->elapsed_ms = (uint64_t)(dr_mono_now() - r->started);
+    out->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     if (out->failure != DR_HTTP_NONE) {
         const char *text = r->failure[0] != '\0' ? r->failure : curl_easy_strerror(code);
         if (r->kept.is_short) {
@@ -400,6 +433,9 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     out->status = status > 0 ? (uint32_t)status : 0;
     out->retry_after_ms = retry_after_s > 0 ? (uint64_t)retry_after_s * 1000 : 0;
     out->backoff_ms = read_backoff_ms(r->easy);
+    for (struct dr_http_header *h = r->answer_headers; h != NULL && h->name != NULL; h++) {
+        dr_copy_text(h->value, sizeof h->value, read_header(r->easy, h->name));
+    }
     write_head(r, out->detail, sizeof out->detail);
     if (r->is_kept && r->kept.len > 0) {
         out->body_bytes = r->kept.len;

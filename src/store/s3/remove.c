@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Removes objects for good. In a versioned bucket a plain DELETE only hides an object, so there
+ * every version is deleted by its id. Any thread. */
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "store/s3/s3_private.h"
+
+enum { BULK_MAX = 1000 };
+
+struct versions {
+    struct s3_version *items;
+    size_t count, room;
+};
+
+struct removal {
+    struct dr_s3 *s3;
+    uint64_t limit_ms;
+    struct dr_arena *arena;
+    const char **names; /* sorted */
+    size_t count;
+    struct versions older, latest;
+};
+
+/* Reads one element of a bucket's setting, such as ?versioning. */
+static enum dr_code read_setting(const struct removal *r, const char *setting, const char *element,
+                                 bool *is_set_out, struct dr_err *err)
+{
+    struct dr_str query = {0};
+    struct s3_reply reply;
+    s3_query_add(&query, setting, "");
+    const struct s3_request request = {.action = "read the settings of",
+                                       .method = "GET",
+                                       .query = &query,
+                                       .limit_ms = r->limit_ms};
+    const enum dr_code rc = s3_send(r->s3, &request, &reply, err);
+    *is_set_out = rc == DR_OK && s3_xml_text(reply.xml, element)[0] != '\0';
+    s3_reply_fini(&reply);
+    dr_str_fini(&query);
+    return rc;
+}
+
+/* Object Lock has no error code of its own. Amazon and MinIO name it in the message. */
+static bool is_locked(const struct removal *r, const struct s3_reply *reply, enum dr_code rc)
+{
+    const char *message = s3_xml_text(reply->xml, "Message");
+    bool has_lock = false;
+    if (strcasestr(message, "object lock") != NULL || strstr(message, "WORM") != NULL) {
+        return true;
+    }
+    return rc == DR_DENIED && strcmp(reply->error_code, "AccessDenied") == 0 &&
+           read_setting(r, "object-lock", "ObjectLockEnabled", &has_lock, NULL) == DR_OK &&
+           has_lock;
+}
+
+static enum dr_code delete_one(struct removal *r, const struct s3_version *v, struct dr_err *err)
+{
+    struct dr_str query = {0};
+    struct s3_reply reply;
+    s3_query_add(&query, "versionId", v->id);
+    const struct s3_request request = {.action = "remove",
+                                       .method = "DELETE",
+                                       .name = v->name,
+                                       .query = &query,
+                                       .limit_ms = r->limit_ms};
+    enum dr_code rc = s3_send(r->s3, &request, &reply, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    } else if (rc != DR_OK && v->id != NULL && is_locked(r, &reply, rc)) {
+        char name[200];
+        rc = dr_fail(err, DR_REFUSED,
+                     "cannot remove %.300s/%s: the bucket has Object Lock; wait until the "
+                     "retention ends, or lift the legal hold",
+                     r->s3->url, s3_printable(v->name, name, sizeof name));
+    }
+    if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
+        r->s3->versioning = S3_VERSIONED;
+    }
+    s3_reply_fini(&reply);
+    dr_str_fini(&query);
+    return rc;
+}
+
+/* XML forbids most control characters and changes line ends, which would name another object. */
+static bool fits_xml(const char *key)
+{
+    const char *at = key;
+    while ((unsigned char)*at >= ' ') {
+        at++;
+    }
+    return *at == '\0' && at != key;
+}
+
+static enum dr_code send_bulk(struct removal *r, const struct s3_version *items, size_t count,
+                              struct s3_reply *reply, struct dr_err *err)
+{
+    struct dr_str query = {0};
+    struct dr_str body = {0};
+    s3_query_add(&query, "delete", "");
+    dr_str_add(&body, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+    for (size_t i = 0; i < count; i++) {
+        char *key = dr_asprintf("%s%s", r->s3->prefix, items[i].name);
+        body.is_short |= key == NULL;
+        if (key != NULL && fits_xml(key)) {
+            dr_str_add(&body, "<Object>");
+            s3_xml_add(&body, "Key", key);
+            if (items[i].id != NULL) {
+                s3_xml_add(&body, "VersionId", items[i].id);
+            }
+            dr_str_add(&body, "</Object>");
+        }
+        dr_free(key);
+    }
+    dr_str_add(&body, "</Delete>");
+    const struct s3_request request = {.action = "remove objects in",
+                                       .method = "POST",
+                                       .query = &query,
+                                       .body = body.data,
+                                       .body_bytes = body.len,
+                                       .root = "DeleteResult",
+                                       .limit_ms = r->limit_ms,
+                                       .is_slow = true};
+    const enum dr_code rc =
+        body.is_short ? dr_fail_nomem(err) : s3_send(r->s3, &request, reply, err);
+    dr_str_fini(&query);
+    dr_str_fini(&body);
+    return rc;
+}
+
+static bool is_confirmed(struct removal *r, const struct s3_xml *result, const struct s3_version *v)
+{
+    const size_t prefix_len = strlen(r->s3->prefix);
+    for (const struct s3_xml *e = s3_xml_child(result, "Deleted"); e != NULL; e = e->next) {
+        const char *key = s3_xml_text(e, "Key");
+        if (s3_xml_is(e, "Deleted") && strlen(key) >= prefix_len &&
+            strcmp(key + prefix_len, v->name) == 0 &&
+            (v->id == NULL || strcmp(s3_xml_text(e, "VersionId"), v->id) == 0)) {
+            if (strcmp(s3_xml_text(e, "DeleteMarker"), "true") == 0) {
+                r->s3->versioning = S3_VERSIONED;
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What a bulk request does not confirm is deleted singly, which repeats it or explains why not.
+ * Some servers have no bulk request. */
+static enum dr_code delete_some(struct removal *r, const struct s3_version *items, size_t count,
+                                struct dr_err *err)
+{
+    struct s3_reply reply = {0};
+    enum dr_code rc = count > 1 ? send_bulk(r, items, count, &reply, err) : DR_OK;
+    if (rc == DR_UNSUPPORTED || rc == DR_INPUT || rc == DR_DENIED) {
+        rc = DR_OK;
+    }
+    for (size_t i = 0; i < count && rc == DR_OK; i++) {
+        if (!is_confirmed(r, reply.xml, &items[i])) {
+            rc = delete_one(r, &items[i], err);
+        }
+    }
+    s3_reply_fini(&reply);
+    return rc;
+}
+
+static enum dr_code delete_all(struct removal *r, struct versions *list, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t done = 0; done < list->count && rc == DR_OK; done += BULK_MAX) {
+        const size_t left = list->count - done;
+        rc = delete_some(r, list->items + done, left < BULK_MAX ? left : BULK_MAX, err);
+    }
+    list->count = 0;
+    return rc;
+}
+
+static enum dr_code add_version(struct removal *r, struct versions *list, struct s3_version version,
+                                struct dr_err *err)
+{
+    if (!DR_ARRAY_GROW_IN(r->arena, list->items, list->count, list->room)) {
+        return dr_fail_nomem(err);
+    }
+    list->items[list->count++] = version;
+    return DR_OK;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static enum dr_code note_version(void *arg, const struct s3_version *v, struct dr_err *err)
+{
+    struct removal *r = arg;
+    const char **name = bsearch(&v->name, r->names, r->count, sizeof *r->names, compare_names);
+    if (name == NULL) {
+        return DR_OK;
+    }
+    const struct s3_version kept = {*name, dr_arena_strdup(r->arena, v->id), v->is_latest};
+    return kept.id == NULL ? dr_fail_nomem(err)
+                           : add_version(r, v->is_latest ? &r->latest : &r->older, kept, err);
+}
+
+static size_t folder_length(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    return slash == NULL ? 0 : (size_t)(slash - name) + 1;
+}
+
+/* Neighbours in one folder share one listing, of what their names have in common. */
+static enum dr_code find_versions(struct removal *r, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t from = 0, upto = 0; from < r->count && rc == DR_OK; from = upto) {
+        const char *first = r->names[from];
+        const size_t folder = folder_length(first);
+        while (upto < r->count && folder_length(r->names[upto]) == folder &&
+               strncmp(r->names[upto], first, folder) == 0) {
+            upto++;
+        }
+        size_t len = 0;
+        while (first[len] != '\0' && first[len] == r->names[upto - 1][len]) {
+            len++;
+        }
+        while (len > 0 && ((unsigned char)first[len] & 0xC0) == 0x80) {
+            len--; /* not inside a character */
+        }
+        const struct dr_s3_listing listing = {
+            .prefix = dr_arena_printf(r->arena, "%.*s", (int)len, first), .limit_ms = r->limit_ms};
+        rc = listing.prefix == NULL ? dr_fail_nomem(err)
+                                    : s3_list_versions(r->s3, &listing, note_version, r, err);
+    }
+    return rc;
+}
+
+/* Where the setting cannot be read, the first delete marker shows that a bucket is versioned. */
+static enum dr_code ask_for_versioning(struct removal *r, struct dr_err *err)
+{
+    bool is_versioned = false;
+    enum s3_versioning expected = S3_NOT_ASKED;
+    const enum dr_code rc = read_setting(r, "versioning", "Status", &is_versioned, err);
+    if (dr_code_retry(rc) != DR_RETRY_NEVER) {
+        return rc;
+    }
+    (void)atomic_compare_exchange_strong(&r->s3->versioning, &expected,
+                                         is_versioned ? S3_VERSIONED : S3_UNVERSIONED);
+    return DR_OK;
+}
+
+static enum dr_code remove_names(struct removal *r, struct dr_err *err)
+{
+    enum dr_code rc = r->s3->versioning == S3_NOT_ASKED ? ask_for_versioning(r, err) : DR_OK;
+    if (rc == DR_OK && r->s3->versioning != S3_VERSIONED) {
+        for (size_t i = 0; i < r->count && rc == DR_OK; i++) {
+            rc = add_version(r, &r->latest, (struct s3_version){.name = r->names[i]}, err);
+        }
+        if (rc == DR_OK) {
+            rc = delete_all(r, &r->latest, err);
+        }
+    }
+    if (rc != DR_OK || r->s3->versioning != S3_VERSIONED) {
+        return rc;
+    }
+    /* The latest go last, so that an interrupted removal never uncovers an old version. */
+    if ((rc = find_versions(r, err)) != DR_OK || (rc = delete_all(r, &r->older, err)) != DR_OK) {
+        return rc;
+    }
+    return delete_all(r, &r->latest, err);
+}
+
+enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t count,
+                          uint64_t limit_ms, struct dr_err *err)
+{
+    if (count == 0) {
+        return DR_OK;
+    }
+    struct removal r = {.s3 = s3,
+                        .limit_ms = limit_ms,
+                        .arena = dr_arena_create(16384),
+                        .names = dr_memdup(names, count * sizeof *names),
+                        .count = count};
+    enum dr_code rc = DR_OK;
+    if (r.arena == NULL || r.names == NULL) {
+        rc = dr_fail_nomem(err);
+    } else {
+        qsort(r.names, count, sizeof *r.names, compare_names);
+        rc = remove_names(&r, err);
+    }
+    dr_free(r.names);
+    dr_arena_destroy(r.arena);
+    return rc;
+}
