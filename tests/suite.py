@@ -36,7 +36,7 @@ THREADS = {
     "src/care/notify.c": "test_api",
     "src/care/schedule.c": "test_alerts",
     "src/collections/peer/cluster.c": "test_cluster test_consistency test_promotions test_shard_store",
-    "src/engine/queue/sqlite/committer.c": "test_queue",
+    "src/engine/queue/db/committer.c": "test_queue",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_live test_fleet test_obs test_metrics test_statsd",

@@ -59,8 +59,8 @@ check_own_header() {
 
 check_library_header() {
     case "$include" in
-    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | engine/queue/sqlite/*) ;;
-        *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
+    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | engine/queue/db/*) ;;
+        *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/db" ;; esac ;;
     jansson.h) case "$path" in base/json.[ch]) ;;
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
     zstd.h) case "$path" in archive/*) ;;

@@ -586,6 +586,13 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
     return rc;
 }
 
+enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size_t count,
+                           struct dr_err *err)
+{
+    assert(db->impl != NULL && db->driver->send != NULL);
+    return db->driver->send(db->impl, call, count, err);
+}
+
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
 {
     const struct dr_sqldb_refusal none = {.kind = DR_REFUSAL_NONE};

@@ -157,6 +157,20 @@ DR_MUST enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *con
                                    const struct dr_sqldb_pipe *pipe, struct dr_sqldb_piped *out,
                                    struct dr_err *err);
 
+/* PostgreSQL only: statements with parameters $1, $2, ..., sent together in one round trip. Those
+ * after a failed one do not run. The caller sends BEGIN and COMMIT itself, and mixes in no other
+ * calls. A lost connection stays lost, and through a pooler no session settings apply. */
+struct dr_sqldb_call {
+    const char *sql;
+    const struct dr_value *param;
+    uint32_t param_count;
+    dr_sqldb_row_fn row; /* or NULL */
+    void *arg;
+    uint64_t affected; /* out */
+};
+DR_MUST enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size_t count,
+                                   struct dr_err *err);
+
 /* ---- what a driver gives: store/mariadb/, store/postgres/, store/sqlite/ ---- */
 struct dr_sqldb_driver {
     enum dr_code (*open)(const char *url, void **impl, struct dr_sqldb_info *info,
@@ -176,6 +190,7 @@ struct dr_sqldb_driver {
     void (*set_triggers)(void *impl, bool is_on);
     /* Appends "&name=value" for dr_sqldb_complete_url. May be NULL. */
     enum dr_code (*complete)(const char *url, struct dr_str *options, struct dr_err *err);
+    enum dr_code (*send)(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err);
 };
 /* A connection on an `impl` that the caller has opened, and closes after this connection. */
 DR_MUST enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,

@@ -26,6 +26,9 @@ DR_MUST enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from
 /* Records that the manifest describes `op` as it was read. Durable. */
 DR_MUST enum dr_code dr_queue_note_manifest(struct dr_queue *q, const struct dr_op *op,
                                             struct dr_err *err);
+/* Records where the operation's archive is from now on. Durable. */
+DR_MUST enum dr_code dr_queue_set_archive_url(struct dr_queue *q, int64_t op_id, const char *url,
+                                              struct dr_err *err);
 /* The operation has run further than this queue knows. A rollback then also undoes the steps that
  * were never leased. Durable; in the audit. */
 DR_MUST enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, struct dr_err *err);

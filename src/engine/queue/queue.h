@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The durable queue: operations, their steps, leases, undo, cleanup records, audit.
  *
- * One implementation now (queue/sqlite: DIR/queue.db, WAL, synchronous=FULL). Several threads and
- * several processes may use one data folder; only the *owner* (who holds DIR/owner.lock) runs
+ * It lives in DIR/queue.db (SQLite), or in PostgreSQL as shared state (shared.h). Several threads
+ * and several processes may use one data folder; only the *owner* (who holds DIR/owner.lock) runs
  * steps, the others put operations and set wishes, which the owner obeys. All writes of a process
  * go through one committer thread that puts whatever is waiting into one transaction: one fsync
  * covers many leases, saves and completions. A call marked "durable" returns after that fsync; one
@@ -29,8 +29,8 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 8, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
-enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33 };
+enum { DR_QUEUE_SCHEMA = 9, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 };
 
 /* clang-format off */
 #define DR_STEP_STATUS_MAP(X)       \
@@ -93,8 +93,9 @@ bool dr_op_status_is_resting(enum dr_op_status s);
 /* Where an imported operation comes from; zeroed for any other. It can only be rolled back. */
 struct dr_origin {
     char installation[DR_UID_BYTES];
-    int64_t op_id;      /* its number in the archive's files */
-    int64_t step_shift; /* a step's id here less its number there */
+    int64_t op_id;                          /* its number in the archive's files */
+    int64_t step_shift;                     /* a step's id here less its number there */
+    char archive_url[DR_ARCHIVE_URL_BYTES]; /* of any operation; "": the data folder */
 };
 
 struct dr_op {
@@ -179,7 +180,11 @@ DR_MUST enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct
 /* Flushes, stops the committer. Accepts NULL. */
 void dr_queue_close(struct dr_queue *q);
 const char *dr_queue_data_dir(const struct dr_queue *q);
-/* The data folder's random id, in hexadecimal. */
+/* Whether it lives in PostgreSQL, where other machines use it too. */
+bool dr_queue_is_shared(const struct dr_queue *q);
+/* The clock of its stored times: the database's for shared state. Sends no statement. */
+dr_wall_ms dr_queue_now(const struct dr_queue *q);
+/* The random id of the data folder or shared state, in hexadecimal. */
 const char *dr_queue_installation(const struct dr_queue *q);
 /* Become the owner: exclusive lock, DR_BUSY naming the holder when another process is. Also turns
  * every lease of earlier owners into `unknown` (their processes are gone). Released by close. */
@@ -225,8 +230,9 @@ struct dr_put {
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
     const struct dr_spool *slices; /* engine/request/slices.h; or NULL */
     /* An encrypted operation has both before it is stored (engine/custody/secrecy.h). */
-    int64_t op_id;   /* from dr_queue_reserve_number; 0: the next */
-    const char *uid; /* NULL: a random one */
+    int64_t op_id;           /* from dr_queue_reserve_number; 0: the next */
+    const char *uid;         /* NULL: a random one */
+    const char *archive_url; /* NULL: the data folder */
 };
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,

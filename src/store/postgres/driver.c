@@ -171,6 +171,7 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
         .feed = pg_feed,
         .refusal = last_refusal,
         .complete = pg_complete,
+        .send = pg_send,
     };
     return &driver;
 }

@@ -57,6 +57,8 @@ DR_MUST enum dr_code pg_rewrite(const char *sql, struct dr_str *out, uint32_t *c
 DR_MUST enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param,
                             uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                             void *arg, struct dr_err *err);
+DR_MUST enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count,
+                             struct dr_err *err);
 /* Flushes the output. A broken connection is DR_OK here, and is reported by the next result. */
 DR_MUST enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err);
 /* The next result, NULL in *out at the end of the statement. */

@@ -474,3 +474,44 @@ out:
     dr_str_fini(&text);
     return rc;
 }
+
+static enum dr_code send_call(struct pg_conn *c, const struct dr_sqldb_call *call,
+                              struct dr_err *err)
+{
+    struct params p = {0};
+    enum dr_code rc = make_params(&p, call->param, call->param_count, err);
+    if (rc == DR_OK && PQsendQueryParams(c->pq, call->sql, (int)p.count, p.type, p.text, p.bytes,
+                                         p.format, 0) == 0) {
+        rc = pg_fail_conn(c, err);
+    }
+    free_params(&p);
+    return rc;
+}
+
+enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err)
+{
+    struct pg_conn *c = impl;
+    enum dr_code rc = c->is_lost || PQenterPipelineMode(c->pq) == 0 ? pg_fail_conn(c, err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = send_call(c, &call[i], err);
+    }
+    if (rc != DR_OK || PQpipelineSync(c->pq) == 0) {
+        c->is_lost = true; /* a part may have been sent */
+        return rc != DR_OK ? rc : pg_fail_conn(c, err);
+    }
+    rc = pg_flush_sent(c, err);
+    for (size_t i = 0; !c->is_lost && i < count; i++) {
+        struct reading r = {.affected = &call[i].affected,
+                            .row = call[i].row,
+                            .arg = call[i].arg,
+                            .is_commit = strcmp(call[i].sql, "COMMIT") == 0};
+        rc = read_results(c, &r, rc, err);
+        dr_free(r.value);
+        dr_free(r.owned);
+    }
+    enum dr_code ended = c->is_lost ? DR_OK : end_pipeline(c, rc == DR_OK ? err : NULL);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return ended == DR_OK && c->is_lost ? pg_fail_conn(c, err) : ended;
+}

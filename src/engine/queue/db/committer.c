@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_alone)
 {
@@ -25,11 +25,11 @@ static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_a
     }
     rc = job->run(q, job, &job->err);
     struct dr_err ignored;
-    if (rc != DR_OK && sqlite3_get_autocommit(q->w.sql.db) == 0) {
+    if (rc != DR_OK && q->w.dialect->is_in_transaction(q)) {
         enum dr_code undone = dr_q_run(&q->w, &ignored, back, "");
         (void)undone; /* failing means SQLite has rolled everything back: the commit will say so */
     }
-    if (sqlite3_get_autocommit(q->w.sql.db) == 0) {
+    if (q->w.dialect->is_in_transaction(q)) {
         enum dr_code released = dr_q_run(&q->w, &ignored, release, "");
         (void)released;
     }
@@ -50,15 +50,17 @@ static void fail_all(struct queue_job *group, const struct dr_err *err)
 static void commit_group(struct dr_queue *q, struct queue_job *group)
 {
     struct dr_err err = {0};
+    bool is_quiet = true;
     bool is_alone = group->next == NULL;
-    enum dr_code rc = dr_sql_begin(&q->w.sql, &err);
+    enum dr_code rc = q->w.dialect->begin(q, &err);
     if (rc != DR_OK) {
         fail_all(group, &err);
         return;
     }
     for (struct queue_job *job = group; job != NULL; job = job->next) {
         job->rc = run_one(q, job, is_alone);
-        if (sqlite3_get_autocommit(q->w.sql.db) != 0) {
+        is_quiet = is_quiet && job->is_quiet;
+        if (!q->w.dialect->is_in_transaction(q)) {
             /* Some errors (a full disk, an I/O error) end the transaction by themselves. */
             err = job->err;
             fail_all(group, &err);
@@ -66,14 +68,14 @@ static void commit_group(struct dr_queue *q, struct queue_job *group)
         }
     }
     if (is_alone && group->rc != DR_OK) {
-        dr_sql_rollback(&q->w.sql);
+        q->w.dialect->rollback(q);
         return;
     }
     rc = dr_fault_pass("queue.commit.before", &err);
     if (rc == DR_OK) {
-        rc = dr_sql_commit(&q->w.sql, &err);
+        rc = q->w.dialect->commit(q, is_quiet, &err);
     } else {
-        dr_sql_rollback(&q->w.sql);
+        q->w.dialect->rollback(q);
     }
     dr_fault_mark("queue.commit.after");
     if (rc != DR_OK) {
@@ -101,7 +103,7 @@ static struct queue_job *take_group(struct dr_queue *q)
 {
     struct queue_job *group = q->first;
     struct queue_job *end = group;
-    for (unsigned n = 1; n < QUEUE_GROUP_MAX && end->next != NULL; n++) {
+    for (unsigned n = 1; n < q->w.dialect->group_max && end->next != NULL; n++) {
         end = end->next;
     }
     q->first = end->next;

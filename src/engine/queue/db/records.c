@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 struct redrive_work {
     int64_t op_id, step_id;
@@ -18,6 +18,7 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     struct redrive_work *w = job->arg;
     char condition[64] = "";
     char what[128];
+    w->count = 0;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     enum dr_wish wish = rc == DR_OK ? op->wish : DR_WISH_HOLD;
@@ -33,12 +34,12 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
         (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, w->step_id);
     }
     if (rc == DR_OK) {
-        rc = dr_q_move_all(q, w->op_id, DR_S_FAILED, DR_ON_REDRIVE, false, condition, err);
-        w->count = (uint64_t)sqlite3_changes64(q->w.sql.db);
+        rc = dr_q_move_all(q, w->op_id, DR_S_FAILED, DR_ON_REDRIVE, false, condition, &w->count,
+                           err);
     }
     if (rc == DR_OK) {
-        rc = dr_q_move_all(q, w->op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, condition, err);
-        w->count += (uint64_t)sqlite3_changes64(q->w.sql.db);
+        rc = dr_q_move_all(q, w->op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, condition, &w->count,
+                           err);
     }
     if (rc == DR_OK && w->count > 0) {
         rc = dr_q_recount(q, w->op_id, err);
@@ -71,30 +72,28 @@ enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_clea
         "SELECT c.id, c.op_id, c.step_id, c.node, c.store_url, c.command, c.is_done, c.tries,"
         " c.last_error FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
         " (?1=0 OR o.ended_at>0) ORDER BY c.tries, c.id LIMIT ?2";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "ii", (int64_t)only_due, (int64_t)max);
     while (rc == DR_OK && *count_out < max) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         struct dr_cleanup *r = &c[(*count_out)++];
-        r->id = sqlite3_column_int64(st, 0);
-        r->op_id = sqlite3_column_int64(st, 1);
-        r->step_id = sqlite3_column_int64(st, 2);
-        dr_copy_text(r->node, sizeof r->node, dr_sql_text(st, 3));
-        dr_copy_text(r->store_url, sizeof r->store_url, dr_sql_text(st, 4));
-        dr_copy_text(r->command, sizeof r->command, dr_sql_text(st, 5));
-        r->is_done = sqlite3_column_int(st, 6) != 0;
-        r->tries = (uint32_t)sqlite3_column_int64(st, 7);
-        dr_copy_text(r->last_error, sizeof r->last_error, dr_sql_text(st, 8));
+        r->id = dr_q_number(st, 0);
+        r->op_id = dr_q_number(st, 1);
+        r->step_id = dr_q_number(st, 2);
+        dr_copy_text(r->node, sizeof r->node, dr_q_text(st, 3));
+        dr_copy_text(r->store_url, sizeof r->store_url, dr_q_text(st, 4));
+        dr_copy_text(r->command, sizeof r->command, dr_q_text(st, 5));
+        r->is_done = dr_q_number(st, 6) != 0;
+        r->tries = (uint32_t)dr_q_number(st, 7);
+        dr_copy_text(r->last_error, sizeof r->last_error, dr_q_text(st, 8));
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }
@@ -106,9 +105,9 @@ struct cleanup_work {
 
 static enum dr_code run_cleanup_done(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] =
-        "UPDATE cleanups SET is_done=(?1 IS NULL), tries=tries+1, last_error=ifnull(?1,'')"
-        " WHERE id=?2";
+    static const char sql[] = "UPDATE cleanups SET is_done=CAST(?1 IS NULL AS INTEGER), "
+                              "tries=tries+1, last_error=coalesce(?1,'')"
+                              " WHERE id=?2";
     const struct cleanup_work *w = job->arg;
     return dr_q_run(&q->w, err, sql, "si", w->error, w->id);
 }
@@ -165,13 +164,13 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
  */
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
- * step (kind 0) that has begun may have erased more than it has counted. */
-/* An atomic operation that was stopped half way (wish 3) still holds what it has begun. */
+ * step that has begun may have erased more than it has counted. */
+/* An atomic operation that was stopped half way still holds what it has begun. */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
-    "s.id<first_step+operations.steps AND s.kind=0 AND s.lease_token>0))))"                        \
-    " AND NOT (atomic=1 AND wish=3 AND started_at>0)"                                              \
+    "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
+    " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 
 struct retain_work {
@@ -221,8 +220,7 @@ static enum dr_code forget_steps(struct dr_queue *q, struct retain_work *w, bool
     }
     rc = dr_q_int(&q->w, &first, 0, err, first_of, "i", op_id);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, steps, "ii", first, op_id);
-        w->steps = (uint64_t)sqlite3_changes64(q->w.sql.db);
+        rc = dr_q_change(&q->w, &w->steps, err, steps, "ii", first, op_id);
     }
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, next, "i", op_id);
@@ -284,9 +282,7 @@ enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_r
     static const char due[] = "SELECT count(*) FROM operations WHERE " RETAIN_DUE " AND id=?2";
     struct retain_work w = {.before = INT64_MAX, .only_op = op_id};
     int64_t count = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, due, "ii", w.before, op_id);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *would_out = rc == DR_OK && count > 0;
     while (rc == DR_OK && *would_out && !is_dry_run && !w.is_end) {
         rc = dr_q_commit(q, run_retain, &w, err);

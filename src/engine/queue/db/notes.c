@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sentences that steps leave for their operation's report. Any thread. */
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 /* As stored in notes.code. */
 static const char *const code_names[] = {
@@ -28,9 +28,7 @@ enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum dr_note_c
 {
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND code=?";
     int64_t found = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "is", op_id, code_names[code]);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *has_out = found != 0;
     return rc;
 }
@@ -41,27 +39,25 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
     struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
     int64_t found = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     return rc != DR_OK || found != 0 ? rc : dr_q_commit(q, run_note, &w, err);
 }
 
 enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
 {
     static const char sql[] = "SELECT text FROM notes WHERE op_id=? ORDER BY id DESC LIMIT 100";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
     while (rc == DR_OK && has_row) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc == DR_OK && has_row &&
-            json_array_append_new(list, json_string(dr_sql_text(st, 0))) != 0) {
+            json_array_append_new(list, json_string(dr_q_text(st, 0))) != 0) {
             rc = dr_fail_nomem(err);
         }
     }
-    (void)sqlite3_reset(st);
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }

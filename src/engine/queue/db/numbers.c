@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum { HEARTBEATS_KEPT_MS = 24 * 3600 * 1000, HOUR_MS = 3600 * 1000 };
 
@@ -21,7 +21,7 @@ static enum dr_code run_beat(struct dr_queue *q, struct queue_job *job, struct d
         " ON CONFLICT(worker) DO UPDATE SET seen_at=?2, is_ended=?3";
     static const char forget[] = "DELETE FROM heartbeats WHERE seen_at<?";
     const struct beat_work *w = (const struct beat_work *)job;
-    dr_wall_ms now = dr_wall_now();
+    dr_wall_ms now = dr_queue_now(q);
     enum dr_code rc = dr_q_run(&q->w, err, beat, "sii", w->worker, now, (int64_t)w->is_ending);
     return rc == DR_OK ? dr_q_run(&q->w, err, forget, "i", now - HEARTBEATS_KEPT_MS) : rc;
 }
@@ -44,35 +44,33 @@ enum dr_code dr_queue_heartbeats(struct dr_queue *q, struct dr_heartbeat *h, uin
     static const char sql[] =
         "SELECT worker, started_at, seen_at, is_ended FROM heartbeats ORDER BY"
         " seen_at DESC LIMIT ?";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", (int64_t)max);
     while (rc == DR_OK && *count_out < max) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         struct dr_heartbeat *one = &h[(*count_out)++];
-        *one = (struct dr_heartbeat){.started_at = sqlite3_column_int64(st, 1),
-                                     .seen_at = sqlite3_column_int64(st, 2),
-                                     .is_ended = sqlite3_column_int(st, 3) != 0};
-        dr_copy_text(one->worker, sizeof one->worker, dr_sql_text(st, 0));
+        *one = (struct dr_heartbeat){.started_at = dr_q_number(st, 1),
+                                     .seen_at = dr_q_number(st, 2),
+                                     .is_ended = dr_q_number(st, 3) != 0};
+        dr_copy_text(one->worker, sizeof one->worker, dr_q_text(st, 0));
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }
 
-static void add_op(sqlite3_stmt *st, struct dr_queue_facts *out)
+static void add_op(struct queue_statement *st, struct dr_queue_facts *out)
 {
     uint64_t n[DR_S_COUNT];
-    enum dr_wish wish = (enum dr_wish)sqlite3_column_int(st, 0);
+    enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
     for (int i = 0; i < DR_S_COUNT; i++) {
-        n[i] = (uint64_t)sqlite3_column_int64(st, 1 + i);
+        n[i] = (uint64_t)dr_q_number(st, 1 + i);
     }
     if (wish == DR_WISH_RUN || wish == DR_WISH_ROLLBACK) {
         out->depth +=
@@ -111,19 +109,17 @@ static void add_op(sqlite3_stmt *st, struct dr_queue_facts *out)
 static enum dr_code read_ops(struct dr_queue *q, struct dr_queue_facts *out, struct dr_err *err)
 {
     static const char sql[] = "SELECT wish, " QUEUE_COUNTS " FROM operations WHERE ended_at=0";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "");
     while (rc == DR_OK) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         add_op(st, out);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     return rc;
 }
 
@@ -134,7 +130,8 @@ enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms sin
     static const char runs[] = "SELECT count(*) FROM rollbacks WHERE started_at>=?";
     static const char blocked[] =
         "SELECT count(*) FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id WHERE"
-        " r.started_at>=? AND (r.first_error<>'' OR (r.ended_at=0 AND (o.id IS NULL OR o.c9>0)))";
+        " r.started_at>=? AND (r.first_error<>'' OR (r.ended_at=0 AND (o.id IS NULL OR "
+        "o.steps_undo_failed>0)))";
     static const char due[] =
         "SELECT count(*) FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
         " o.ended_at>0";

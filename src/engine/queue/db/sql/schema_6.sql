@@ -1,6 +1,6 @@
 -- Random ids tie an archive to its operation. Operations from before have none.
 CREATE TABLE installation(id TEXT NOT NULL);
-INSERT INTO installation VALUES (lower(hex(randomblob(16))));
+INSERT INTO installation VALUES ({random_uid});
 ALTER TABLE operations ADD COLUMN uid TEXT NOT NULL DEFAULT '';
 -- Set with started_at, except by a daemon of 0.2 that is still running. See QUEUE_UID.
 ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 0;

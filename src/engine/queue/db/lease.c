@@ -3,10 +3,11 @@
  * not over come from one index, a lane's next step from another. */
 #include <inttypes.h>
 #include <string.h>
+#include <text/engine/queue/db/sql/active_operations.sql.h>
 
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum { ACTIVE_MAX = 64, LANES_MAX = 256 };
 
@@ -43,52 +44,52 @@ void dr_lease_fini(struct dr_lease *l)
     *l = (struct dr_lease){0};
 }
 
-static char *copy_text(sqlite3_stmt *st, int column, bool *is_short)
+static char *copy_text(struct queue_statement *st, int column, bool *is_short)
 {
-    if (sqlite3_column_type(st, column) == SQLITE_NULL) {
+    if (dr_q_is_null(st, column)) {
         return NULL;
     }
-    char *copy = dr_strdup(dr_sql_text(st, column));
+    char *copy = dr_strdup(dr_q_text(st, column));
     *is_short = *is_short || copy == NULL;
     return copy;
 }
 
 /* Fill a lease from a row of `load` below. */
-static enum dr_code fill_lease(sqlite3_stmt *st, const struct active_op *op, struct dr_lease *l,
-                               struct dr_err *err)
+static enum dr_code fill_lease(struct queue_statement *st, const struct active_op *op,
+                               struct dr_lease *l, struct dr_err *err)
 {
     bool is_short = false;
     struct dr_progress_mark *m = &l->mark;
     *l = (struct dr_lease){
         .op_id = op->id, .priority = op->priority, .give_up_s = (uint32_t)op->give_up_s};
-    l->step_id = sqlite3_column_int64(st, 0);
-    l->kind = (enum dr_step_kind)sqlite3_column_int(st, 1);
-    l->is_undo = sqlite3_column_int(st, 2) != 0;
-    l->needs_probe = sqlite3_column_int(st, 3) != 0;
-    l->tries = (uint32_t)sqlite3_column_int64(st, 4);
-    l->estimated = (uint64_t)sqlite3_column_int64(st, 5);
-    l->token = (uint64_t)sqlite3_column_int64(st, 6) + 1;
-    m->done = (uint64_t)sqlite3_column_int64(st, 7);
-    m->undone = (uint64_t)sqlite3_column_int64(st, 8);
-    m->conflicts = (uint64_t)sqlite3_column_int64(st, 9);
-    m->archive_bytes = (uint64_t)sqlite3_column_int64(st, 10);
-    m->archive_frames = (uint64_t)sqlite3_column_int64(st, 11);
-    m->undo_position = (uint64_t)sqlite3_column_int64(st, 12);
-    m->pass = (uint32_t)sqlite3_column_int64(st, 13);
-    m->cursor_len = (size_t)sqlite3_column_bytes(st, 14);
+    l->step_id = dr_q_number(st, 0);
+    l->kind = (enum dr_step_kind)dr_q_number(st, 1);
+    l->is_undo = dr_q_number(st, 2) != 0;
+    l->needs_probe = dr_q_number(st, 3) != 0;
+    l->tries = (uint32_t)dr_q_number(st, 4);
+    l->estimated = (uint64_t)dr_q_number(st, 5);
+    l->token = (uint64_t)dr_q_number(st, 6) + 1;
+    m->done = (uint64_t)dr_q_number(st, 7);
+    m->undone = (uint64_t)dr_q_number(st, 8);
+    m->conflicts = (uint64_t)dr_q_number(st, 9);
+    m->archive_bytes = (uint64_t)dr_q_number(st, 10);
+    m->archive_frames = (uint64_t)dr_q_number(st, 11);
+    m->undo_position = (uint64_t)dr_q_number(st, 12);
+    m->pass = (uint32_t)dr_q_number(st, 13);
+    m->cursor_len = dr_q_column(st, 14).len;
     if (m->cursor_len > 0) {
-        m->cursor = dr_memdup(sqlite3_column_blob(st, 14), m->cursor_len);
+        m->cursor = dr_memdup(dr_q_column(st, 14).data, m->cursor_len);
         is_short = m->cursor == NULL;
     }
     l->node = copy_text(st, 15, &is_short);
     l->query = copy_text(st, 16, &is_short);
     l->rollback_query = copy_text(st, 17, &is_short);
     l->cleanup = copy_text(st, 18, &is_short);
-    m->misfits = (uint64_t)sqlite3_column_int64(st, 23);
-    m->damaged = (uint64_t)sqlite3_column_int64(st, 24);
-    dr_copy_text(l->op_uid, sizeof l->op_uid, dr_sql_text(st, 25));
-    l->undo_round = (uint32_t)sqlite3_column_int64(st, 26);
-    l->has_new_url = sqlite3_column_int(st, 27) != 0;
+    m->misfits = (uint64_t)dr_q_number(st, 23);
+    m->damaged = (uint64_t)dr_q_number(st, 24);
+    dr_copy_text(l->op_uid, sizeof l->op_uid, dr_q_text(st, 25));
+    l->undo_round = (uint32_t)dr_q_number(st, 26);
+    l->has_new_url = dr_q_number(st, 27) != 0;
     dr_q_fill_origin(st, 28, &l->origin);
     l->store_url = dr_strdup(op->store_url);
     return is_short || l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -102,38 +103,33 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         "SELECT steps.id, steps.kind, is_undo, needs_probe, tries, estimated, lease_token, done,"
         " undone, conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node,"
         " query, rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " " QUEUE_UID ", undo_round, has_new_url OR store_url<>?, " QUEUE_ORIGIN
+        " " QUEUE_UID ", undo_round, has_new_url=1 OR store_url<>?, " QUEUE_ORIGIN
         " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = false;
     enum dr_code rc = dr_q_bind(c, &st, err, load, "si", op->store_url, step_id);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&c->sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
     }
     if (rc == DR_OK && !has_row) {
         rc = dr_fail(err, DR_INTERNAL, "step %" PRId64 " has gone", step_id);
     }
     if (rc == DR_OK) {
-        *from = (enum dr_step_status)sqlite3_column_int(st, 19);
-        *stage = (uint32_t)sqlite3_column_int64(st, 20);
+        *from = (enum dr_step_status)dr_q_number(st, 19);
+        *stage = (uint32_t)dr_q_number(st, 20);
         rc = fill_lease(st, op, l, err);
-        l->deaths = (uint32_t)sqlite3_column_int64(st, 21);
-        l->failing_since = sqlite3_column_int64(st, 22);
+        l->deaths = (uint32_t)dr_q_number(st, 21);
+        l->failing_since = dr_q_number(st, 22);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     return rc;
 }
 
 enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
                                 struct dr_lease *out, struct dr_err *err)
 {
-    static const char next[] =
-        "SELECT id FROM steps WHERE id>=max(?2 + 1, (SELECT first_step FROM operations WHERE "
-        "id=?1))"
-        " AND id<(SELECT first_step + steps FROM operations WHERE id=?1) AND kind=?3 AND touched"
-        " ORDER BY id LIMIT 1";
+    static const char next[] = "SELECT id FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2
+                               " AND kind=?3 AND touched=1 ORDER BY id LIMIT 1";
     struct active_op active = {.id = op->id};
     enum dr_step_status status = DR_S_CREATED;
     uint32_t stage = 0;
@@ -160,7 +156,8 @@ static enum dr_code record_cleanup(struct dr_queue *q, const struct dr_lease *l,
 {
     static const char add[] =
         "INSERT INTO cleanups(op_id, step_id, node, store_url, command) VALUES(?,?,?,?,?)"
-        " ON CONFLICT(step_id) DO UPDATE SET is_done=0, tries=0, last_error='' WHERE is_done=1";
+        " ON CONFLICT(step_id) DO UPDATE SET is_done=0, tries=0, last_error='' WHERE "
+        "cleanups.is_done=1";
     if (l->cleanup == NULL || l->is_undo) {
         return DR_OK;
     }
@@ -172,7 +169,7 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
                               int64_t step_id, struct dr_err *err)
 {
     static const char take[] =
-        "UPDATE steps SET status=1, lease_token=?, lease_owner=?, lease_until=?, touched=1,"
+        "UPDATE steps SET status={leased}, lease_token=?, lease_owner=?, lease_until=?, touched=1,"
         " next_attempt_at=?, updated_at=? WHERE id=?";
     static const char start[] =
         "UPDATE operations SET started_at=?, is_uid_used=1 WHERE id=? AND started_at=0";
@@ -183,6 +180,7 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
     int64_t until = w->now + w->rules->lease_ms;
     *l = (struct dr_lease){0}; /* the caller's may hold anything, and fini frees on failure */
     enum dr_code rc = load_step(&q->w, op, step_id, l, &from, &stage, err);
+    l->token = l->token > (uint64_t)q->token_floor ? l->token : (uint64_t)q->token_floor;
     if (rc == DR_OK && !dr_step_move(from, DR_ON_LEASE, l->is_undo, &to)) {
         rc = dr_fail(err, DR_INTERNAL, "step %" PRId64 " is %s and cannot be leased", step_id,
                      dr_step_status_name(from));
@@ -216,16 +214,16 @@ static enum dr_code next_of_lane(struct dr_queue *q, const struct lease_work *w,
                                  struct dr_err *err)
 {
     static const char unknown[] =
-        "SELECT id FROM steps WHERE status IN (1,2,3) AND status=3 AND next_attempt_at<=? AND"
-        " op_id=? AND node=? AND"
-        " is_undo=? AND stage=? LIMIT 1";
+        "SELECT id FROM steps WHERE " QUEUE_HELD " AND status={unknown} AND"
+        " next_attempt_at<=? AND op_id=? AND node=? AND is_undo=? AND stage=? LIMIT 1";
     static const char forward[] =
-        "SELECT id FROM steps WHERE op_id=? AND stage=? AND node=? AND status=0 AND ready=1"
+        "SELECT id FROM steps WHERE op_id=? AND stage=? AND node=? AND status={created} AND ready=1"
         " ORDER BY priority DESC, id LIMIT 1";
     static const char undo[] =
-        "SELECT id FROM steps s WHERE op_id=? AND stage=? AND node=? AND status=7 AND"
+        "SELECT id FROM steps s WHERE op_id=? AND stage=? AND node=? AND status={undoing} AND"
         " (rollback_wait_for_id=0 OR NOT EXISTS(SELECT 1 FROM steps b WHERE"
-        " b.id=s.rollback_wait_for_id AND b.status NOT IN (6,8))) ORDER BY id DESC LIMIT 1";
+        " b.id=s.rollback_wait_for_id AND b.status NOT IN ({cancelled},{undone}))) ORDER BY id "
+        "DESC LIMIT 1";
     enum dr_code rc = dr_q_int(&q->w, step_out, 0, err, unknown, "iisii", w->now, op->id, node,
                                (int64_t)op->is_undo, op->stage);
     if (rc == DR_OK && *step_out == 0) {
@@ -242,7 +240,7 @@ static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
 {
     /* Among equals, an operation with several threads gives one to a store that has none. */
     static const char sql[] =
-        "SELECT priority<? OR (priority=? AND c1>1 AND NOT ?) FROM operations WHERE id=?";
+        "SELECT priority<? OR (priority=? AND steps_leased>1 AND ?=0) FROM operations WHERE id=?";
     int64_t must_yield = 0;
     int64_t step_id = 0;
     bool is_same =
@@ -263,9 +261,8 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
                                     const char *node, struct dr_err *err)
 {
     static const char running[] =
-        "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE s.status IN (1,2,3)"
-        " AND s.status=1 AND"
-        " s.node=? AND o.store_url=?";
+        "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_HELD
+        " AND status={leased} AND node=? AND store_url=?";
     int64_t held = 0;
     int64_t limit = op->per_node > 0 ? op->per_node : (int64_t)w->rules->per_node_default;
     const struct dr_lease_rules *r = w->rules;
@@ -297,7 +294,7 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     static const char high[] =
         "SELECT max(stage) FROM stages WHERE op_id=? AND (undo_open>0 OR open>0)";
     static const char lanes[] = "SELECT node FROM lanes WHERE op_id=? ORDER BY node";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     enum dr_code rc = op->is_undo ? dr_q_int(&q->w, &op->stage, -1, err, high, "i", op->id)
                                   : dr_q_int(&q->w, &op->stage, -1, err, low, "i", op->id);
@@ -307,51 +304,51 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     rc = dr_q_bind(&q->w, &st, err, lanes, "i", op->id);
     while (rc == DR_OK && op->room > 0 && w->count < w->max) {
         char node[DR_NAME_BYTES];
-        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
-        dr_copy_text(node, sizeof node, dr_sql_text(st, 0));
+        dr_copy_text(node, sizeof node, dr_q_text(st, 0));
         rc = lease_from_lane(q, w, op, node, err);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     return rc;
 }
 
 static enum dr_code find_active(struct dr_queue *q, unsigned skip, struct active_op *op,
                                 unsigned *count_out, struct dr_err *err)
 {
-    static const char active[] =
-        "SELECT id, wish, priority, per_node, store_url, lanes, c1, give_up_s,"
-        " store_url IN (SELECT store_url FROM operations WHERE ended_at=0 AND c1>0) AS is_busy"
-        " FROM operations WHERE ended_at=0 AND ((wish=1 AND c0+c3>0) OR (wish=4 AND c7+c3>0))"
-        " ORDER BY priority DESC, is_busy, id LIMIT 64 OFFSET ?";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, active, "i", (int64_t)skip);
+    enum dr_code rc =
+        dr_q_bind(&q->w, &st, err, active_operations_sql, "ii", (int64_t)q->owner, (int64_t)skip);
     while (rc == DR_OK && *count_out < ACTIVE_MAX) {
-        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         struct active_op *o = &op[(*count_out)++];
-        o->id = sqlite3_column_int64(st, 0);
-        o->is_undo = sqlite3_column_int(st, 1) == DR_WISH_ROLLBACK;
-        o->priority = sqlite3_column_int(st, 2);
-        o->per_node = sqlite3_column_int64(st, 3);
-        dr_copy_text(o->store_url, sizeof o->store_url, dr_sql_text(st, 4));
-        int64_t lanes = sqlite3_column_int64(st, 5);
-        o->give_up_s = sqlite3_column_int64(st, 7);
-        o->is_store_busy = sqlite3_column_int(st, 8) != 0;
-        o->room = lanes > 0 ? lanes - sqlite3_column_int64(st, 6) : INT64_MAX;
+        o->id = dr_q_number(st, 0);
+        o->is_undo = dr_q_number(st, 1) == DR_WISH_ROLLBACK;
+        o->priority = (int32_t)dr_q_number(st, 2);
+        o->per_node = dr_q_number(st, 3);
+        dr_copy_text(o->store_url, sizeof o->store_url, dr_q_text(st, 4));
+        int64_t lanes = dr_q_number(st, 5);
+        o->give_up_s = dr_q_number(st, 7);
+        o->is_store_busy = dr_q_number(st, 8) != 0;
+        o->room = lanes > 0 ? lanes - dr_q_number(st, 6) : INT64_MAX;
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     return rc;
+}
+
+static void drop_leases(struct lease_work *w)
+{
+    for (uint32_t i = 0; w->lease != NULL && i < w->count; i++) {
+        dr_lease_fini(&w->lease[i]);
+    }
+    w->count = 0;
 }
 
 static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -359,7 +356,8 @@ static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct 
     struct lease_work *w = job->arg;
     struct active_op *op = dr_malloc(ACTIVE_MAX * sizeof *op);
     unsigned count = ACTIVE_MAX;
-    w->now = dr_wall_now();
+    drop_leases(w);
+    w->now = dr_queue_now(q);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : DR_OK;
     /* Page by page: many operations that are blocked must not hide one that can go. */
     for (unsigned skip = 0; rc == DR_OK && count == ACTIVE_MAX && w->count < w->max;
@@ -392,9 +390,7 @@ enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_rules *rul
     dr_mono_ms begin = dr_mono_now(); /* before the commit: never longer than the stored lease */
     enum dr_code rc = dr_q_commit(q, run_lease, &w, err);
     if (rc != DR_OK) {
-        for (uint32_t i = 0; i < w.count; i++) {
-            dr_lease_fini(&lease[i]);
-        }
+        drop_leases(&w);
         return rc;
     }
     for (uint32_t i = 0; i < w.count; i++) {

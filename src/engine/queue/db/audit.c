@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 /* As stored in audit.event. */
 static const char *const event_names[] = {
@@ -31,8 +31,9 @@ static enum dr_code insert_line(struct dr_queue *q, const struct audit_work *w, 
     static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark)"
                               " VALUES(?,?,?,?,?,?,?,?)";
     const struct dr_audit_event *e = &w->event;
-    return dr_q_run(&q->w, err, sql, "iisssiis", w->op_id, dr_wall_now(), or_empty(w->by), w->what,
-                    event_names[e->type], e->step_id, (int64_t)e->items, or_empty(e->mark));
+    return dr_q_run(&q->w, err, sql, "iisssiis", w->op_id, dr_queue_now(q), or_empty(w->by),
+                    w->what, event_names[e->type], e->step_id, (int64_t)e->items,
+                    or_empty(e->mark));
 }
 
 enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
@@ -69,10 +70,8 @@ enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
     static const char sql[] =
         "SELECT count(*) FROM audit WHERE op_id=? AND event=? AND step_id=? AND mark=?";
     int64_t count = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, sql, "isis", op_id, event_names[event->type],
                                event->step_id, or_empty(event->mark));
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *count_out = (uint64_t)count;
     return rc;
 }
@@ -82,26 +81,24 @@ enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, s
 {
     static const char sql[] = "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND"
                               " (?2=0 OR op_id=?2) ORDER BY id LIMIT ?3";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", after, op_id, (int64_t)max);
     while (rc == DR_OK && *count_out < max) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         struct dr_audit *r = &a[(*count_out)++];
-        r->id = sqlite3_column_int64(st, 0);
-        r->op_id = sqlite3_column_int64(st, 1);
-        r->at = sqlite3_column_int64(st, 2);
-        dr_copy_text(r->by, sizeof r->by, dr_sql_text(st, 3));
-        dr_copy_text(r->what, sizeof r->what, dr_sql_text(st, 4));
+        r->id = dr_q_number(st, 0);
+        r->op_id = dr_q_number(st, 1);
+        r->at = dr_q_number(st, 2);
+        dr_copy_text(r->by, sizeof r->by, dr_q_text(st, 3));
+        dr_copy_text(r->what, sizeof r->what, dr_q_text(st, 4));
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }
@@ -126,10 +123,8 @@ enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_ou
         "SELECT sum(items) FROM audit WHERE id IN"
         " (SELECT max(id) FROM audit WHERE op_id=? AND event=? GROUP BY step_id)";
     int64_t items = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc =
         dr_q_int(&q->r, &items, 0, err, sql, "is", op_id, event_names[DR_AUDIT_LATE_ITEMS]);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *items_out = (uint64_t)items;
     return rc;
 }

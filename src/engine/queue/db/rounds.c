@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 #include "obs/log.h"
 
 enum { RECHECKS_MAX = 8, CONDITION_BYTES = 64 };
@@ -17,9 +17,9 @@ static enum dr_code find_first_repeated(struct queue_conn *c, int64_t op_id, int
                                         struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND kind=?2 AND is_undo AND"
+        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND kind=?2 AND is_undo=1 AND"
         " id>(SELECT rollback_to FROM operations WHERE id=?1) AND"
-        " (SELECT NOT irreversible AND NOT archive_expired FROM operations WHERE id=?1)";
+        " (SELECT irreversible=0 AND archive_expired=0 FROM operations WHERE id=?1)";
     return dr_q_int(c, step_out, 0, err, sql, "ii", op_id, (int64_t)DR_STEP_ERASE);
 }
 
@@ -27,9 +27,7 @@ enum dr_code dr_queue_can_repeat(struct dr_queue *q, int64_t op_id, bool *can_ou
                                  struct dr_err *err)
 {
     int64_t step = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = find_first_repeated(&q->r, op_id, &step, err);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *can_out = step > 0;
     return rc;
 }
@@ -46,7 +44,7 @@ static enum dr_code repeat_steps(struct dr_queue *q, int64_t op_id, int64_t firs
     enum dr_code rc = DR_OK;
     (void)snprintf(condition, sizeof condition, "AND id>=%" PRId64, first);
     for (size_t i = 0; rc == DR_OK && i < sizeof ended / sizeof ended[0]; i++) {
-        rc = dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, err);
+        rc = dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, NULL, err);
     }
     return rc == DR_OK ? dr_q_run(&q->w, err, totals, "i", op_id) : rc;
 }
@@ -55,7 +53,7 @@ enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
                              struct dr_err *err)
 {
     static const char next[] = "UPDATE operations SET undo_round=undo_round+?2, is_recheck_due=0,"
-                               " rechecks=iif(?3, rechecks+1, 0) WHERE id=?1";
+                               " rechecks=CASE WHEN ?3=1 THEN rechecks+1 ELSE 0 END WHERE id=?1";
     static const char forget[] = "UPDATE lanes SET history='' WHERE op_id=?";
     int64_t first = 0;
     enum dr_code rc = find_first_repeated(&q->w, op_id, &first, err);
@@ -67,7 +65,7 @@ enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
         rc = repeat_steps(q, op_id, first, err);
     }
     if (rc == DR_OK) {
-        rc = dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", err);
+        rc = dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", NULL, err);
     }
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, forget, "i", op_id);
@@ -143,34 +141,28 @@ enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char
     if (history[0] == '\0') {
         return DR_OK;
     }
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &is_known, 0, err, known, "iss", op_id, node, history);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     return rc != DR_OK || is_known != 0 ? rc : dr_q_commit(q, run_history, &w, err);
 }
 
 enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
                                          char node[DR_NAME_BYTES], struct dr_err *err)
 {
-    /* The status is written out, because only then does SQLite use the partial index. */
-    _Static_assert(DR_S_UNDOING == 7, "the index steps_undo");
     static const char sql[] =
         "SELECT node FROM lanes WHERE op_id=?1 AND node>?2 AND history<>'' AND NOT EXISTS(SELECT 1"
-        " FROM steps WHERE op_id=?1 AND status=7 AND kind=?3) ORDER BY node LIMIT 1";
+        " FROM steps WHERE op_id=?1 AND status={undoing} AND kind=?3) ORDER BY node LIMIT 1";
     char found[DR_NAME_BYTES] = "";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = false;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "isi", op_id, node, (int64_t)DR_STEP_ERASE);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
     }
-    if (rc == DR_OK && has_row && sqlite3_column_bytes(st, 0) < DR_NAME_BYTES) {
-        dr_copy_text(found, sizeof found, dr_sql_text(st, 0));
+    if (rc == DR_OK && has_row && dr_q_column(st, 0).len < DR_NAME_BYTES) {
+        dr_copy_text(found, sizeof found, dr_q_text(st, 0));
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     memcpy(node, found, sizeof found);
     return rc;
@@ -182,9 +174,9 @@ enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
 static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
                             struct dr_err *err)
 {
-    static const char due[] =
-        "UPDATE operations SET is_recheck_due=1 WHERE id=?1 AND is_rolling_back AND ended_at=0 AND"
-        " (SELECT undo_fit IS NOT ?2 FROM texts WHERE op_id=?1)";
+    static const char due[] = "UPDATE operations SET is_recheck_due=1 WHERE id=?1 AND "
+                              "is_rolling_back=1 AND ended_at=0 AND"
+                              " (SELECT undo_fit IS DISTINCT FROM ?2 FROM texts WHERE op_id=?1)";
     static const char set[] = "UPDATE texts SET undo_fit=?2 WHERE op_id=?1";
     char what[DR_REASON_BYTES];
     enum dr_code rc = dr_q_run(&q->w, err, due, "is", op_id, w->fit_json);
@@ -242,24 +234,22 @@ enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_un
 {
     static const char sql[] =
         "SELECT undo_fit, store_identity, store_hosts FROM texts WHERE op_id=?";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = false;
     *out = (struct dr_undo_facts){0};
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
     }
     if (rc == DR_OK && has_row) {
-        const char *fit = dr_sql_text(st, 0);
-        dr_copy_text(out->store.database, sizeof out->store.database, dr_sql_text(st, 1));
-        dr_copy_text(out->store.hosts, sizeof out->store.hosts, dr_sql_text(st, 2));
+        const char *fit = dr_q_text(st, 0);
+        dr_copy_text(out->store.database, sizeof out->store.database, dr_q_text(st, 1));
+        dr_copy_text(out->store.hosts, sizeof out->store.hosts, dr_q_text(st, 2));
         rc = fit[0] == '\0' ? DR_OK
                             : dr_json_parse("rollback options", fit, strlen(fit), &out->fit, err);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }

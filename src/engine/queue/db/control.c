@@ -7,7 +7,7 @@
 
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 struct wish_work {
     int64_t op_id;
@@ -52,9 +52,9 @@ static enum dr_code check_run(const struct dr_op *op, struct dr_err *err)
 /* The first step without a rollback command that has begun. */
 static enum dr_code name_no_return(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    static const char sql[] = "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1
-                              " AND rollback_query IS NULL AND (status"
-                              " NOT IN (0,6) OR touched)";
+    static const char sql[] =
+        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND rollback_query IS NULL AND"
+        " (status NOT IN ({created},{cancelled}) OR touched=1)";
     int64_t step = 0;
     enum dr_code rc = dr_q_int(&q->w, &step, 0, err, sql, "i", op->id);
     return rc != DR_OK
@@ -72,11 +72,12 @@ static enum dr_code name_no_return(struct dr_queue *q, const struct dr_op *op, s
 enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     static const char final[] =
-        "SELECT count(*) FROM steps WHERE op_id=? AND rollback_query IS NULL"
-        " AND status NOT IN (?,?)";
-    static const char undoable[] =
-        "SELECT count(*) FROM steps WHERE op_id=? AND status=? AND rollback_query IS NOT NULL AND"
-        " iif(json_valid(rollback_query), json_type(rollback_query, '$.do'), NULL) IS NULL";
+        "SELECT count(*) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND rollback_query IS NULL"
+        " AND status NOT IN ({created},{cancelled})";
+    static const char undoable[] = "SELECT count(*) FROM steps WHERE " QUEUE_STEPS_OF_1
+                                   " AND status={processed} AND rollback_query IS NOT NULL AND"
+                                   " CASE WHEN json_valid(rollback_query) THEN "
+                                   "json_extract(rollback_query, '$.do') END IS NULL";
     int64_t begun = 0;
     int64_t done = 0;
     if (op->is_past_no_return) {
@@ -85,10 +86,9 @@ enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struc
     if (!op->is_irreversible) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &begun, 0, err, final, "iii", op->id, (int64_t)DR_S_CREATED,
-                               (int64_t)DR_S_CANCELLED);
+    enum dr_code rc = dr_q_int(&q->w, &begun, 0, err, final, "i", op->id);
     if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &done, 0, err, undoable, "ii", op->id, (int64_t)DR_S_PROCESSED);
+        rc = dr_q_int(&q->w, &done, 0, err, undoable, "i", op->id);
     }
     if (rc == DR_OK && (begun > 0 || done == 0)) {
         rc = refuse(op, "is irreversible: nothing was archived", err);
@@ -149,8 +149,9 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
     static const char set[] =
         "UPDATE operations SET wish=?, wish_by=?, wish_reason=?, is_rolling_back=?, waiting='',"
-        " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1=4 THEN 0 ELSE ended_at END,"
-        " wanted_since=CASE WHEN ?1=1 THEN ? ELSE wanted_since END WHERE id=?";
+        " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1={wish_rollback} THEN 0 ELSE "
+        "ended_at END,"
+        " wanted_since=CASE WHEN ?1={wish_run} THEN ? ELSE wanted_since END WHERE id=?";
     const struct wish_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
@@ -186,7 +187,7 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
         rc = dr_q_run(&q->w, err, set, "issisii", (int64_t)wish, w->by == NULL ? "" : w->by,
                       w->reason == NULL ? "" : w->reason,
                       (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
-                      dr_cause_name(w->limit), (int64_t)dr_wall_now(), w->op_id);
+                      dr_cause_name(w->limit), (int64_t)dr_queue_now(q), w->op_id);
     }
     if (rc == DR_OK) {
         rc = dr_q_settle(q, w->op_id, wish, err);
@@ -314,9 +315,10 @@ static enum dr_code run_tune(struct dr_queue *q, struct queue_job *job, struct d
     static const char texts[] = "UPDATE texts SET tuning_json=? WHERE op_id=?";
     const struct tune_work *w = job->arg;
     char what[DR_REASON_BYTES];
-    enum dr_code rc =
-        dr_q_run(&q->w, err, set, "iiii", w->priority, w->per_node, w->lanes, w->op_id);
-    if (rc == DR_OK && sqlite3_changes(q->w.sql.db) == 0) {
+    uint64_t changed = 0;
+    enum dr_code rc = dr_q_change(&q->w, &changed, err, set, "iiii", w->priority, w->per_node,
+                                  w->lanes, w->op_id);
+    if (rc == DR_OK && changed == 0) {
         return dr_fail(err, DR_NOT_FOUND, "there is no operation %" PRId64, w->op_id);
     }
     if (rc == DR_OK) {

@@ -4,10 +4,11 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
+#include <text/engine/queue/db/sql/note_scan.sql.h>
 
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum { SWEEP_MAX = 256 };
 
@@ -40,24 +41,24 @@ struct held {
 static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struct held *h,
                             struct dr_err *err)
 {
-    static const char sql[] = "SELECT stage, done, undone, conflicts, misfits, damaged FROM steps"
-                              " WHERE id=? AND status=1 AND lease_token=?";
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, sql, "ii", w->step_id, (int64_t)w->token);
+    static const char sql[] =
+        "SELECT stage, done, undone, conflicts, misfits, damaged FROM steps s WHERE id=? AND"
+        " status={leased} AND lease_token=? AND (SELECT owner FROM operations WHERE id=s.op_id)=?";
+    struct queue_statement *st = NULL;
+    enum dr_code rc =
+        dr_q_bind(&q->w, &st, err, sql, "iii", w->step_id, (int64_t)w->token, (int64_t)q->owner);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&q->w.sql, st, &h->is_held, err);
+        rc = dr_q_step(st, &h->is_held, err);
     }
     if (rc == DR_OK && h->is_held) {
-        h->stage = (uint32_t)sqlite3_column_int64(st, 0);
-        h->done = sqlite3_column_int64(st, 1);
-        h->undone = sqlite3_column_int64(st, 2);
-        h->conflicts = sqlite3_column_int64(st, 3);
-        h->misfits = sqlite3_column_int64(st, 4);
-        h->damaged = sqlite3_column_int64(st, 5);
+        h->stage = (uint32_t)dr_q_number(st, 0);
+        h->done = dr_q_number(st, 1);
+        h->undone = dr_q_number(st, 2);
+        h->conflicts = dr_q_number(st, 3);
+        h->misfits = dr_q_number(st, 4);
+        h->damaged = dr_q_number(st, 5);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     if (rc == DR_OK && !h->is_held) {
         rc = dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
                      w->step_id);
@@ -102,7 +103,7 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
 static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w,
                                    struct dr_err *err)
 {
-    static const char op[] = "UPDATE operations SET items_estimated=max(0, items_estimated+?-"
+    static const char op[] = "UPDATE operations SET items_estimated=greatest(0, items_estimated+?-"
                              "(SELECT estimated FROM steps WHERE id=?)) WHERE id=?";
     static const char step[] = "UPDATE steps SET estimated=? WHERE id=?";
     const int64_t expected = (int64_t)w->mark.expected;
@@ -112,13 +113,8 @@ static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w
 
 static enum dr_code store_scan(struct dr_queue *q, const struct mark_work *w, struct dr_err *err)
 {
-    static const char sql[] =
-        "INSERT INTO scans SELECT op_id, node, id, ?2, 1, ?3/1e9, ?4 FROM steps WHERE id=?1"
-        " ON CONFLICT DO UPDATE SET step_id=?1, pass=?2, left_ms=?4,"
-        " rest_before=iif(step_id=?1 AND pass=?2, rest_before, rest),"
-        " rest=iif(step_id=?1 AND pass=?2, rest_before, rest)*excluded.rest";
     const struct dr_scan_mark *m = &w->mark.scan;
-    return dr_q_run(&q->w, err, sql, "iiii", w->step_id, (int64_t)m->pass,
+    return dr_q_run(&q->w, err, note_scan_sql, "iiii", w->step_id, (int64_t)m->pass,
                     (int64_t)((1 - m->share) * 1e9), (int64_t)m->left_ms);
 }
 
@@ -160,10 +156,10 @@ static enum dr_code store_status(struct dr_queue *q, const struct mark_work *w,
 {
     static const char sql[] =
         "UPDATE steps SET status=?, is_undo=?, needs_probe=?, tries=?, next_attempt_at=?,"
-        " lease_owner='', duration_ms=duration_ms+?, last_error=ifnull(?, last_error),"
+        " lease_owner='', duration_ms=duration_ms+?, last_error=coalesce(?, last_error),"
         " updated_at=?8, failing_since=CASE ?9 WHEN 1 THEN 0 WHEN 2 THEN (CASE WHEN failing_since=0"
         " THEN ?8 ELSE failing_since END) ELSE failing_since END,"
-        " last_error_code=iif(?7 IS NULL, last_error_code, ?11) WHERE id=?10";
+        " last_error_code=CASE WHEN ?7 IS NULL THEN last_error_code ELSE ?11 END WHERE id=?10";
     bool has_turned = is_undo != w->is_undo; /* undo begins with a clean slate */
     bool needs_probe = !has_turned && w->outcome != DR_OUT_DONE &&
                        (w->needs_probe || w->outcome == DR_OUT_UNKNOWN);
@@ -229,7 +225,7 @@ static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct d
 {
     struct mark_work *w = (struct mark_work *)job;
     struct held h = {0};
-    dr_wall_ms now = dr_wall_now();
+    dr_wall_ms now = dr_queue_now(q);
     enum dr_code rc = look_up(q, w, &h, err);
     if (rc == DR_OK) {
         rc = store_mark(q, w, &h, now, err);
@@ -325,9 +321,10 @@ enum dr_code dr_queue_save(struct dr_queue *q, struct dr_lease *l, uint32_t leas
 enum dr_code dr_queue_finish(struct dr_queue *q, struct dr_lease *l, const struct dr_finish *f,
                              bool is_durable, struct dr_err *err)
 {
+    const int64_t skew_ms = dr_queue_is_shared(q) ? dr_queue_now(q) - dr_wall_now() : 0;
     struct mark_work w = {.is_finish = true,
                           .outcome = f->outcome,
-                          .next_attempt_at = f->next_attempt_at,
+                          .next_attempt_at = f->next_attempt_at + skew_ms,
                           .duration_ms = f->duration_ms,
                           .is_braked = f->is_braked,
                           .error = f->error,
@@ -348,11 +345,13 @@ struct renew_work {
 static enum dr_code run_renew(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] = "UPDATE steps SET lease_until=?1, next_attempt_at=?1 WHERE id=?2 AND"
-                              " status=1 AND lease_token=?3";
+                              " status={leased} AND lease_token=?3 AND (SELECT owner FROM "
+                              "operations WHERE id=steps.op_id)=?4";
     const struct renew_work *w = job->arg;
-    enum dr_code rc = dr_q_run(&q->w, err, sql, "iii", dr_wall_now() + w->lease_ms,
-                               w->lease->step_id, (int64_t)w->lease->token);
-    if (rc == DR_OK && sqlite3_changes(q->w.sql.db) == 0) {
+    uint64_t changed = 0;
+    enum dr_code rc = dr_q_change(&q->w, &changed, err, sql, "iiii", dr_queue_now(q) + w->lease_ms,
+                                  w->lease->step_id, (int64_t)w->lease->token, (int64_t)q->owner);
+    if (rc == DR_OK && changed == 0) {
         rc = dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
                      w->lease->step_id);
     }
@@ -374,6 +373,11 @@ enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lea
     return rc;
 }
 
+/* Steps of the owner ?2 whose lease or wait has ended by ?1. */
+#define DUE_STEPS                                                                                  \
+    " FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_HELD                            \
+    " AND status IN ({leased},{waiting}) AND next_attempt_at<=?1 AND owner=?2"
+
 struct sweep_row {
     int64_t id, op_id;
     enum dr_step_status status;
@@ -386,29 +390,26 @@ static enum dr_code find_due(struct dr_queue *q, dr_wall_ms now, struct sweep_ro
                              unsigned *count_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT s.id, s.op_id, s.status, s.is_undo, s.stage, " QUEUE_WISH_TO_FOLLOW(
-            "s.id") " FROM steps s JOIN operations o ON o.id=s.op_id WHERE s.status IN (1,2) AND "
-                    "s.next_attempt_at<=? LIMIT 256";
-    sqlite3_stmt *st = NULL;
+        "SELECT s.id, op_id, status, is_undo, stage, " QUEUE_WISH_TO_FOLLOW("s.id") DUE_STEPS
+        " LIMIT 256";
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, sql, "i", now);
+    enum dr_code rc = dr_q_bind(&q->w, &st, err, sql, "ii", now, (int64_t)q->owner);
     while (rc == DR_OK && *count_out < SWEEP_MAX) {
-        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         struct sweep_row *r = &row[(*count_out)++];
-        r->id = sqlite3_column_int64(st, 0);
-        r->op_id = sqlite3_column_int64(st, 1);
-        r->status = (enum dr_step_status)sqlite3_column_int(st, 2);
-        r->is_undo = sqlite3_column_int(st, 3) != 0;
-        r->stage = (uint32_t)sqlite3_column_int64(st, 4);
-        r->wish = (enum dr_wish)sqlite3_column_int(st, 5);
+        r->id = dr_q_number(st, 0);
+        r->op_id = dr_q_number(st, 1);
+        r->status = (enum dr_step_status)dr_q_number(st, 2);
+        r->is_undo = dr_q_number(st, 3) != 0;
+        r->stage = (uint32_t)dr_q_number(st, 4);
+        r->wish = (enum dr_wish)dr_q_number(st, 5);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     return rc;
 }
 
@@ -443,7 +444,7 @@ static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct 
     uint64_t *moved = job->arg;
     struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
     unsigned count = 0;
-    dr_wall_ms now = dr_wall_now();
+    dr_wall_ms now = dr_queue_now(q);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : find_due(q, now, row, &count, err);
     for (unsigned i = 0; rc == DR_OK && i < count; i++) {
         rc = sweep_one(q, &row[i], now, err);
@@ -458,14 +459,11 @@ static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct 
 
 enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, struct dr_err *err)
 {
-    static const char due[] =
-        "SELECT count(*) FROM steps WHERE status IN (1,2,3) AND status IN (1,2) AND"
-        " next_attempt_at<=?";
+    static const char due[] = "SELECT count(*)" DUE_STEPS;
     int64_t count = 0;
     *moved_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, &count, 0, err, due, "i", dr_wall_now());
-    (void)pthread_mutex_unlock(&q->r_mutex);
+    enum dr_code rc =
+        dr_q_int(&q->r, &count, 0, err, due, "ii", dr_queue_now(q), (int64_t)q->owner);
     if (rc != DR_OK || count == 0) {
         return rc;
     }

@@ -7,7 +7,7 @@
 
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum { FAILURES_KEPT_MS = 7 * 24 * 3600 * 1000 };
 
@@ -19,11 +19,12 @@ enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_s
      * own rollback_to may be over by now, when there was nothing to undo. */
     static const char add[] =
         "INSERT INTO rollbacks(op_id, trigger, by, reason, to_step, started_at, steps,"
-        " undone_before, is_cleanup) SELECT id, ?2, ?3, ?4, ?6, ?5, c7 + c1, c8, ?7"
+        " undone_before, is_cleanup) SELECT id, ?2, ?3, ?4, ?6, ?5, steps_undoing + steps_leased, "
+        "steps_undone, ?7"
         " FROM operations WHERE id=?1";
     return dr_q_run(&q->w, err, add, "isssiii", op_id,
                     trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == NULL ? "" : by,
-                    reason == NULL ? "" : reason, dr_wall_now(), to_step,
+                    reason == NULL ? "" : reason, dr_queue_now(q), to_step,
                     (int64_t)(trigger == QUEUE_BY_CLEANUP));
 }
 
@@ -32,17 +33,17 @@ enum dr_code dr_q_rollback_worked(struct dr_queue *q, int64_t op_id, uint64_t ms
 {
     static const char sql[] =
         "UPDATE rollbacks SET worked_ms=worked_ms+?2, first_error=CASE WHEN first_error='' THEN"
-        " ifnull(?3,'') ELSE first_error END WHERE op_id=?1 AND ended_at=0";
+        " coalesce(?3,'') ELSE first_error END WHERE op_id=?1 AND ended_at=0";
     return dr_q_run(&q->w, err, sql, "iis", op_id, (int64_t)ms, error);
 }
 
 enum dr_code dr_q_rollback_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char sql[] =
-        "UPDATE rollbacks SET ended_at=?2, undone=(SELECT c8 FROM operations WHERE id=?1) -"
-        " undone_before, is_incomplete=(SELECT items_misfit+items_damaged>0 FROM operations WHERE"
-        " id=?1) WHERE op_id=?1 AND ended_at=0";
-    return dr_q_run(&q->w, err, sql, "ii", op_id, dr_wall_now());
+        "UPDATE rollbacks SET ended_at=?2, undone=(SELECT steps_undone FROM operations WHERE id=?1)"
+        " - undone_before, is_incomplete=(SELECT least(items_misfit+items_damaged, 1)"
+        " FROM operations WHERE id=?1) WHERE op_id=?1 AND ended_at=0";
+    return dr_q_run(&q->w, err, sql, "ii", op_id, dr_queue_now(q));
 }
 
 bool dr_q_must_turn_back(const struct dr_op *op)
@@ -54,9 +55,9 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
                             enum queue_trigger trigger, const char *by, const char *reason,
                             struct dr_err *err)
 {
-    static const char set[] =
-        "UPDATE operations SET wish=4, wish_by=?, wish_reason=?, is_rolling_back=1, rollback_to=?,"
-        " waiting='', waiting_cause='', ended_at=0 WHERE id=?";
+    static const char set[] = "UPDATE operations SET wish={wish_rollback}, wish_by=?, "
+                              "wish_reason=?, is_rolling_back=1, rollback_to=?,"
+                              " waiting='', waiting_cause='', ended_at=0 WHERE id=?";
     char what[DR_REASON_BYTES];
     enum dr_code rc = dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by,
                                reason == NULL ? "" : reason, to_step, op_id);
@@ -67,7 +68,8 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
         rc = dr_q_rollback_begin(q, op_id, to_step, trigger, by, reason, err);
     }
     if (rc == DR_OK) { /* nothing may be left to undo at all: then it has ended already */
-        static const char over[] = "SELECT wish<>4 OR ended_at>0 FROM operations WHERE id=?";
+        static const char over[] =
+            "SELECT wish<>{wish_rollback} OR ended_at>0 FROM operations WHERE id=?";
         int64_t is_over = 0;
         rc = dr_q_int(&q->w, &is_over, 0, err, over, "i", op_id);
         if (rc == DR_OK && is_over != 0) {
@@ -85,7 +87,7 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
     static const char add[] = "INSERT INTO failures(op_id, step_id, at, is_undo) VALUES(?,?,?,?)";
     static const char forget[] = "DELETE FROM failures WHERE at<?";
     char reason[DR_REASON_BYTES];
-    dr_wall_ms now = dr_wall_now();
+    dr_wall_ms now = dr_queue_now(q);
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc =
         op == NULL ? dr_fail_nomem(err)
@@ -115,8 +117,9 @@ static enum dr_code check_part(struct dr_queue *q, const struct dr_op *op, int64
 {
     static const char mine[] = "SELECT count(*) FROM steps WHERE id=?2 AND " QUEUE_STEPS_OF_1;
     static const char crossing[] =
-        "SELECT a.id FROM steps a WHERE a.op_id=?1 AND a.id<=?2 AND a.status=5 AND a.stage>(SELECT"
-        " min(b.stage) FROM steps b WHERE b.op_id=?1 AND b.id>?2 AND b.touched) LIMIT 1";
+        "SELECT id FROM steps WHERE " QUEUE_STEPS_OF_1 " AND id<=?2 AND status={processed} AND"
+        " stage>(SELECT min(stage) FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2
+        " AND touched=1) ORDER BY id LIMIT 1";
     int64_t found = 0;
     if (op->status == DR_O_PLANNED || op->status == DR_O_ROLLED_BACK) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is %s: there is nothing to undo",
@@ -169,24 +172,24 @@ enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id
 /* --- reading the history -----------------------------------------------------------------------
  */
 
-static void fill_run(sqlite3_stmt *st, struct dr_rollback_run *r)
+static void fill_run(struct queue_statement *st, struct dr_rollback_run *r)
 {
-    *r = (struct dr_rollback_run){.id = sqlite3_column_int64(st, 0),
-                                  .op_id = sqlite3_column_int64(st, 1),
-                                  .to_step = sqlite3_column_int64(st, 5),
-                                  .started_at = sqlite3_column_int64(st, 6),
-                                  .ended_at = sqlite3_column_int64(st, 7),
-                                  .steps = (uint64_t)sqlite3_column_int64(st, 8),
-                                  .undone = (uint64_t)sqlite3_column_int64(st, 9),
-                                  .worked_ms = (uint64_t)sqlite3_column_int64(st, 10)};
-    dr_copy_text(r->trigger, sizeof r->trigger, dr_sql_text(st, 2));
-    dr_copy_text(r->by, sizeof r->by, dr_sql_text(st, 3));
-    dr_copy_text(r->reason, sizeof r->reason, dr_sql_text(st, 4));
-    dr_copy_text(r->first_error, sizeof r->first_error, dr_sql_text(st, 11));
-    r->failed = (uint64_t)sqlite3_column_int64(st, 12);
-    r->is_cleanup = sqlite3_column_int(st, 14) != 0;
-    bool is_incomplete = sqlite3_column_int(st, 15) != 0;
-    bool is_known = sqlite3_column_int(st, 13) != 0;
+    *r = (struct dr_rollback_run){.id = dr_q_number(st, 0),
+                                  .op_id = dr_q_number(st, 1),
+                                  .to_step = dr_q_number(st, 5),
+                                  .started_at = dr_q_number(st, 6),
+                                  .ended_at = dr_q_number(st, 7),
+                                  .steps = (uint64_t)dr_q_number(st, 8),
+                                  .undone = (uint64_t)dr_q_number(st, 9),
+                                  .worked_ms = (uint64_t)dr_q_number(st, 10)};
+    dr_copy_text(r->trigger, sizeof r->trigger, dr_q_text(st, 2));
+    dr_copy_text(r->by, sizeof r->by, dr_q_text(st, 3));
+    dr_copy_text(r->reason, sizeof r->reason, dr_q_text(st, 4));
+    dr_copy_text(r->first_error, sizeof r->first_error, dr_q_text(st, 11));
+    r->failed = (uint64_t)dr_q_number(st, 12);
+    r->is_cleanup = dr_q_number(st, 14) != 0;
+    bool is_incomplete = dr_q_number(st, 15) != 0;
+    bool is_known = dr_q_number(st, 13) != 0;
     dr_copy_text(r->result, sizeof r->result,
                  is_incomplete     ? "blocked"
                  : r->ended_at > 0 ? "done"
@@ -201,26 +204,26 @@ enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t befor
 {
     static const char sql[] =
         "SELECT r.id, r.op_id, r.trigger, r.by, r.reason, r.to_step, r.started_at, r.ended_at,"
-        " r.steps, CASE WHEN r.ended_at>0 THEN r.undone ELSE ifnull(o.c8 - r.undone_before, 0) END,"
-        " r.worked_ms, r.first_error, CASE WHEN r.ended_at>0 THEN 0 ELSE ifnull(o.c9, 0) END,"
+        " r.steps, CASE WHEN r.ended_at>0 THEN r.undone ELSE coalesce(o.steps_undone - "
+        "r.undone_before, 0) END,"
+        " r.worked_ms, r.first_error, CASE WHEN r.ended_at>0 THEN 0 ELSE "
+        "coalesce(o.steps_undo_failed, 0) END,"
         " o.id IS NOT NULL, r.is_cleanup, r.is_incomplete"
         " FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id"
         " WHERE (?1=0 OR r.op_id=?1) AND (?2=0 OR r.id<?2) ORDER BY r.id DESC LIMIT ?3";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, before, (int64_t)max);
     while (rc == DR_OK && *count_out < max) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
             break;
         }
         fill_run(st, &run[(*count_out)++]);
     }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }

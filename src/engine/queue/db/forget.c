@@ -3,7 +3,7 @@
  * are gone, and workers that were last seen long ago. */
 #include <string.h>
 
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum { SLICE_ROWS = 10000 };
 
@@ -36,18 +36,15 @@ struct forget_work {
 static enum dr_code run_forget(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct forget_work *w = job->arg;
-    enum dr_code rc = dr_q_run(&q->w, err, w->remove, "ii", w->before, (int64_t)SLICE_ROWS);
-    w->removed = rc == DR_OK ? (uint64_t)sqlite3_changes64(q->w.sql.db) : 0;
-    return rc;
+    w->removed = 0;
+    return dr_q_change(&q->w, &w->removed, err, w->remove, "ii", w->before, (int64_t)SLICE_ROWS);
 }
 
 static enum dr_code count_trace(struct dr_queue *q, const struct trace *t, dr_wall_ms before,
                                 uint64_t *out, struct dr_err *err)
 {
     int64_t count = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, t->count, "i", before);
-    (void)pthread_mutex_unlock(&q->r_mutex);
     *out = (uint64_t)count;
     return rc;
 }

@@ -1,22 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The internals of the SQLite queue: connections, the committer's jobs, and the pieces they share.
+/* The internals of the queue: the committer's jobs, and the pieces they share.
  *
  * Two connections: `w` belongs to the committer thread alone, `r` is for reading, under r_mutex. */
-#ifndef DR_QUEUE_SQLITE_PRIVATE_H
-#define DR_QUEUE_SQLITE_PRIVATE_H
+#ifndef DR_QUEUE_DB_PRIVATE_H
+#define DR_QUEUE_DB_PRIVATE_H
 
 #include <pthread.h>
-#include <stdarg.h>
 
-#include "base/sql.h"
+#include "engine/queue/db/statement_private.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
 
 enum {
-    QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
-    QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
-    QUEUE_STATEMENTS_MAX = 160,
-    QUEUE_GROUP_MAX = 1024, /* jobs in one transaction */
     QUEUE_POSTED_MAX = 8192,
     QUEUE_LOST_MAX = 256,
     QUEUE_WAITS_MAX = 64,
@@ -26,18 +21,9 @@ enum {
 /* What began a rollback. */
 enum queue_trigger { QUEUE_BY_PERSON, QUEUE_BY_FAILURE, QUEUE_BY_CLEANUP };
 
-/* A connection with its prepared statements, found again by the address of their text. */
-struct queue_conn {
-    struct dr_sql sql;
-    unsigned count;
-    struct {
-        const char *text;
-        sqlite3_stmt *st;
-    } cached[QUEUE_STATEMENTS_MAX];
-};
-
 /* One piece of writing. run() is called by the committer inside a transaction; what it did is
- * taken back when it fails. Posted jobs are on the heap and freed by the committer. */
+ * taken back when it fails. After a lost connection it is called again, so it must set its results
+ * anew. Posted jobs are on the heap and freed by the committer. */
 struct queue_job {
     struct queue_job *next;
     enum dr_code (*run)(struct dr_queue *q, struct queue_job *job, struct dr_err *err);
@@ -45,6 +31,8 @@ struct queue_job {
     enum dr_code rc;
     bool is_done;
     bool is_posted;
+    bool is_quiet; /* set by run(): a mere sign of life, for which dr_queue_version need not change
+                    */
     int64_t step_id; /* posted: whose failure this would be */
     uint64_t token;
     struct dr_err err;
@@ -59,12 +47,20 @@ struct queue_lost { /* a posted write that failed, told at the lease's next call
 struct dr_queue {
     char installation[DR_UID_BYTES];
     char *dir;
+    char *state_url;                 /* NULL: not shared. May hold a password */
+    _Atomic int64_t clock_offset_ms; /* shared: the database's clock less dr_mono_now() */
+    /* Shared: set when a transaction begins. It rises above every earlier token and fencing number
+     * when the database may have lost commits; 0 until then. */
+    int64_t token_floor;
     char *db_path;
     char *lock_path;
+    /* It works on the operations of this owner: 0 in a data folder; shared: -1 until it has joined.
+     */
+    _Atomic int64_t owner;
     int owner_fd; /* -1: not the owner */
     struct queue_conn w;
     struct queue_conn r;
-    pthread_mutex_t r_mutex;
+    pthread_mutex_t r_mutex; /* recursive */
     pthread_t committer;
     bool has_committer;
     pthread_mutex_t mutex; /* all below */
@@ -82,20 +78,6 @@ struct dr_queue {
     } waits[QUEUE_WAITS_MAX];
     unsigned waits_next;
 };
-
-/* --- connection helpers ------------------------------------------------------------------------
- */
-DR_MUST enum dr_code dr_q_prepare(struct queue_conn *c, const char *sql, sqlite3_stmt **out,
-                                  struct dr_err *err);
-/* Bind by a format: i int64_t, s text or NULL, b data + size_t. The statement is left unstepped. */
-DR_MUST enum dr_code dr_q_bind(struct queue_conn *c, sqlite3_stmt **out, struct dr_err *err,
-                               const char *sql, const char *format, ...);
-DR_MUST enum dr_code dr_q_run(struct queue_conn *c, struct dr_err *err, const char *sql,
-                              const char *format, ...);
-/* First column of the first row; `absent` without a row or with NULL. */
-DR_MUST enum dr_code dr_q_int(struct queue_conn *c, int64_t *out, int64_t absent,
-                              struct dr_err *err, const char *sql, const char *format, ...);
-void dr_q_conn_close(struct queue_conn *c);
 
 /* --- the committer ------------------------------------------------------------------------------
  */
@@ -115,10 +97,13 @@ void dr_q_post(struct dr_queue *q, struct queue_job *job);
 DR_MUST enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
                                      enum dr_step_status from, bool from_undo,
                                      enum dr_step_status to, bool to_undo, struct dr_err *err);
-/* Move all steps of an operation with status `from` (and a condition, may be "") by one event. */
+/* Move all steps of an operation with status `from` (and a condition, may be "") by one event.
+ * Adds their number to *moved, unless that is NULL. */
 DR_MUST enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_step_status from,
                                    enum dr_step_event on, bool is_undo, const char *condition,
-                                   struct dr_err *err);
+                                   uint64_t *moved, struct dr_err *err);
+/* Makes the operation's leased steps unknown, because their holder is gone. */
+DR_MUST enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Applies the wish to the steps that are not leased (cancel, undo). */
 DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                  struct dr_err *err);
@@ -150,7 +135,8 @@ DR_MUST enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *o
                                        struct dr_err *err);
 DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
                                 struct dr_err *err);
-DR_MUST enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err *err);
+/* schema.c: the script that turns `version` into the next. */
+const char *dr_q_migration(int64_t version);
 /* An operation row of `c`; DR_NOT_FOUND. */
 DR_MUST enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out,
                                   struct dr_err *err);
@@ -159,23 +145,36 @@ DR_MUST enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *ca
 
 /* An operation that a daemon of 0.2 has started has archives of format 1, which cannot name a uid.
  * So it counts as one without. */
-#define QUEUE_UID "iif(started_at>0 AND NOT is_uid_used, '', uid)"
-#define QUEUE_ORIGIN "origin_installation, origin_op, step_shift"
+#define QUEUE_UID "CASE WHEN started_at>0 AND is_uid_used=0 THEN '' ELSE uid END"
+#define QUEUE_ORIGIN "origin_installation, origin_op, step_shift, archive_url"
 /* Reads those columns, which begin at `column`. */
-void dr_q_fill_origin(sqlite3_stmt *st, int column, struct dr_origin *out);
+void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *out);
 /* All steps of the operation ?1, as a range of the primary key. */
 #define QUEUE_STEPS_OF_1                                                                           \
     "id >= (SELECT first_step FROM operations WHERE id=?1) AND"                                    \
     " id < (SELECT first_step + steps FROM operations WHERE id=?1)"
 
-/* A paused rollback is still one: what comes back from a worker is to be undone (4: rollback), or,
- * where a partial one leaves it alone, stays as it is (3: stop). */
-#define QUEUE_WISH_TO_FOLLOW(step)                                                                 \
-    "CASE WHEN is_rolling_back AND " step ">rollback_to THEN 4 WHEN is_rolling_back THEN 3 ELSE "  \
-    "wish END"
+/* The steps of the operation ?1 with an id above ?2. It has one lower bound, because of two SQLite
+ * seeks to the first and reads on from there. */
+#define QUEUE_STEPS_OF_1_AFTER_2                                                                   \
+    "id > greatest(?2, (SELECT first_step - 1 FROM operations WHERE id=?1)) AND"                   \
+    " id < (SELECT first_step + steps FROM operations WHERE id=?1)"
 
-/* "c0".."c9": the columns of operations that count steps by status. */
-#define QUEUE_COUNTS "c0,c1,c2,c3,c4,c5,c6,c7,c8,c9"
+/* A paused rollback is still one: what comes back from a worker is to be undone or, where a partial
+ * one leaves it alone, stays as it is. */
+#define QUEUE_WISH_TO_FOLLOW(step)                                                                 \
+    "CASE WHEN is_rolling_back=0 THEN wish WHEN " step ">rollback_to THEN {wish_rollback}"         \
+    " ELSE {wish_stop} END"
+
+/* Repeat these in a statement, so that SQLite uses the partial indexes steps_held and steps_stuck.
+ */
+#define QUEUE_HELD "status IN ({leased},{waiting},{unknown})"
+#define QUEUE_STUCK "status IN ({failed},{undo_failed})"
+
+/* The columns of operations that count steps by status. */
+#define QUEUE_COUNTS                                                                               \
+    "steps_created,steps_leased,steps_waiting,steps_unknown,steps_failed,steps_processed,steps_"   \
+    "cancelled,steps_undoing,steps_undone,steps_undo_failed"
 
 /* rollback.c: begins a partial rollback. */
 DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
@@ -187,6 +186,13 @@ bool dr_q_has_certificate(const struct dr_queue *q, int64_t op_id);
 /* The next number that neither the queue nor a file of the data folder has used. */
 DR_MUST enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *op_id_out,
                                         struct dr_err *err);
+/* The highest id that "operations" or "steps" have ever had. */
+DR_MUST enum dr_code dr_q_last_id(struct dr_queue *q, const char *table, int64_t *id_out,
+                                  struct dr_err *err);
+DR_MUST enum dr_code dr_q_note_id(struct dr_queue *q, const char *table, int64_t id,
+                                  struct dr_err *err);
+/* Fills `lanes` and `stages` from the steps of a new operation. */
+DR_MUST enum dr_code dr_q_index_steps(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Without its steps. */
 DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p,
                                            int64_t op_id, dr_wall_ms now, struct dr_err *err);

@@ -3,48 +3,45 @@
 #include "engine/queue/archives.h"
 
 #include "base/json_build.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
                                struct dr_queue_segment *segment, uint32_t max, uint32_t *count_out,
                                struct dr_err *err)
 {
-    static const char sql[] =
-        "SELECT id, archive_bytes, archive_frames, lease_token>0 FROM steps WHERE"
-        " id > max(?2, (SELECT first_step - 1 FROM operations WHERE id=?1)) AND"
-        " id < (SELECT first_step + steps FROM operations WHERE id=?1) ORDER BY id LIMIT ?3";
-    sqlite3_stmt *st = NULL;
+    static const char sql[] = "SELECT id, archive_bytes, archive_frames, lease_token>0 FROM steps "
+                              "WHERE " QUEUE_STEPS_OF_1_AFTER_2 " ORDER BY id LIMIT ?3";
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, after, (int64_t)max);
-    while (rc == DR_OK && (rc = dr_sql_step(&q->r.sql, st, &has_row, err)) == DR_OK && has_row) {
-        segment[(*count_out)++] =
-            (struct dr_queue_segment){.step_id = sqlite3_column_int64(st, 0),
-                                      .bytes = (uint64_t)sqlite3_column_int64(st, 1),
-                                      .frames = (uint64_t)sqlite3_column_int64(st, 2),
-                                      .was_leased = sqlite3_column_int(st, 3) != 0};
+    while (rc == DR_OK && (rc = dr_q_step(st, &has_row, err)) == DR_OK && has_row) {
+        segment[(*count_out)++] = (struct dr_queue_segment){.step_id = dr_q_number(st, 0),
+                                                            .bytes = (uint64_t)dr_q_number(st, 1),
+                                                            .frames = (uint64_t)dr_q_number(st, 2),
+                                                            .was_leased = dr_q_number(st, 3) != 0};
     }
-    (void)sqlite3_reset(st);
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc;
 }
 
-static json_t *step_json(sqlite3_stmt *st)
+static json_t *step_json(struct queue_statement *st)
 {
     static const char *const numbers[] = {"step", "stage", "estimated", "done", "undone", "frames"};
     enum { KIND_AT = sizeof numbers / sizeof numbers[0] };
     json_t *j = json_object();
     for (int i = 0; i < KIND_AT; i++) {
-        dr_json_put(&j, numbers[i], json_integer(sqlite3_column_int64(st, i)));
+        dr_json_put(&j, numbers[i], json_integer(dr_q_number(st, i)));
     }
-    const enum dr_step_kind kind = (enum dr_step_kind)sqlite3_column_int(st, KIND_AT);
-    json_t *title = json_string(dr_sql_text(st, KIND_AT + 2)); /* may be cut inside a character */
+    const enum dr_step_kind kind = (enum dr_step_kind)dr_q_number(st, KIND_AT);
+    json_t *title = json_string(dr_q_text(st, KIND_AT + 2)); /* may be cut inside a character */
     dr_json_put(&j, "kind", json_string(dr_step_kind_name(kind)));
-    dr_json_put(&j, "node", json_string(dr_sql_text(st, KIND_AT + 1)));
+    dr_json_put(&j, "node", json_string(dr_q_text(st, KIND_AT + 1)));
     dr_json_put(&j, "title", title != NULL ? title : json_null());
-    dr_json_put(&j, "command", json_string(dr_sql_text(st, KIND_AT + 3)));
-    dr_json_put(&j, "rollback", json_string(dr_sql_text(st, KIND_AT + 4)));
+    dr_json_put(&j, "command", json_string(dr_q_text(st, KIND_AT + 3)));
+    dr_json_put(&j, "rollback", json_string(dr_q_text(st, KIND_AT + 4)));
     return j;
 }
 
@@ -54,18 +51,18 @@ enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, boo
     static const char sql[] =
         "SELECT id - ?2, stage, estimated, done, undone, archive_frames, kind, node, title, query,"
         " rollback_query FROM steps WHERE " QUEUE_STEPS_OF_1
-        " AND (kind IN (?3, ?4)) = ?5 AND rollback_query IS NOT NULL ORDER BY id";
-    sqlite3_stmt *st = NULL;
+        " AND (kind IN ({kind_erase},{kind_verify})) = (?3=1) AND rollback_query IS NOT NULL ORDER "
+        "BY id";
+    struct queue_statement *st = NULL;
     bool has_row = true;
     *out = json_array();
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc =
-        dr_q_bind(&q->r, &st, err, sql, "iiiii", op->id, op->origin.step_shift,
-                  (int64_t)DR_STEP_ERASE, (int64_t)DR_STEP_VERIFY, (int64_t)wants_ranges);
-    while (rc == DR_OK && (rc = dr_sql_step(&q->r.sql, st, &has_row, err)) == DR_OK && has_row) {
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op->id, op->origin.step_shift,
+                                (int64_t)wants_ranges);
+    while (rc == DR_OK && (rc = dr_q_step(st, &has_row, err)) == DR_OK && has_row) {
         dr_json_push(out, step_json(st));
     }
-    (void)sqlite3_reset(st);
+    dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -74,17 +71,16 @@ enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_
                                         int64_t *op_id_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id FROM operations WHERE id>=? AND id<? AND archive_days>0 AND NOT archive_expired"
-        " AND started_at>0 AND manifest_ended_at IS NOT ended_at ORDER BY id LIMIT 1";
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, op_id_out, 0, err, sql, "ii", from, upto);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+        "SELECT id FROM operations WHERE id>=? AND id<? AND owner=? AND archive_days>0 AND"
+        " archive_expired=0 AND started_at>0 AND manifest_ended_at IS DISTINCT FROM ended_at"
+        " ORDER BY id LIMIT 1";
+    return dr_q_int(&q->r, op_id_out, 0, err, sql, "iii", from, upto, (int64_t)q->owner);
 }
 
 struct archive_work {
     int64_t op_id;
     dr_wall_ms ended_at;
+    const char *url;
 };
 
 static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -96,7 +92,21 @@ static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct d
 
 enum dr_code dr_queue_note_manifest(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    return dr_q_commit(q, run_note, &(struct archive_work){op->id, op->ended_at}, err);
+    return dr_q_commit(q, run_note,
+                       &(struct archive_work){.op_id = op->id, .ended_at = op->ended_at}, err);
+}
+
+static enum dr_code run_set_url(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct archive_work *w = job->arg;
+    return dr_q_run(&q->w, err, "UPDATE operations SET archive_url=? WHERE id=?", "si", w->url,
+                    w->op_id);
+}
+
+enum dr_code dr_queue_set_archive_url(struct dr_queue *q, int64_t op_id, const char *url,
+                                      struct dr_err *err)
+{
+    return dr_q_commit(q, run_set_url, &(struct archive_work){.op_id = op_id, .url = url}, err);
 }
 
 static enum dr_code run_assume(struct dr_queue *q, struct queue_job *job, struct dr_err *err)

@@ -3,7 +3,7 @@
 #include "engine/queue/import.h"
 
 #include "base/fault.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 /* Higher numbers are replaced, so that no archive can use up the numbers of a queue. */
 static const int64_t kept_op_id_max = 1000LL * 1000 * 1000;
@@ -14,11 +14,8 @@ enum dr_code dr_queue_find_past(struct dr_queue *q, const struct dr_past_op *op,
 {
     static const char sql[] = "SELECT max(id) FROM operations WHERE " QUEUE_UID "=?1 AND"
                               " (?1<>'' OR (kind, target, created_at)=(?2, ?3, ?4))";
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, op_id_out, 0, err, sql, "sssi", op->uid, op->put.kind,
-                               op->put.target, op->created_at);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_int(&q->r, op_id_out, 0, err, sql, "sssi", op->uid, op->put.kind, op->put.target,
+                    op->created_at);
 }
 
 /* ---- the number ---- */
@@ -28,7 +25,7 @@ static enum dr_code check_number(struct dr_queue *q, struct queue_conn *c, int64
 {
     static const char sql[] = "SELECT EXISTS(SELECT 1 FROM operations WHERE id=?1) OR"
                               " EXISTS(SELECT 1 FROM removals WHERE op_id=?1) OR"
-                              " (NOT ?2 AND EXISTS(SELECT 1 FROM audit WHERE op_id=?1))";
+                              " (?2=0 AND EXISTS(SELECT 1 FROM audit WHERE op_id=?1))";
     int64_t is_used = 1;
     enum dr_code rc = dr_q_int(c, &is_used, 1, err, sql, "ii", op_id, (int64_t)is_in_place);
     *is_free_out = is_used == 0 && op_id > 0 && op_id <= kept_op_id_max &&
@@ -39,10 +36,7 @@ static enum dr_code check_number(struct dr_queue *q, struct queue_conn *c, int64
 enum dr_code dr_queue_is_number_free(struct dr_queue *q, int64_t op_id, bool is_in_place,
                                      bool *is_out, struct dr_err *err)
 {
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = check_number(q, &q->r, op_id, is_in_place, is_out, err);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return check_number(q, &q->r, op_id, is_in_place, is_out, err);
 }
 
 struct reserve_work {
@@ -52,20 +46,14 @@ struct reserve_work {
 
 static enum dr_code run_reserve(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char begin[] = "INSERT INTO sqlite_sequence SELECT 'operations', 0 WHERE NOT"
-                                " EXISTS(SELECT 1 FROM sqlite_sequence WHERE name='operations')";
-    static const char raise[] =
-        "UPDATE sqlite_sequence SET seq=max(seq, ?) WHERE name='operations'";
+
     struct reserve_work *w = job->arg;
     bool is_free = false;
     enum dr_code rc = check_number(q, &q->w, w->op_id, w->is_in_place, &is_free, err);
     if (rc == DR_OK && !is_free) {
         rc = dr_q_choose_number(q, true, &w->op_id, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, begin, "");
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, raise, "i", w->op_id) : rc;
+    return rc == DR_OK ? dr_q_note_id(q, "operations", w->op_id, err) : rc;
 }
 
 enum dr_code dr_queue_reserve_number(struct dr_queue *q, bool is_in_place, int64_t *op_id,
@@ -91,12 +79,11 @@ static enum dr_code choose_shift(struct dr_queue *q, struct import_work *w, stru
     static const char used[] =
         "SELECT EXISTS(SELECT 1 FROM operations WHERE first_step<=?2 AND first_step+steps>?1) OR"
         " EXISTS(SELECT 1 FROM removals WHERE first_id<=?2 AND upto_id>?1)";
-    static const char newest[] = "SELECT seq FROM sqlite_sequence WHERE name='steps'";
     int64_t is_used = 0;
     int64_t last_id = 0;
     enum dr_code rc = dr_q_int(&q->w, &is_used, 0, err, used, "ii", w->first, w->last);
     if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &last_id, 0, err, newest, "");
+        rc = dr_q_last_id(q, "steps", &last_id, err);
     }
     w->shift = is_used != 0 || w->last > kept_step_id_max ? last_id + 1 - w->first : 0;
     return rc;
@@ -118,20 +105,14 @@ static enum dr_code insert_step(struct dr_queue *q, const struct import_work *w,
         " node, query, rollback_query, title, estimated, done, undone, archive_bytes,"
         " archive_frames, created_at, updated_at) "
         "VALUES(?,?,?,?,?,?6,?6,?,0,?,?,?,?,?,?,?,?,?,?,?)";
-    static const char lane[] = "INSERT OR IGNORE INTO lanes(op_id, node) VALUES(?,?)";
-    static const char stage[] = "INSERT OR IGNORE INTO stages(op_id, stage, open) VALUES(?,?,0)";
+
     const struct dr_plan_step *p = &s->plan;
     const enum dr_step_status status = status_of(w->op, s);
-    enum dr_code rc =
-        dr_q_run(&q->w, err, add, "iiiiiiissssiiiiiii", p->number + w->shift, w->op_id,
-                 (int64_t)p->kind, (int64_t)status, (int64_t)(status == DR_S_UNDONE),
-                 (int64_t)s->has_begun, (int64_t)p->stage, p->node, p->query, p->rollback_query,
-                 p->title, (int64_t)p->estimated, (int64_t)s->done, (int64_t)s->undone,
-                 (int64_t)s->bytes, (int64_t)s->frames, w->op->created_at, w->op->ended_at);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, lane, "is", w->op_id, p->node);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, stage, "ii", w->op_id, (int64_t)p->stage) : rc;
+    return dr_q_run(&q->w, err, add, "iiiiiiissssiiiiiii", p->number + w->shift, w->op_id,
+                    (int64_t)p->kind, (int64_t)status, (int64_t)(status == DR_S_UNDONE),
+                    (int64_t)s->has_begun, (int64_t)p->stage, p->node, p->query, p->rollback_query,
+                    p->title, (int64_t)p->estimated, (int64_t)s->done, (int64_t)s->undone,
+                    (int64_t)s->bytes, (int64_t)s->frames, w->op->created_at, w->op->ended_at);
 }
 
 /* manifest_ended_at differs from every ended_at, so the next owner writes the manifest anew. */
@@ -139,12 +120,12 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
 {
     static const char set[] =
         "UPDATE operations SET uid=?, is_uid_used=1, origin_installation=?, origin_op=?,"
-        " step_shift=?, first_step=?, steps=?, wish=?7, is_rolling_back=(?7=?8), wish_reason=?,"
+        " step_shift=?, first_step=?, steps=?, wish=?7, is_rolling_back=?8, wish_reason=?,"
         " started_at=?, ended_at=?11, progress_at=?11, archive_until=?, items_conflict=?,"
         " manifest_ended_at=-1 WHERE id=?";
     static const char sums[] =
         "UPDATE operations SET (items_estimated, items_done, items_undone) = (SELECT"
-        " total(estimated), total(done), total(undone) FROM steps WHERE " QUEUE_STEPS_OF_1
+        " sum(estimated), sum(done), sum(undone) FROM steps WHERE " QUEUE_STEPS_OF_1
         ") WHERE id=?1";
     const struct dr_past_op *op = w->op;
     const enum dr_wish wish = op->status == DR_O_DONE          ? DR_WISH_RUN
@@ -153,10 +134,16 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
     enum dr_code rc =
         dr_q_run(&q->w, err, set, "ssiiiiiisiiiii", op->uid, op->installation, op->written_op_id,
                  w->shift, w->first + w->shift, w->last - w->first + 1, (int64_t)wish,
-                 (int64_t)DR_WISH_ROLLBACK, op->reason, op->started_at, op->ended_at,
+                 (int64_t)(wish == DR_WISH_ROLLBACK), op->reason, op->started_at, op->ended_at,
                  op->archive_until, (int64_t)op->items_conflict, w->op_id);
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, sums, "i", w->op_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_index_steps(q, w->op_id, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_note_id(q, "steps", w->last + w->shift, err);
     }
     return rc == DR_OK ? dr_q_recount(q, w->op_id, err) : rc;
 }

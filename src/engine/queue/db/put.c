@@ -9,7 +9,7 @@
 #include "base/fault.h"
 #include "base/spool.h"
 #include "base/str.h"
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 struct put_work {
     const struct dr_put *put;
@@ -48,14 +48,38 @@ bool dr_q_has_certificate(const struct dr_queue *q, int64_t op_id)
     return access(path, F_OK) == 0;
 }
 
+enum dr_code dr_q_last_id(struct dr_queue *q, const char *table, int64_t *id_out,
+                          struct dr_err *err)
+{
+    return dr_q_int(&q->w, id_out, 0, err, "SELECT seq FROM counters WHERE name=?", "s", table);
+}
+
+enum dr_code dr_q_note_id(struct dr_queue *q, const char *table, int64_t id, struct dr_err *err)
+{
+    static const char add[] = "INSERT INTO counters(name, seq) SELECT ?1, 0 WHERE NOT "
+                              "EXISTS(SELECT 1 FROM counters WHERE name=?1)";
+    static const char raise[] = "UPDATE counters SET seq=greatest(seq, ?) WHERE name=?";
+    enum dr_code rc = dr_q_run(&q->w, err, add, "s", table);
+    return rc == DR_OK ? dr_q_run(&q->w, err, raise, "is", id, table) : rc;
+}
+
+enum dr_code dr_q_index_steps(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    static const char lanes[] = "INSERT INTO lanes(op_id, node) SELECT DISTINCT op_id, node FROM "
+                                "steps WHERE " QUEUE_STEPS_OF_1;
+    static const char stages[] = "INSERT INTO stages(op_id, stage, open) SELECT ?1, stage, "
+                                 "count(*) FROM steps WHERE " QUEUE_STEPS_OF_1 " GROUP BY stage";
+    enum dr_code rc = dr_q_run(&q->w, err, lanes, "i", op_id);
+    return rc == DR_OK ? dr_q_run(&q->w, err, stages, "i", op_id) : rc;
+}
+
 /* A queue from a backup has forgotten operations. Their files keep their numbers. */
 enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *op_id_out,
                                 struct dr_err *err)
 {
-    static const char last[] = "SELECT seq FROM sqlite_sequence WHERE name='operations'";
     const struct dr_repository repository = dr_repository_folder(q->dir);
     struct dr_archive_objects folders = {0};
-    enum dr_code rc = dr_q_int(&q->w, op_id_out, 0, err, last, "");
+    enum dr_code rc = dr_q_last_id(q, "operations", op_id_out, err);
     if (rc == DR_OK && has_archive) {
         rc = dr_archive_list_folders(&repository, &folders, err);
     } else if (rc == DR_OK && dr_archive_list_folders(&repository, &folders, NULL) == DR_NOMEM) {
@@ -75,10 +99,10 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     static const char add[] =
         "INSERT INTO operations(id, operation_group, kind, target, store_url, priority, per_node,"
         " lanes, wish, wish_by, irreversible, plan_hash, archive_days, archive_until,"
-        " idempotency_key, created_at, atomic, give_up_s)"
-        " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
+        " idempotency_key, created_at, atomic, give_up_s, archive_url)"
+        " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
     static const char name[] =
-        "UPDATE operations SET operation_group=?, uid=coalesce(?, lower(hex(randomblob(16))))"
+        "UPDATE operations SET operation_group=?, uid=coalesce(?, {random_uid})"
         " WHERE id=?";
     static const char texts[] =
         "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
@@ -86,11 +110,12 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     char group[DR_NAME_BYTES + 32];
     int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
     enum dr_code rc =
-        dr_q_run(&q->w, err, add, "isssiiiisiiiisiii", op_id, p->kind, p->target, p->store_url,
+        dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
                  (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
                  number_of(p->tuning_json, "lanes"), (int64_t)p->wish, or_empty(p->by),
                  (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
-                 until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s);
+                 until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s,
+                 or_empty(p->archive_url));
     if (rc != DR_OK) {
         return rc;
     }
@@ -101,12 +126,12 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
                       p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
                       p->store == NULL ? "" : p->store->hosts);
     }
-    return rc;
+    return rc == DR_OK ? dr_q_note_id(q, "operations", op_id, err) : rc;
 }
 
 static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
 {
-    static const char kept[] = "SELECT NOT archive_expired FROM operations WHERE id=?";
+    static const char kept[] = "SELECT archive_expired=0 FROM operations WHERE id=?";
     static const char hold[] = "UPDATE operations SET source_op=? WHERE id=?";
     int64_t is_kept = 0;
     enum dr_code rc = dr_q_int(&q->w, &is_kept, 0, err, kept, "i", w->put->source_op);
@@ -148,9 +173,7 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
         "INSERT INTO steps(id, op_id, kind, ready, stage, priority, node, query, rollback_query,"
         " cleanup, title, wait_for_id, rollback_wait_for_id, estimated, created_at, updated_at)"
         " VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
-    static const char lane[] = "INSERT OR IGNORE INTO lanes(op_id, node) VALUES(?,?)";
-    static const char stage[] = "INSERT INTO stages(op_id, stage, open) VALUES(?,?,1)"
-                                " ON CONFLICT(op_id, stage) DO UPDATE SET open=open+1";
+
     enum dr_code rc =
         dr_q_run(&q->w, err, add, "iiiiiisssssiiiii", w->base + s->number, w->op_id,
                  (int64_t)s->kind, (int64_t)(s->wait_for == 0), (int64_t)s->stage,
@@ -158,12 +181,6 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
                  or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
                  s->rollback_wait_for > 0 ? w->base + s->rollback_wait_for : 0,
                  (int64_t)s->estimated, w->now, w->now);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, lane, "is", w->op_id, s->node);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, stage, "ii", w->op_id, (int64_t)s->stage);
-    }
     w->steps++;
     w->estimated +=
         (int64_t)(s->kind == DR_STEP_ERASE || s->kind == DR_STEP_COPY ? s->estimated : 0);
@@ -172,12 +189,12 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
 
 static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct dr_err *err)
 {
-    static const char last[] = "SELECT seq FROM sqlite_sequence WHERE name='steps'";
-    static const char sums[] = "UPDATE operations SET steps=?1, c0=?1, items_estimated=?2,"
-                               " first_step=?3, no_return_from=?5 WHERE id=?4";
+    static const char sums[] =
+        "UPDATE operations SET steps=?1, steps_created=?1, items_estimated=?2,"
+        " first_step=?3, no_return_from=?5 WHERE id=?4";
     struct dr_plan_step step = {0};
     bool has = true;
-    enum dr_code rc = dr_q_int(&q->w, &w->base, 0, err, last, "");
+    enum dr_code rc = dr_q_last_id(q, "steps", &w->base, err);
     while (rc == DR_OK) {
         rc = w->next(w->arg, &step, &has, err);
         if (rc != DR_OK || !has) {
@@ -199,10 +216,14 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
                      "the undo of a step waits for step %" PRId64 ", which is not in the plan",
                      w->waited);
     }
-    return rc == DR_OK
-               ? dr_q_run(&q->w, err, sums, "iiiii", w->steps, w->estimated, w->base + 1, w->op_id,
-                          w->put->no_return_from > 0 ? w->base + w->put->no_return_from : 0)
-               : rc;
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, sums, "iiiii", w->steps, w->estimated, w->base + 1, w->op_id,
+                      w->put->no_return_from > 0 ? w->base + w->put->no_return_from : 0);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_note_id(q, "steps", w->base + w->steps, err);
+    }
+    return rc == DR_OK ? dr_q_index_steps(q, w->op_id, err) : rc;
 }
 
 static enum dr_code insert_slices(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
@@ -259,7 +280,7 @@ enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
                                                struct dr_err *err),
                           void *arg, int64_t *op_id_out, struct dr_err *err)
 {
-    struct put_work w = {.put = put, .next = next, .arg = arg, .now = dr_wall_now()};
+    struct put_work w = {.put = put, .next = next, .arg = arg, .now = dr_queue_now(q)};
     *op_id_out = 0;
     if (put->wish != DR_WISH_HOLD && put->wish != DR_WISH_RUN) {
         return dr_fail(err, DR_INTERNAL,

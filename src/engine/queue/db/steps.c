@@ -3,16 +3,22 @@
  * stages, the end. Everything here runs inside a committer job. */
 #include <assert.h>
 #include <stdio.h>
+#include <text/engine/queue/db/sql/count_stages.sql.h>
+#include <text/engine/queue/db/sql/count_steps.sql.h>
 
-#include "engine/queue/sqlite/queue_private.h"
+#include "engine/queue/db/queue_private.h"
 
 enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
                              enum dr_step_status from, bool from_undo, enum dr_step_status to,
                              bool to_undo, struct dr_err *err)
 {
     static const char counts[] =
-        "UPDATE operations SET c0=c0+?, c1=c1+?, c2=c2+?, c3=c3+?, c4=c4+?, c5=c5+?, c6=c6+?,"
-        " c7=c7+?, c8=c8+?, c9=c9+? WHERE id=?";
+        "UPDATE operations SET steps_created=steps_created+?, steps_leased=steps_leased+?, "
+        "steps_waiting=steps_waiting+?, steps_unknown=steps_unknown+?, "
+        "steps_failed=steps_failed+?, steps_processed=steps_processed+?, "
+        "steps_cancelled=steps_cancelled+?,"
+        " steps_undoing=steps_undoing+?, steps_undone=steps_undone+?, "
+        "steps_undo_failed=steps_undo_failed+? WHERE id=?";
     static const char stages[] =
         "UPDATE stages SET open=open+?, undo_open=undo_open+? WHERE op_id=? AND stage=?";
     int64_t d[DR_S_COUNT] = {0};
@@ -39,7 +45,8 @@ static const char *effect_of(enum dr_step_event on)
         return ", is_undo=1, needs_probe=0, tries=0, deaths=0, next_attempt_at=0, failing_since=0,"
                " lease_owner=''";
     case DR_ON_CANCEL:
-        return ", needs_probe=max(needs_probe, status=3), next_attempt_at=0";
+        return ", needs_probe=CASE WHEN status={unknown} THEN 1 ELSE needs_probe END, "
+               "next_attempt_at=0";
     case DR_ON_REDRIVE:
         return ", tries=0, deaths=0, next_attempt_at=0, failing_since=0";
     case DR_ON_REARM:
@@ -64,35 +71,29 @@ static const char *effect_of(enum dr_step_event on)
 
 enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_step_status from,
                            enum dr_step_event on, bool is_undo, const char *condition,
-                           struct dr_err *err)
+                           uint64_t *moved, struct dr_err *err)
 {
     enum dr_step_status to = from;
     if (!dr_step_move(from, on, is_undo, &to)) {
         return dr_fail(err, DR_INTERNAL, "no move from %s by event %d", dr_step_status_name(from),
                        (int)on);
     }
-    return dr_sql_execf(
-        &q->w.sql, err,
+    char sql[1024];
+    (void)snprintf(
+        sql, sizeof sql,
         "UPDATE steps SET status=%d%s, updated_at=%lld WHERE id >= (SELECT first_step FROM"
         " operations WHERE id=%lld) AND id < (SELECT first_step + steps FROM operations WHERE"
         " id=%lld) AND status=%d AND is_undo=%d %s",
-        (int)to, effect_of(on), (long long)dr_wall_now(), (long long)op_id, (long long)op_id,
+        (int)to, effect_of(on), (long long)dr_queue_now(q), (long long)op_id, (long long)op_id,
         (int)from, (int)is_undo, condition);
+    return dr_q_change_once(&q->w, moved, sql, err);
 }
 
 enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    static const char counts[] =
-        "UPDATE operations SET (c0,c1,c2,c3,c4,c5,c6,c7,c8,c9) = (SELECT total(status=0),"
-        " total(status=1), total(status=2), total(status=3), total(status=4), total(status=5),"
-        " total(status=6), total(status=7), total(status=8), total(status=9) FROM steps "
-        "WHERE " QUEUE_STEPS_OF_1 ") WHERE id=?1";
-    static const char stages[] =
-        "UPDATE stages SET (open, undo_open) = (SELECT total(status IN (0,4) OR (status IN (1,2,3)"
-        " AND NOT is_undo)), total(status IN (7,9) OR (status IN (1,2,3) AND is_undo)) FROM steps s"
-        " WHERE s.op_id=stages.op_id AND s.stage=stages.stage) WHERE op_id=?1";
-    enum dr_code rc = dr_q_run(&q->w, err, counts, "i", op_id);
-    return rc == DR_OK ? dr_q_run(&q->w, err, stages, "i", op_id) : rc;
+
+    enum dr_code rc = dr_q_run(&q->w, err, count_steps_sql, "i", op_id);
+    return rc == DR_OK ? dr_q_run(&q->w, err, count_stages_sql, "i", op_id) : rc;
 }
 
 static bool is_undo_left(const uint64_t n[DR_S_COUNT])
@@ -107,14 +108,15 @@ static bool is_undo_left(const uint64_t n[DR_S_COUNT])
 static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, struct dr_err *err)
 {
     static const char turn[] =
-        "UPDATE operations SET wish=3, is_rolling_back=0, rollback_to=0 WHERE id=?";
+        "UPDATE operations SET wish={wish_stop}, is_rolling_back=0, rollback_to=0 WHERE id=?";
     static const char ready[] =
-        "UPDATE steps SET ready=(wait_for_id=0 OR EXISTS(SELECT 1 FROM steps b WHERE"
-        " b.id=steps.wait_for_id AND b.status=5)) WHERE " QUEUE_STEPS_OF_1 " AND id>?2";
+        "UPDATE steps SET ready=CAST(wait_for_id=0 OR EXISTS(SELECT 1 FROM steps b WHERE"
+        " b.id=steps.wait_for_id AND b.status={processed}) AS INTEGER) "
+        "WHERE " QUEUE_STEPS_OF_1_AFTER_2;
     enum dr_code rc = dr_q_rollback_end(q, op_id, err);
     if (rc == DR_OK) {
         rc = dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true,
-                           "AND conflicts+misfits+damaged=0", err);
+                           "AND conflicts+misfits+damaged=0", NULL, err);
     }
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, ready, "ii", op_id, to);
@@ -130,7 +132,7 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
 
 enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    static const char sql[] = "DELETE FROM slices WHERE op_id=?1 AND (SELECT archive_expired OR"
+    static const char sql[] = "DELETE FROM slices WHERE op_id=?1 AND (SELECT archive_expired=1 OR"
                               " archive_days=0 FROM operations WHERE id=?1)";
     return dr_q_run(&q->w, err, sql, "i", op_id);
 }
@@ -144,24 +146,24 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         "UPDATE operations SET ended_at=?1, waiting='', waiting_cause='',"
         " archive_until=CASE WHEN archive_days>0 AND undo_round<=rechecks AND"
         " ?1>0 THEN ?1 + archive_days * 86400000 ELSE archive_until END WHERE id=?2";
-    sqlite3_stmt *st = NULL;
+    struct queue_statement *st = NULL;
     bool has_row = false;
     uint64_t count[DR_S_COUNT];
     enum dr_code rc = dr_q_bind(&q->w, &st, err, get, "i", op_id);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+        rc = dr_q_step(st, &has_row, err);
     }
     if (rc != DR_OK || !has_row) {
         return rc;
     }
-    enum dr_wish wish = (enum dr_wish)sqlite3_column_int(st, 0);
-    bool has_ended = sqlite3_column_int64(st, 1) != 0;
+    enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
+    bool has_ended = dr_q_number(st, 1) != 0;
     for (int i = 0; i < DR_S_COUNT; i++) {
-        count[i] = (uint64_t)sqlite3_column_int64(st, 3 + i);
+        count[i] = (uint64_t)dr_q_number(st, 3 + i);
     }
-    int64_t to = sqlite3_column_int64(st, 3 + DR_S_COUNT);
-    bool is_recheck_due = sqlite3_column_int(st, 4 + DR_S_COUNT) != 0;
-    (void)sqlite3_reset(st);
+    int64_t to = dr_q_number(st, 3 + DR_S_COUNT);
+    bool is_recheck_due = dr_q_number(st, 4 + DR_S_COUNT) != 0;
+    dr_q_reset(st);
     if (is_recheck_due && !has_ended && !is_undo_left(count)) {
         bool is_begun = false;
         rc = dr_q_next_round(q, op_id, true, &is_begun, err);
@@ -177,7 +179,7 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     if (is_final == has_ended) {
         return DR_OK;
     }
-    rc = dr_q_run(&q->w, err, set, "ii", is_final ? dr_wall_now() : (int64_t)0, op_id);
+    rc = dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id);
     if (rc == DR_OK && is_final) {
         rc = dr_q_drop_slices(q, op_id, err);
     }
@@ -191,13 +193,14 @@ struct rule {
 };
 
 static enum dr_code apply(struct dr_queue *q, int64_t op_id, const struct rule *rule, size_t count,
-                          int64_t behind, struct dr_err *err)
+                          int64_t behind, uint64_t *moved, struct dr_err *err)
 {
     char condition[256];
     for (size_t i = 0; i < count; i++) {
         (void)snprintf(condition, sizeof condition, "%s AND id>%lld", rule[i].condition,
                        (long long)behind);
-        enum dr_code rc = dr_q_move_all(q, op_id, rule[i].from, rule[i].on, false, condition, err);
+        enum dr_code rc =
+            dr_q_move_all(q, op_id, rule[i].from, rule[i].on, false, condition, moved, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -212,36 +215,37 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
         {DR_S_CANCELLED, DR_ON_RESUME, ""},
         {DR_S_PROCESSED, DR_ON_RESUME,
          "AND cleanup IS NOT NULL AND EXISTS(SELECT 1 FROM cleanups c WHERE c.step_id=steps.id AND"
-         " c.is_done)"},
+         " c.is_done=1)"},
     };
     static const struct rule stop[] = {{DR_S_CREATED, DR_ON_CANCEL, ""},
                                        {DR_S_WAITING, DR_ON_CANCEL, ""},
                                        {DR_S_UNKNOWN, DR_ON_CANCEL, ""}};
     /* Any step that was ever leased may have had an effect, even if nothing was saved. */
     static const struct rule rollback[] = {
-        {DR_S_CREATED, DR_ON_CANCEL, "AND NOT touched"},
-        {DR_S_CREATED, DR_ON_UNDO, "AND touched"},
+        {DR_S_CREATED, DR_ON_CANCEL, "AND touched=0"},
+        {DR_S_CREATED, DR_ON_UNDO, "AND touched=1"},
         {DR_S_WAITING, DR_ON_UNDO, ""},
         {DR_S_UNKNOWN, DR_ON_UNDO, ""},
         {DR_S_FAILED, DR_ON_UNDO, ""},
         {DR_S_PROCESSED, DR_ON_UNDO, ""},
-        {DR_S_CANCELLED, DR_ON_UNDO, "AND touched"},
+        {DR_S_CANCELLED, DR_ON_UNDO, "AND touched=1"},
     };
     static const char to[] = "SELECT rollback_to FROM operations WHERE id=?";
     int64_t behind = 0;
     enum dr_code rc = DR_OK;
-    sqlite3_int64 changes = sqlite3_total_changes64(q->w.sql.db);
+    uint64_t moved = 0;
     switch (wish) {
     case DR_WISH_RUN:
-        rc = apply(q, op_id, run, sizeof run / sizeof run[0], 0, err);
+        rc = apply(q, op_id, run, sizeof run / sizeof run[0], 0, &moved, err);
         break;
     case DR_WISH_STOP:
-        rc = apply(q, op_id, stop, sizeof stop / sizeof stop[0], 0, err);
+        rc = apply(q, op_id, stop, sizeof stop / sizeof stop[0], 0, &moved, err);
         break;
     case DR_WISH_ROLLBACK:
         rc = dr_q_int(&q->w, &behind, 0, err, to, "i", op_id);
         if (rc == DR_OK) {
-            rc = apply(q, op_id, rollback, sizeof rollback / sizeof rollback[0], behind, err);
+            rc = apply(q, op_id, rollback, sizeof rollback / sizeof rollback[0], behind, &moved,
+                       err);
         }
         break;
     case DR_WISH_HOLD:
@@ -249,8 +253,24 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
     case DR_WISH_COUNT:
         break;
     }
-    if (rc == DR_OK && sqlite3_total_changes64(q->w.sql.db) != changes) {
+    if (rc == DR_OK && moved > 0) {
         rc = dr_q_recount(q, op_id, err);
     }
     return rc == DR_OK ? dr_q_note_end(q, op_id, err) : rc;
+}
+
+enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    int64_t wish = 0;
+    enum dr_code rc = dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_recount(q, op_id, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->w, &wish, 0, err, "SELECT wish FROM operations WHERE id=?", "i", op_id);
+    }
+    return rc == DR_OK ? dr_q_settle(q, op_id, (enum dr_wish)wish, err) : rc;
 }

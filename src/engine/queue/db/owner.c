@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Owns a data folder, and tells other processes what the owner works on. A field is appended to the
+ * lock file, so it counts only while the lock is held:
+ *
+ *   pid 12 on db1, operation 7
+ *   pid 12 on db1, daemon
+ *   pid 12 on db1, daemon at http://127.0.0.1:8350
+ *
+ * This is a stored format, which other versions of drover and scripts read. Do not reword it. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/str.h"
+#include "engine/queue/db/queue_private.h"
+
+#define OPERATION ", operation "
+#define DAEMON ", daemon"
+#define DAEMON_AT DAEMON " at "
+
+/* The leases of earlier owners: their processes are gone, what they did last is not known. */
+static enum dr_code run_take_over(struct dr_queue *q, DR_UNUSED struct queue_job *job,
+                                  struct dr_err *err)
+{
+    static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_HELD " AND status={leased}";
+    static const char forget_owners[] =
+        "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
+        "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
+        "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
+    enum dr_code rc = dr_q_script(&q->w, forget_owners, err);
+    while (rc == DR_OK) {
+        int64_t op_id = 0;
+        rc = dr_q_int(&q->w, &op_id, 0, err, find, "");
+        if (op_id == 0) {
+            break;
+        }
+        rc = dr_q_lose_leases(q, op_id, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
+{
+    char host[DR_NAME_BYTES];
+    char content[256];
+    char holder[256];
+    if (q->owner_fd >= 0) {
+        return DR_OK;
+    }
+    if (gethostname(host, sizeof host) != 0) {
+        dr_copy_text(host, sizeof host, "?");
+    }
+    host[sizeof host - 1] = '\0';
+    (void)snprintf(content, sizeof content, "pid %ld on %s", (long)getpid(), host);
+    enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
+    if (rc == DR_BUSY) {
+        return dr_fail(err, DR_BUSY,
+                       "%s: in use by another drover (%s); control it with status, pause or stop, "
+                       "or choose another folder",
+                       q->dir, holder[0] != '\0' ? holder : "unknown");
+    }
+    if (rc != DR_OK) {
+        q->owner_fd = -1;
+        return rc;
+    }
+    rc = dr_q_commit(q, run_take_over, NULL, err);
+    if (rc != DR_OK) {
+        (void)close(q->owner_fd);
+        q->owner_fd = -1;
+    }
+    return rc;
+}
+
+bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes)
+{
+    if (q->owner_fd >= 0) {
+        dr_copy_text(holder, holder_bytes, "this process");
+        return true;
+    }
+    return dr_file_is_locked(q->lock_path, holder, holder_bytes);
+}
+
+void dr_queue_announce_op(struct dr_queue *q, int64_t op_id)
+{
+    (void)dprintf(q->owner_fd, OPERATION "%lld", (long long)op_id);
+}
+
+void dr_queue_announce_daemon(struct dr_queue *q, const char *url)
+{
+    (void)dprintf(q->owner_fd, "%s%s", url != NULL ? DAEMON_AT : DAEMON, url != NULL ? url : "");
+}
+
+/* What follows `key` in the field; NULL if the field has another key. */
+static const char *value_of(const char *field, const char *key)
+{
+    return strncmp(field, key, strlen(key)) == 0 ? field + strlen(key) : NULL;
+}
+
+void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
+{
+    *out = (struct dr_owner){0};
+    if (!dr_queue_is_owned(q, out->holder, sizeof out->holder)) {
+        return;
+    }
+    const char *field = strchr(out->holder, ',');
+    if (field == NULL) {
+        return;
+    }
+    const char *url = value_of(field, DAEMON_AT);
+    const char *op = value_of(field, OPERATION);
+    out->is_daemon = url != NULL || strcmp(field, DAEMON) == 0;
+    if (url != NULL) {
+        dr_copy_text(out->url, sizeof out->url, url);
+    }
+    if (op != NULL) {
+        (void)dr_parse_i64(op, &out->op_id);
+    }
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens and closes a queue, and lists the versions of its schema. */
+#include <text/engine/queue/db/sql/schema_1.sql.h>
+#include <text/engine/queue/db/sql/schema_2.sql.h>
+#include <text/engine/queue/db/sql/schema_3.sql.h>
+#include <text/engine/queue/db/sql/schema_4.sql.h>
+#include <text/engine/queue/db/sql/schema_5.sql.h>
+#include <text/engine/queue/db/sql/schema_6.sql.h>
+#include <text/engine/queue/db/sql/schema_7.sql.h>
+#include <text/engine/queue/db/sql/schema_8.sql.h>
+#include <text/engine/queue/db/sql/schema_9.sql.h>
+#include <unistd.h>
+
+#include "base/str.h"
+#include "engine/queue/db/queue_private.h"
+
+const char *dr_q_migration(int64_t version)
+{
+    static const char *const migrations[DR_QUEUE_SCHEMA] = {
+        schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql, schema_5_sql,
+        schema_6_sql, schema_7_sql, schema_8_sql, schema_9_sql};
+    return migrations[version];
+}
+
+static void take_installation(struct queue_statement *st, void *arg)
+{
+    struct dr_queue *q = arg;
+    dr_copy_text(q->installation, sizeof q->installation, dr_q_text(st, 0));
+}
+
+static enum dr_code open_all(struct dr_queue *q, const char *data_dir, bool must_exist,
+                             struct dr_err *err)
+{
+    q->dir = dr_strdup(data_dir);
+    q->db_path = dr_asprintf("%s/queue.db", data_dir);
+    q->lock_path = dr_asprintf("%s/owner.lock", data_dir);
+    if (q->dir == NULL || q->db_path == NULL || q->lock_path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = q->w.dialect->open(q, must_exist, err);
+    if (rc == DR_OK) {
+        rc = dr_q_each(&q->r, take_installation, q, err, "SELECT id FROM installation", "");
+    }
+    return rc == DR_OK ? dr_q_start(q, err) : rc;
+}
+
+enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queue **out,
+                           struct dr_err *err)
+{
+    const struct queue_dialect *dialect = &dr_q_sqlite;
+    pthread_mutexattr_t recursive;
+    *out = NULL;
+    struct dr_queue *q = dr_calloc(1, sizeof *q);
+    if (q == NULL) {
+        return dr_fail_nomem(err);
+    }
+    q->owner_fd = -1;
+    q->w = (struct queue_conn){.dialect = dialect, .queue = q};
+    q->r = (struct queue_conn){.dialect = dialect, .queue = q, .mutex = &q->r_mutex};
+    (void)pthread_mutex_init(&q->mutex, NULL);
+    (void)pthread_mutexattr_init(&recursive);
+    (void)pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
+    (void)pthread_mutex_init(&q->r_mutex, &recursive);
+    (void)pthread_mutexattr_destroy(&recursive);
+    (void)pthread_cond_init(&q->has_work, NULL);
+    (void)pthread_cond_init(&q->has_result, NULL);
+    enum dr_code rc = open_all(q, data_dir, must_exist, err);
+    if (rc != DR_OK) {
+        dr_queue_close(q);
+        return rc;
+    }
+    *out = q;
+    return DR_OK;
+}
+
+void dr_queue_close(struct dr_queue *q)
+{
+    if (q == NULL) {
+        return;
+    }
+    dr_q_stop(q);
+    dr_q_conn_close(&q->r);
+    dr_q_conn_close(&q->w);
+    if (q->owner_fd >= 0) {
+        (void)close(q->owner_fd);
+    }
+    (void)pthread_cond_destroy(&q->has_result);
+    (void)pthread_cond_destroy(&q->has_work);
+    (void)pthread_mutex_destroy(&q->r_mutex);
+    (void)pthread_mutex_destroy(&q->mutex);
+    dr_free(q->dir);
+    dr_free(q->db_path);
+    dr_free(q->lock_path);
+    dr_free(q);
+}
+
+const char *dr_queue_data_dir(const struct dr_queue *q)
+{
+    return q->dir;
+}
+
+const char *dr_queue_installation(const struct dr_queue *q)
+{
+    return q->installation;
+}
+
+bool dr_queue_is_shared(const struct dr_queue *q)
+{
+    return q->state_url != NULL;
+}
+
+dr_wall_ms dr_queue_now(const struct dr_queue *q)
+{
+    return dr_queue_is_shared(q) ? dr_mono_now() + q->clock_offset_ms : dr_wall_now();
+}

@@ -1,0 +1,11 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- A page, from ?2, of the operations of owner ?1 that have a step to start.
+SELECT id, wish, priority, per_node, store_url, lanes, steps_leased, give_up_s,
+       store_url IN (SELECT store_url FROM operations WHERE ended_at = 0 AND steps_leased > 0)
+           AS is_busy
+FROM operations
+WHERE ended_at = 0 AND owner = ?1
+  AND ((wish = {wish_run} AND steps_created + steps_unknown > 0)
+       OR (wish = {wish_rollback} AND steps_undoing + steps_unknown > 0))
+ORDER BY priority DESC, is_busy, id
+LIMIT 64 OFFSET ?2

@@ -1,0 +1,35 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- Up to ?3 operations with ids from ?1 to ?2, newest first.
+SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason, priority,
+       irreversible, created_at, started_at, ended_at, progress_at, archive_until, archive_expired,
+       plan_hash, steps, items_estimated, items_done, items_undone, items_conflict, waiting,
+       tuning_version, archive_days,
+       (SELECT min(stage) FROM stages WHERE op_id = o.id AND open > 0),
+       steps_created, steps_leased, steps_waiting, steps_unknown, steps_failed, steps_processed,
+       steps_cancelled, steps_undoing, steps_undone, steps_undo_failed,
+       atomic, rollback_to,
+       -- Past the point of no return? With AND instead of CASE, SQLite would read all steps.
+       CASE WHEN no_return_from > 0 THEN EXISTS(
+           SELECT 1 FROM steps
+           WHERE id >= no_return_from AND id < first_step + o.steps AND rollback_query IS NULL
+             AND (status NOT IN ({created}, {cancelled}) OR touched = 1)) END,
+       -- The share that is scanned, and the time left. Nodes that have not begun are taken to be
+       -- like the others. Scans end with the slowest, or later if they outnumber the running steps.
+       (SELECT sum(1 - rest) / (SELECT count(*) FROM lanes WHERE op_id = o.id)
+        FROM scans WHERE op_id = o.id),
+       (SELECT greatest(max(left_ms),
+                        coalesce(sum(left_ms) / nullif(sum(rest), 0), 0)
+                        * ((SELECT count(*) FROM lanes WHERE op_id = o.id) - sum(1 - rest))
+                        / greatest(steps_leased, 1))
+        FROM scans WHERE op_id = o.id),
+       pause_cause, waiting_cause, waiting_brake,
+       CASE WHEN started_at > 0 AND is_uid_used = 0 THEN '' ELSE uid END, -- QUEUE_UID
+       items_misfit, items_damaged, undo_round,
+       origin_installation, origin_op, step_shift, archive_url, source_op,
+       (SELECT min(r.id) FROM operations r
+        WHERE r.source_op = o.id AND r.source_op > 0 AND r.ended_at = 0),
+       greatest(created_at, wanted_since)
+FROM operations o
+WHERE id BETWEEN ?1 AND ?2
+ORDER BY id DESC
+LIMIT ?3

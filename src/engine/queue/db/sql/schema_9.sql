@@ -1,0 +1,6 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- Version 9: shared state.
+-- The daemon that works on it. Always 0 in a data folder.
+ALTER TABLE operations ADD COLUMN owner INTEGER NOT NULL DEFAULT 0;
+-- Where its archive is: '' for the data folder, or s3://bucket/prefix.
+ALTER TABLE operations ADD COLUMN archive_url TEXT NOT NULL DEFAULT '';

@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queue in the file DIR/queue.db: opening, migrating, statements and transactions. */
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <text/engine/queue/db/sql/convert_sentences.sql.h>
+
+#include "base/backoff.h"
+#include "base/fault.h"
+#include "base/file.h"
+#include "engine/queue/db/queue_private.h"
+
+enum {
+    QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
+    QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
+};
+
+/* The last version that kept facts in sentences. */
+enum { SCHEMA_WITH_SENTENCES = 4 };
+
+/* Another process may create the schema between these reads. Counting the tables first means that
+ * its tables are never seen without its application id. */
+static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, struct dr_err *err)
+{
+    int64_t application = 0;
+    int64_t tables = 0;
+    enum dr_code rc = dr_sql_int(&q->w.file, "SELECT count(*) FROM sqlite_master", 0, &tables, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_int(&q->w.file, "PRAGMA user_version", 0, version_out, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_int(&q->w.file, "PRAGMA application_id", 0, &application, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (application == QUEUE_APPLICATION_ID && *version_out > DR_QUEUE_SCHEMA) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: made by a newer drover (queue version %" PRId64
+                       ", this one supports up to %d); use that one, nothing was touched",
+                       q->db_path, *version_out, DR_QUEUE_SCHEMA);
+    }
+    if (application != QUEUE_APPLICATION_ID && (application != 0 || tables > 0)) {
+        return dr_fail(err, DR_CORRUPT,
+                       "%s: a database of another program; choose another folder with --data",
+                       q->db_path);
+    }
+    return DR_OK;
+}
+
+static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
+{
+    dr_fault_mark("queue.migrate.altered");
+    enum dr_code rc = dr_sql_exec(&q->w.file, convert_sentences_sql, err);
+    return rc == DR_OK ? dr_fault_pass("queue.migrate.converted", err) : rc;
+}
+
+/* Inside a transaction. */
+static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
+{
+    for (int64_t version = from; version < DR_QUEUE_SCHEMA; version++) {
+        enum dr_code rc = dr_q_script(&q->w, dr_q_migration(version), err);
+        if (rc == DR_OK && version == SCHEMA_WITH_SENTENCES && from > 0) {
+            rc = convert_sentences(q, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return dr_sql_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
+                        (int)QUEUE_APPLICATION_ID, (int)DR_QUEUE_SCHEMA);
+}
+
+/* Under the write lock, because two processes may open a new folder at the same moment. */
+static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
+{
+    int64_t version = 0;
+    enum dr_code rc = check_identity(q, &version, err);
+    if (rc != DR_OK || version == DR_QUEUE_SCHEMA) {
+        return rc;
+    }
+    rc = dr_sql_begin(&q->w.file, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = check_identity(q, &version, err);
+    if (rc == DR_OK) {
+        rc = run_migrations(q, version, err);
+    }
+    if (rc != DR_OK) {
+        dr_sql_rollback(&q->w.file);
+        return rc;
+    }
+    return dr_sql_commit(&q->w.file, err);
+}
+
+/* SQLite does not wait when two processes switch a new file to WAL at the same moment. */
+static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
+{
+    enum { PAUSE_MS = 5 };
+    const dr_mono_ms until = dr_mono_now() + QUEUE_BUSY_MS;
+    for (;;) {
+        enum dr_code rc = dr_sql_exec(&q->w.file, "PRAGMA journal_mode=WAL", err);
+        if (rc != DR_BUSY || dr_mono_now() >= until) {
+            return rc;
+        }
+        dr_err_clear(err);
+        (void)dr_wait_ms(PAUSE_MS, NULL, NULL);
+    }
+}
+
+static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_err *err)
+{
+    struct stat info;
+    int64_t version = 0;
+    enum dr_code rc = DR_OK;
+    bool is_there = stat(q->db_path, &info) == 0;
+    if (!is_there && must_exist && (errno == ENOENT || errno == ENOTDIR)) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "%s: no drover data here; name the folder with --data or DROVER_DATA",
+                       q->dir);
+    }
+    if (!is_there) {
+        rc = dr_dir_make(q->dir, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_open(&q->w.file, q->db_path, DR_SQL_CREATE, QUEUE_BUSY_MS, err);
+    }
+    if (rc == DR_OK) { /* before anything is changed in somebody else's file */
+        rc = check_identity(q, &version, err);
+    }
+    if (rc == DR_OK) {
+        rc = switch_to_wal(q, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_exec(&q->w.file,
+                         "PRAGMA synchronous=FULL;"
+                         "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
+                         "PRAGMA temp_store=MEMORY;",
+                         err);
+    }
+    if (rc == DR_OK) {
+        rc = migrate(q, err);
+        if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
+            dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
+                    version, DR_QUEUE_SCHEMA);
+        }
+    }
+    if (rc == DR_OK && !is_there) {
+        rc = dr_dir_sync(q->dir, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
+    }
+    return rc;
+}
+
+static void close_file(struct queue_conn *c)
+{
+    dr_sql_close(&c->file);
+}
+
+/* ---- statements ---- */
+
+static enum dr_code start(struct queue_statement *st, const struct dr_value *value, unsigned count,
+                          struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (st->impl == NULL) {
+        sqlite3_stmt *prepared = NULL;
+        rc = dr_sql_prepare(&st->conn->file, st->text, &prepared, err);
+        st->impl = prepared;
+    }
+    (void)sqlite3_reset(st->impl);
+    for (int n = 1; rc == DR_OK && n <= (int)count; n++) {
+        const struct dr_value *v = &value[n - 1];
+        const int bound = v->type == DR_V_INT ? sqlite3_bind_int64(st->impl, n, v->i)
+                          : v->type == DR_V_TEXT
+                              ? sqlite3_bind_text(st->impl, n, v->data, -1, SQLITE_STATIC)
+                              : sqlite3_bind_blob64(st->impl, n, v->data, v->len, SQLITE_STATIC);
+        if (bound != SQLITE_OK) {
+            rc = dr_sql_fail(&st->conn->file, bound, "binding a value", err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code run(struct queue_statement *st, const struct dr_value *value, unsigned count,
+                        uint64_t *changed, struct dr_err *err)
+{
+    enum dr_code rc = start(st, value, count, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_run(&st->conn->file, st->impl, err);
+    }
+    if (rc == DR_OK && changed != NULL) {
+        *changed += (uint64_t)sqlite3_changes64(st->conn->file.db);
+    }
+    return rc;
+}
+
+static enum dr_code step(struct queue_statement *st, bool *has_row_out, struct dr_err *err)
+{
+    return dr_sql_step(&st->conn->file, st->impl, has_row_out, err);
+}
+
+static struct dr_value column(struct queue_statement *st, int at)
+{
+    sqlite3_value *cell = sqlite3_column_value(st->impl, at);
+    struct dr_value v = {.type = DR_V_NULL};
+    switch (sqlite3_value_type(cell)) {
+    case SQLITE_INTEGER:
+        return (struct dr_value){.type = DR_V_INT, .i = sqlite3_value_int64(cell)};
+    case SQLITE_FLOAT:
+        return (struct dr_value){.type = DR_V_REAL, .r = sqlite3_value_double(cell)};
+    case SQLITE_TEXT:
+        v = (struct dr_value){.type = DR_V_TEXT, .data = sqlite3_value_text(cell)};
+        break;
+    case SQLITE_BLOB:
+        v = (struct dr_value){.type = DR_V_BLOB, .data = sqlite3_value_blob(cell)};
+        break;
+    default:
+        return v;
+    }
+    v.len = (size_t)sqlite3_value_bytes(cell);
+    return v;
+}
+
+static void reset(struct queue_statement *st)
+{
+    (void)sqlite3_reset(st->impl);
+}
+
+static void finalize(struct queue_statement *st)
+{
+    (void)sqlite3_finalize(st->impl);
+}
+
+/* ---- transactions ---- */
+
+static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
+{
+    return dr_sql_begin(&q->w.file, err);
+}
+
+static enum dr_code commit(struct dr_queue *q, DR_UNUSED bool is_quiet, struct dr_err *err)
+{
+    return dr_sql_commit(&q->w.file, err);
+}
+
+static void rollback(struct dr_queue *q)
+{
+    dr_sql_rollback(&q->w.file);
+}
+
+static bool is_in_transaction(const struct dr_queue *q)
+{
+    return sqlite3_get_autocommit(q->w.file.db) == 0;
+}
+
+/* Released versions, which may still be running, know the counts by number. */
+static const struct queue_word words[] = {
+    {"steps_created", "c0"},
+    {"steps_leased", "c1"},
+    {"steps_waiting", "c2"},
+    {"steps_unknown", "c3"},
+    {"steps_failed", "c4"},
+    {"steps_processed", "c5"},
+    {"steps_cancelled", "c6"},
+    {"steps_undoing", "c7"},
+    {"steps_undone", "c8"},
+    {"steps_undo_failed", "c9"},
+
+    {"counters", "sqlite_sequence"},
+    {"greatest", "max"},
+    {"least", "min"},
+    {"IS DISTINCT FROM", "IS NOT"},
+    {"{random_uid}", "lower(hex(randomblob(16)))"},
+    {NULL, NULL},
+};
+
+const struct queue_dialect dr_q_sqlite = {
+    .words = words,
+    .version_sql = "PRAGMA data_version",
+    .group_max = 1024,
+    .open = open_files,
+    .close = close_file,
+    .run = run,
+    .start = start,
+    .step = step,
+    .column = column,
+    .reset = reset,
+    .finalize = finalize,
+    .begin = begin,
+    .commit = commit,
+    .rollback = rollback,
+    .is_in_transaction = is_in_transaction,
+};
