@@ -3,48 +3,39 @@
 #ifndef TESTS_UNIT_QUEUE_OLD_H
 #define TESTS_UNIT_QUEUE_OLD_H
 
+#include "engine/queue/db/queue_private.h"
 #include "unit/queue_help.h"
+
+/* Drops what the script adds, last first. Each of its statements begins a line. */
+static void undo_script(struct rig *r, const char *line)
+{
+    char kind[16];
+    char name[64];
+    char column[64];
+    char sql[192] = "";
+    if (strchr(line, '\n') != NULL) {
+        undo_script(r, strchr(line, '\n') + 1);
+    }
+    if (sscanf(line, "ALTER TABLE %63s ADD COLUMN %63s", name, column) == 2) {
+        (void)snprintf(sql, sizeof sql, "ALTER TABLE %s DROP COLUMN %s", name, column);
+    } else if (sscanf(line, "CREATE UNIQUE %15s %63[a-z_]", kind, name) == 2 ||
+               sscanf(line, "CREATE %15s %63[a-z_]", kind, name) == 2) {
+        (void)snprintf(sql, sizeof sql, "DROP %s %s", kind, name);
+    }
+    if (sql[0] != '\0') {
+        raw_exec(r, sql);
+    }
+}
 
 /* Closes the queue and gives it the schema of drover 0.2.0. */
 static DR_UNUSED void downgrade_to_4(struct rig *r)
 {
     dr_queue_close(r->q);
     r->q = NULL;
-    raw_exec(r, "DROP INDEX operations_reading;"
-                "ALTER TABLE operations DROP COLUMN source_op;"
-                "ALTER TABLE operations DROP COLUMN origin_installation;"
-                "ALTER TABLE operations DROP COLUMN origin_op;"
-                "ALTER TABLE operations DROP COLUMN step_shift;"
-                "DROP TABLE installation;"
-                "ALTER TABLE operations DROP COLUMN is_uid_used;"
-                "ALTER TABLE operations DROP COLUMN manifest_ended_at;"
-                "ALTER TABLE operations DROP COLUMN uid;"
-                "ALTER TABLE texts DROP COLUMN store_identity;"
-                "ALTER TABLE texts DROP COLUMN store_hosts;"
-                "ALTER TABLE operations DROP COLUMN has_new_url;"
-                "ALTER TABLE texts DROP COLUMN undo_fit;"
-                "ALTER TABLE operations DROP COLUMN undo_round;"
-                "ALTER TABLE operations DROP COLUMN is_recheck_due;"
-                "ALTER TABLE operations DROP COLUMN rechecks;"
-                "ALTER TABLE operations DROP COLUMN items_misfit;"
-                "ALTER TABLE operations DROP COLUMN items_damaged;"
-                "ALTER TABLE steps DROP COLUMN misfits;"
-                "ALTER TABLE steps DROP COLUMN damaged;"
-                "ALTER TABLE rollbacks DROP COLUMN is_incomplete;"
-                "ALTER TABLE lanes DROP COLUMN history;"
-                "ALTER TABLE operations DROP COLUMN pause_cause;"
-                "ALTER TABLE operations DROP COLUMN waiting_cause;"
-                "ALTER TABLE operations DROP COLUMN waiting_brake;"
-                "ALTER TABLE steps DROP COLUMN last_error_code;"
-                "ALTER TABLE audit DROP COLUMN event;"
-                "ALTER TABLE audit DROP COLUMN step_id;"
-                "ALTER TABLE audit DROP COLUMN items;"
-                "ALTER TABLE audit DROP COLUMN mark;"
-                "ALTER TABLE notes DROP COLUMN code;"
-                "ALTER TABLE rollbacks DROP COLUMN is_cleanup;"
-                "DROP TABLE slices;"
-                "ALTER TABLE operations DROP COLUMN wanted_since;"
-                "PRAGMA user_version=4");
+    for (int version = DR_QUEUE_SCHEMA - 1; version >= 4; version--) {
+        undo_script(r, dr_q_migration(version));
+    }
+    raw_exec(r, "PRAGMA user_version=4");
 }
 
 #endif

@@ -127,6 +127,8 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
         "UPDATE operations SET (items_estimated, items_done, items_undone) = (SELECT"
         " sum(estimated), sum(done), sum(undone) FROM steps WHERE " QUEUE_STEPS_OF_1
         ") WHERE id=?1";
+    static const char stages[] = "INSERT INTO stages(op_id, stage, open) SELECT DISTINCT op_id, "
+                                 "stage, 0 FROM steps WHERE " QUEUE_STEPS_OF_1;
     const struct dr_past_op *op = w->op;
     const enum dr_wish wish = op->status == DR_O_DONE          ? DR_WISH_RUN
                               : op->status == DR_O_ROLLED_BACK ? DR_WISH_ROLLBACK
@@ -140,7 +142,10 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
         rc = dr_q_run(&q->w, err, sums, "i", w->op_id);
     }
     if (rc == DR_OK) {
-        rc = dr_q_index_steps(q, w->op_id, err);
+        rc = dr_q_list_nodes(q, w->op_id, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, stages, "i", w->op_id);
     }
     if (rc == DR_OK) {
         rc = dr_q_note_id(q, "steps", w->last + w->shift, err);

@@ -20,6 +20,7 @@ struct put_work {
     int64_t steps;
     int64_t waited; /* the highest number that a rollback_wait_for names */
     int64_t estimated;
+    int64_t stage, stage_steps; /* the latest steps, which `stages` does not count yet */
     dr_wall_ms now;
 };
 
@@ -63,14 +64,11 @@ enum dr_code dr_q_note_id(struct dr_queue *q, const char *table, int64_t id, str
     return rc == DR_OK ? dr_q_run(&q->w, err, raise, "is", id, table) : rc;
 }
 
-enum dr_code dr_q_index_steps(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+enum dr_code dr_q_list_nodes(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    static const char lanes[] = "INSERT INTO lanes(op_id, node) SELECT DISTINCT op_id, node FROM "
-                                "steps WHERE " QUEUE_STEPS_OF_1;
-    static const char stages[] = "INSERT INTO stages(op_id, stage, open) SELECT ?1, stage, "
-                                 "count(*) FROM steps WHERE " QUEUE_STEPS_OF_1 " GROUP BY stage";
-    enum dr_code rc = dr_q_run(&q->w, err, lanes, "i", op_id);
-    return rc == DR_OK ? dr_q_run(&q->w, err, stages, "i", op_id) : rc;
+    static const char sql[] = "INSERT INTO lanes(op_id, node) SELECT DISTINCT op_id, node FROM "
+                              "steps WHERE " QUEUE_STEPS_OF_1;
+    return dr_q_run(&q->w, err, sql, "i", op_id);
 }
 
 /* A queue from a backup has forgotten operations. Their files keep their numbers. */
@@ -166,6 +164,15 @@ static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s,
     return DR_OK;
 }
 
+static enum dr_code count_stage(struct dr_queue *q, struct put_work *w, struct dr_err *err)
+{
+    static const char sql[] = "INSERT INTO stages(op_id, stage, open) VALUES(?,?,?) ON "
+                              "CONFLICT(op_id, stage) DO UPDATE SET open=stages.open+?3";
+    const int64_t steps = w->stage_steps;
+    w->stage_steps = 0;
+    return steps == 0 ? DR_OK : dr_q_run(&q->w, err, sql, "iii", w->op_id, w->stage, steps);
+}
+
 static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
                                 const struct dr_plan_step *s, struct dr_err *err)
 {
@@ -181,6 +188,11 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
                  or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
                  s->rollback_wait_for > 0 ? w->base + s->rollback_wait_for : 0,
                  (int64_t)s->estimated, w->now, w->now);
+    if (rc == DR_OK && s->stage != w->stage) {
+        rc = count_stage(q, w, err);
+    }
+    w->stage = s->stage;
+    w->stage_steps++;
     w->steps++;
     w->estimated +=
         (int64_t)(s->kind == DR_STEP_ERASE || s->kind == DR_STEP_COPY ? s->estimated : 0);
@@ -223,7 +235,10 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
     if (rc == DR_OK) {
         rc = dr_q_note_id(q, "steps", w->base + w->steps, err);
     }
-    return rc == DR_OK ? dr_q_index_steps(q, w->op_id, err) : rc;
+    if (rc == DR_OK) {
+        rc = count_stage(q, w, err);
+    }
+    return rc == DR_OK ? dr_q_list_nodes(q, w->op_id, err) : rc;
 }
 
 static enum dr_code insert_slices(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
@@ -245,6 +260,11 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
 {
     static const char same[] = "SELECT id FROM operations WHERE idempotency_key=?";
     struct put_work *w = job->arg;
+    if (w->steps > 0) { /* the plan can be read only once */
+        return dr_fail(err, DR_UNREACHABLE,
+                       "the connection to the shared state was lost, and the operation was not "
+                       "stored; run the command again");
+    }
     enum dr_code rc = dr_fault_pass("queue.put.begun", err);
     if (rc == DR_OK && w->put->idempotency_key != NULL) {
         rc = dr_q_int(&q->w, &w->op_id, 0, err, same, "s", w->put->idempotency_key);

@@ -191,8 +191,8 @@ DR_MUST enum dr_code dr_q_last_id(struct dr_queue *q, const char *table, int64_t
                                   struct dr_err *err);
 DR_MUST enum dr_code dr_q_note_id(struct dr_queue *q, const char *table, int64_t id,
                                   struct dr_err *err);
-/* Fills `lanes` and `stages` from the steps of a new operation. */
-DR_MUST enum dr_code dr_q_index_steps(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* Fills `lanes` from the steps of a new operation. */
+DR_MUST enum dr_code dr_q_list_nodes(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Without its steps. */
 DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p,
                                            int64_t op_id, dr_wall_ms now, struct dr_err *err);
