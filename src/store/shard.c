@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "store/shard_admin.h"
 #include "store/store_private.h"
 
 enum { OWNER_BYTES_MAX = 64, TABLE_BYTES_MAX = 64, LOOKS_MAX = 4 };
@@ -108,7 +109,12 @@ enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id
     if (rc != DR_OK) {
         return rc;
     }
-    rc = s->ops->shard->ensure(s->impl, id, columns, extra == NULL ? "" : extra, definition, err);
+    char *own = dr_shard_own_columns(s, id, columns);
+    if (own == NULL) {
+        return dr_fail_nomem(err);
+    }
+    rc = s->ops->shard->ensure(s->impl, id, own, extra == NULL ? "" : extra, definition, err);
+    dr_free(own);
     return wrap_shard(s, id, "make", rc, err);
 }
 

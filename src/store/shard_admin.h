@@ -37,6 +37,9 @@ DR_MUST enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *
 /* The statements that make an empty copy of the shard, for dr_shard_ensure_as. */
 DR_MUST enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id,
                                          json_t **out, struct dr_err *err);
+/* The columns with the shard's name for {shard}, and in front of each name that must be unique in
+ * the schema. Release it with dr_free; NULL when memory is short. */
+char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns);
 /* What belongs to the shard and is not in its definition, such as "view v". */
 DR_MUST enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id,
                                           json_t **out, struct dr_err *err);
@@ -56,15 +59,19 @@ DR_MUST enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_i
 
 /* --- front.c: PostgreSQL and MariaDB --- */
 
+/* Follows the name of a front while a plain table still has that name. */
+#define DR_FRONT_SPARE "_dr_front"
+
 struct dr_front {
-    struct dr_shard_id id; /* its name is that of the sharded table */
+    struct dr_shard_id id; /* its name is that of the sharded table, or that and DR_FRONT_SPARE */
     json_t *tables;        /* the name of each shard */
     json_t *urls;          /* of the node of each shard */
     json_t *node_urls;     /* of all nodes that may get a shard */
     bool is_alone;         /* no other front is in use or can return: it may number rows */
 };
 /* Makes the front with the columns of shard 0, which `model` holds (NULL: it does not answer).
- * If it is there already, it gets the nodes' current passwords. DR_REFUSED: the name is taken. */
+ * If it is there already, it gets the nodes' current passwords and what this release adds.
+ * DR_REFUSED: the name is taken. */
 DR_MUST enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f,
                                    struct dr_store *model, struct dr_err *err);
 /* Adds the grants that the table has on the front `model`. */
@@ -87,5 +94,39 @@ DR_MUST enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f,
 DR_MUST enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f,
                                     struct dr_err *err);
 void dr_front_unlock(struct dr_store *s);
+
+/* --- front_check.c: PostgreSQL and MariaDB --- */
+
+/* The facts of a front or any other table, as an object of lists:
+ *   columns    what must be equal on fronts and shards
+ *   rules      indexes and checks, which work only if the shards have them
+ *   key, hash  the name of the shard key, and what its hash depends on
+ *   numbered   the columns that are numbered automatically
+ *   flaws      why a front cannot carry the table
+ *   loose      unique indexes without the shard key
+ *   cautions   what works differently through a front
+ *   outdated   what is wrong with a front that an earlier release made */
+DR_MUST enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
+                                       struct dr_err *err);
+/* DR_REFUSED with the first difference between the facts of a front and a shard. Pure. */
+DR_MUST enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool with_rules,
+                                      struct dr_err *err);
+/* DR_REFUSED with the table's first flaw. */
+DR_MUST enum dr_code dr_front_check_table(struct dr_store *s, const char *table,
+                                          struct dr_err *err);
+/* The same for a table that does not exist yet. *facts_out is NULL if it cannot be made. */
+DR_MUST enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns,
+                                          const char *extra, json_t **facts_out,
+                                          struct dr_err *err);
+/* DR_REFUSED if dr_shard_change would fail on this front, or would make of this front or shard
+ * something that gives wrong answers. DR_BUSY if the front cannot be locked. Changes nothing. */
+DR_MUST enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *id,
+                                         const char *statement, bool is_alone, struct dr_err *err);
+/* DR_REFUSED unless the front finds a sample of each shard's rows by their keys. */
+DR_MUST enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f,
+                                         struct dr_err *err);
+/* How long a deadlock across nodes lasts on this node; 0 if it ends within seconds. */
+DR_MUST enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out,
+                                              struct dr_err *err);
 
 #endif

@@ -106,6 +106,16 @@ const char *adm_at(const json_t *list, size_t i)
     return text == NULL ? "" : text;
 }
 
+bool adm_lists(const json_t *list, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(adm_at(list, i), text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void adm_exec(struct adm_script *x, const char *statement)
 {
     if (x->rc == DR_OK) {
@@ -141,10 +151,18 @@ json_t *adm_comment(struct adm_script *x, const char *table)
     return adm_query(x, adm_replace(x, query[x->dialect], "{table}", table));
 }
 
+bool adm_is_front(const struct adm_script *x)
+{
+    const size_t bytes = strlen(x->id->table);
+    const char *name = x->id->name;
+    return strncmp(name, x->id->table, bytes) == 0 &&
+           (name[bytes] == '\0' || strcmp(name + bytes, DR_FRONT_SPARE) == 0);
+}
+
 /* Spider reads a table's comment as parameters. Every partition overrides this one. */
 const char *adm_stamp(struct adm_script *x)
 {
-    bool is_spider = x->dialect == ADM_MARIADB && strcmp(x->id->name, x->id->table) == 0;
+    bool is_spider = x->dialect == ADM_MARIADB && adm_is_front(x);
     return adm_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
                       x->id->owner);
 }

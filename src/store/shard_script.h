@@ -35,12 +35,14 @@ void adm_exec_all(struct adm_script *x, const json_t *statements); /* ignores th
 
 json_t *adm_query(struct adm_script *x, const char *statement);
 const char *adm_at(const json_t *list, size_t i);
+bool adm_lists(const json_t *list, const char *text);
 #define adm_run(x, ...) adm_exec(x, adm_format(x, __VA_ARGS__))
 #define adm_list(x, ...) adm_query(x, adm_format(x, __VA_ARGS__))
 #define adm_text(x, ...) adm_at(adm_list(x, __VA_ARGS__), 0)
 
 /* A list with the table's comment; empty when there is no such table. */
 json_t *adm_comment(struct adm_script *x, const char *table);
+bool adm_is_front(const struct adm_script *x); /* whether id->name is not a shard */
 /* What the comment of id->name begins with. */
 const char *adm_stamp(struct adm_script *x);
 /* Whether the comment of id->name says that it belongs to id->owner. Not for SQLite. */

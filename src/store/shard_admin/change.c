@@ -3,7 +3,7 @@
  * node's table drover_changes notes, for each table, the operation whose statement ran last. */
 #include <string.h>
 
-#include "store/shard_script.h"
+#include "store/shard_admin/front_private.h"
 
 /* A comment that the statement has set goes behind drover's stamp. */
 static void restore_stamp(struct adm_script *x)
@@ -20,10 +20,22 @@ static void restore_stamp(struct adm_script *x)
             x->id->name, comment);
 }
 
+/* A PostgreSQL front may share its database with shards that belong to another account, so it has
+ * its own notes. Those of earlier releases stay in use. */
+static const char *notes_table(struct adm_script *x)
+{
+    const bool is_apart =
+        x->dialect == ADM_POSTGRES && adm_is_front(x) &&
+        (json_array_size(adm_comment(x, "drover_changes")) == 0 ||
+         json_array_size(
+             adm_list(x, "SELECT 1 FROM drover_changes WHERE name = '%s'", x->id->name)) == 0);
+    return is_apart ? "drover_front_changes" : "drover_changes";
+}
+
 static const char *noted_state(struct adm_script *x)
 {
-    return adm_text(x, "SELECT state FROM drover_changes WHERE name = '%s' AND operation = '%s'",
-                    x->id->name, x->id->operation);
+    return adm_text(x, "SELECT state FROM %s WHERE name = '%s' AND operation = '%s'",
+                    notes_table(x), x->id->name, x->id->operation);
 }
 
 static void need_own_table(struct adm_script *x)
@@ -51,14 +63,26 @@ static void change_in_transaction(struct adm_script *x, const char *statement, b
     }
     if ((strcmp(noted_state(x), "done") == 0) == is_undo) {
         need_own_table(x);
-        adm_exec(x, statement);
+        if (x->dialect == ADM_POSTGRES && adm_is_front(x)) {
+            adm_change_postgres_front(x, statement);
+        } else {
+            adm_exec(x, statement);
+        }
         restore_stamp(x);
         adm_run(x,
-                "INSERT INTO drover_changes VALUES ('%s', '%s', '%s') ON CONFLICT (name) DO UPDATE "
+                "INSERT INTO %s VALUES ('%s', '%s', '%s') ON CONFLICT (name) DO UPDATE "
                 "SET operation = excluded.operation, state = excluded.state",
-                x->id->name, x->id->operation, is_undo ? "undone" : "done");
+                notes_table(x), x->id->name, x->id->operation, is_undo ? "undone" : "done");
     }
     adm_exec(x, "COMMIT");
+}
+
+const char *adm_in_strict_mode(struct adm_script *x, const char *statement, uint32_t wait_s)
+{
+    return adm_format(x,
+                      "SET STATEMENT lock_wait_timeout = %u, sql_mode = "
+                      "'ANSI_QUOTES,STRICT_ALL_TABLES,NO_AUTO_CREATE_USER' FOR %s",
+                      wait_s, statement);
 }
 
 /* MariaDB commits at DDL. It finishes a block whose client has gone, though, and the named lock
@@ -77,16 +101,11 @@ static void change_in_block(struct adm_script *x, const char *statement, bool is
     }
     if ((strcmp(state, "done") == 0) == is_undo) {
         need_own_table(x);
-        const char *limited =
-            adm_format(x,
-                       "SET STATEMENT lock_wait_timeout = %u, sql_mode = "
-                       "'ANSI_QUOTES,STRICT_ALL_TABLES,NO_AUTO_CREATE_USER' FOR %s",
-                       wait_s, statement);
         adm_run(x,
                 "BEGIN NOT ATOMIC EXECUTE IMMEDIATE %s; REPLACE INTO drover_changes VALUES ('%s', "
                 "'%s', '%s'); END",
-                adm_literal(x, limited), x->id->name, x->id->operation,
-                is_undo ? "undone" : "done");
+                adm_literal(x, adm_in_strict_mode(x, statement, wait_s)), x->id->name,
+                x->id->operation, is_undo ? "undone" : "done");
         restore_stamp(x);
     }
     struct adm_script release = adm_begin(x->store, NULL, NULL);
@@ -100,7 +119,7 @@ enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_id *id,
 {
     struct adm_script x = adm_begin(s, id, err);
     adm_ensure_table(
-        &x, "drover_changes",
+        &x, notes_table(&x),
         "name VARCHAR(64) PRIMARY KEY, operation VARCHAR(64) NOT NULL, state VARCHAR(8) NOT NULL");
     if (x.rc == DR_OK && x.dialect == ADM_MARIADB) {
         change_in_block(&x, adm_fill(&x, statement), is_undo, wait_ms);

@@ -31,16 +31,6 @@ static const char *server_prefix(struct adm_script *x)
     return adm_format(x, "drover_%016llx_", hash_of(adm_format(x, "%s %s", x->id->owner, schema)));
 }
 
-static bool lists(const json_t *list, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(adm_at(list, i), name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void put_server(struct adm_script *x, const char *name, const char *node_url, bool exists)
 {
     struct dr_sqldb_url url = {0};
@@ -70,7 +60,7 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, enum
         json_t *name = adm_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
             x->rc = dr_fail_nomem(x->err);
-        } else if (upkeep != NAME_ONLY && !lists(known, json_string_value(name))) {
+        } else if (upkeep != NAME_ONLY && !adm_lists(known, json_string_value(name))) {
             put_server(x, json_string_value(name), adm_at(urls, i), false);
             (void)json_array_append(known, name);
         } else if (upkeep == RENEW_PASSWORDS) {
@@ -102,9 +92,30 @@ static void drop_servers_except(struct adm_script *x, const json_t *kept)
     for (size_t i = 0; i < json_array_size(known); i++) {
         const char *name = adm_at(known, i);
         if (strncmp(name, prefix, strlen(prefix)) == 0 &&
-            name[strspn(name, "drover_0123456789abcdef")] == '\0' && !lists(kept, name)) {
+            name[strspn(name, "drover_0123456789abcdef")] == '\0' && !adm_lists(kept, name)) {
             engine_of(x)->drop_server(x, name);
         }
+    }
+}
+
+static void make_new(struct adm_script *x, struct adm_script *model, const struct dr_front *f)
+{
+    const struct adm_front *engine = engine_of(x);
+    if (json_array_size(adm_comment(x, f->id.name)) > 0) {
+        x->rc =
+            dr_fail(x->err, DR_REFUSED, "the front already has another table named %s", f->id.name);
+    } else if (!f->is_alone && json_array_size(json_object_get(adm_facts(model, model->id->name),
+                                                               "numbered")) > 0) {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "%s numbers its rows, and a second front would give out the same numbers; "
+                        "to replace the front, declare it down and --remove it",
+                        f->id.name);
+    }
+    engine->prepare(x);
+    (void)find_servers(x, f->node_urls, RENEW_PASSWORDS);
+    const struct adm_layout layout = layout_of(x, f);
+    if (x->rc == DR_OK) {
+        engine->make(x, model, layout);
     }
 }
 
@@ -112,8 +123,11 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
                            struct dr_err *err)
 {
     struct adm_script x = adm_begin(s, &f->id, err);
-    if (adm_is_stamped(&x) || x.rc != DR_OK) {
+    const bool exists = adm_is_stamped(&x);
+    if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
+    }
+    if (x.rc != DR_OK || (exists && (model == NULL || engine_of(&x)->update == NULL))) {
         return adm_end(&x);
     }
     if (model == NULL) {
@@ -123,20 +137,10 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     struct dr_shard_id first = f->id;
     first.name = adm_at(f->tables, 0);
     struct adm_script m = adm_begin(model, &first, err);
-    if (json_array_size(adm_comment(&x, f->id.name)) > 0) {
-        x.rc = dr_fail(err, DR_REFUSED, "the front already has another table named %s", f->id.name);
-    } else if (!f->is_alone &&
-               json_array_size(adm_query(&m, adm_fill(&m, engine_of(&x)->has_numbering))) > 0) {
-        x.rc = dr_fail(err, DR_REFUSED,
-                       "%s numbers its rows, and a second front would give out the same numbers; "
-                       "to replace the front, declare it down and --remove it",
-                       f->id.name);
-    }
-    engine_of(&x)->prepare(&x);
-    (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
-    const struct adm_layout layout = layout_of(&x, f);
-    if (x.rc == DR_OK) {
-        engine_of(&x)->make(&x, &m, layout);
+    if (exists) {
+        engine_of(&x)->update(&x, &m);
+    } else {
+        make_new(&x, &m, f);
     }
     if (adm_end(&m) != DR_OK) {
         x.rc = m.rc;
@@ -148,11 +152,8 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
                                   struct dr_store *model, struct dr_err *err)
 {
     struct adm_script m = adm_begin(model, &f->id, err);
-    const json_t *grants = adm_grants(&m);
     struct adm_script x = adm_begin(s, &f->id, err);
-    for (size_t i = 0; i < json_array_size(grants); i++) {
-        adm_exec(&x, adm_at(grants, i));
-    }
+    adm_exec_all(&x, adm_grants(&m));
     enum dr_code rc = adm_end(&m);
     return adm_end(&x) == DR_OK ? rc : x.rc;
 }
@@ -182,7 +183,7 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct adm_script x = adm_begin(s, &f->id, err);
     if (adm_is_stamped(&x)) {
-        adm_exec(&x, adm_fill(&x, engine_of(&x)->drop));
+        adm_exec(&x, adm_replace(&x, adm_fill(&x, engine_of(&x)->drop), "{table}", f->id.table));
     }
     bool is_gone = x.rc == DR_OK;
     drop_servers_except(&x, NULL);

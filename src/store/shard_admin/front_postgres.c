@@ -4,19 +4,20 @@
 
 #include "store/shard_admin/front_private.h"
 
+#include <text/store/shard_admin/postgres_drop.sql.h>
 #include <text/store/shard_admin/postgres_front.sql.h>
+#include <text/store/shard_admin/postgres_guard.sql.h>
 #include <text/store/shard_admin/postgres_numbers.sql.h>
-#include <text/store/shard_admin/postgres_primary_key.sql.h>
 #include <text/store/shard_admin/postgres_servers.sql.h>
+#include <text/store/shard_admin/postgres_unbind.sql.h>
 
-#define PARTITION "drover_part_"
 #define KEY_GUARD "drover_key_"
 
 #define PRIMARY_KEY                                                                                \
     "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p' AND conrelid = "      \
     "'\"%s\"'::regclass"
 
-enum { DEFAULT_PORT = 5432 };
+enum { DEFAULT_PORT = 5432, UPDATE_WAIT_MS = 20000 };
 
 static void prepare(struct adm_script *x)
 {
@@ -105,7 +106,7 @@ static void add_partition(struct adm_script *x, struct adm_layout layout, size_t
 {
     const char *table = adm_at(layout.tables, shard);
     adm_run(x,
-            "CREATE FOREIGN TABLE \"" PARTITION
+            "CREATE FOREIGN TABLE \"" ADM_PARTITION
             "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
             "OPTIONS (schema_name %s, table_name '%s')",
             table, x->id->name, json_array_size(layout.servers), shard,
@@ -127,11 +128,11 @@ static void guard_key(struct adm_script *x)
             "%s\"() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE feature_not_supported USING "
             "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
             "and insert it again'; END$$",
-            table);
+            x->id->table);
     adm_run(x,
             "CREATE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION \"" KEY_GUARD
             "%s\"()",
-            key, table, table);
+            key, table, x->id->table);
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
@@ -140,10 +141,11 @@ static void declare_key(struct adm_script *x, struct adm_script *model)
 {
     const char *key = adm_text(model, PRIMARY_KEY, model->id->name);
     if (key[0] != '\0' && strcmp(key, adm_text(x, PRIMARY_KEY, x->id->name)) != 0) {
+        adm_exec(x, "SET LOCAL drover.is_changing = on");
         adm_run(x,
                 "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
                 "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
-                x->id->name, x->id->name, x->id->name, key);
+                x->id->name, x->id->table, x->id->table, key);
     }
 }
 
@@ -167,7 +169,17 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
         add_partition(x, layout, shard, schema);
     }
     declare_key(x, model);
+    adm_exec(x, postgres_guard_sql);
     adm_exec_all(x, adm_query(x, adm_fill(x, postgres_numbers_sql)));
+    adm_exec(x, "COMMIT");
+}
+
+static void update(struct adm_script *x, struct adm_script *model)
+{
+    adm_exec(x, "BEGIN");
+    adm_run(x, "SET LOCAL lock_timeout = %d", UPDATE_WAIT_MS);
+    declare_key(x, model);
+    adm_exec(x, postgres_guard_sql);
     adm_exec(x, "COMMIT");
 }
 
@@ -200,6 +212,27 @@ static void unlock(struct adm_script *x)
     adm_exec(x, "ROLLBACK");
 }
 
+static const json_t *unbinding(struct adm_script *x, const char *places)
+{
+    return adm_query(x, adm_replace(x, adm_fill(x, postgres_unbind_sql), "{places}", places));
+}
+
+/* PostgreSQL converts no column of a foreign table with USING, and rebuilds no primary key above
+ * one. The partitions hold no rows, so they are taken away meanwhile. */
+void adm_change_postgres_front(struct adm_script *x, const char *statement)
+{
+    const json_t *put_back = NULL;
+    adm_exec(x, "SET LOCAL drover.is_changing = on");
+    if (adm_altered_table(statement, x->id->name).len > 0 && adm_has_word(statement, "TYPE") &&
+        !adm_has_word(statement, "RENAME")) {
+        adm_run(x, "LOCK TABLE \"%s\"", x->id->name);
+        put_back = unbinding(x, "2, 1");
+        adm_exec_all(x, unbinding(x, "-1, -2"));
+    }
+    adm_exec(x, statement);
+    adm_exec_all(x, put_back);
+}
+
 /* A foreign table cannot change its server, so it is replaced. PostgreSQL adds none to a table that
  * has a primary key. */
 static void point(struct adm_script *x, struct adm_layout layout)
@@ -223,18 +256,17 @@ static void point(struct adm_script *x, struct adm_layout layout)
     }
     for (size_t shard = 0; shard < count; shard++) {
         const char *wanted =
-            adm_format(x, PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
+            adm_format(x, ADM_PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
                        adm_at(layout.tables, shard), adm_at(layout.servers, shard), count, shard);
         if (json_object_del(outdated, wanted) != 0 &&
             json_array_append_new(missing, json_integer((json_int_t)shard)) != 0) {
             x->rc = dr_fail_nomem(x->err);
         }
     }
-    const char *key = adm_fill(x, postgres_primary_key_sql);
     const json_t *put_back = NULL;
     if (json_array_size(missing) > 0) {
-        put_back = adm_list(x, "%s WHERE place > 0 ORDER BY place", key);
-        adm_exec_all(x, adm_list(x, "%s WHERE place < 0 ORDER BY place", key));
+        put_back = unbinding(x, "1");
+        adm_exec_all(x, unbinding(x, "-1"));
     }
     const char *line;
     const json_t *unused;
@@ -250,11 +282,8 @@ static void point(struct adm_script *x, struct adm_layout layout)
 }
 
 const struct adm_front adm_front_postgres = {
-    .has_numbering = "SELECT 1 FROM pg_depend JOIN pg_sequence ON seqrelid = objid WHERE refobjid "
-                     "= '\"{shard}\"'::regclass",
     .list_servers = "SELECT srvname FROM pg_foreign_server",
-    .drop = "DO $$BEGIN DROP TABLE \"{shard}\"; DROP FUNCTION IF EXISTS \"" KEY_GUARD
-            "{shard}\"(); END$$",
+    .drop = postgres_drop_sql,
     .prepare = prepare,
     .add_server = add_server,
     .tune_servers = tune_servers,
@@ -262,6 +291,7 @@ const struct adm_front adm_front_postgres = {
     .ask_server = ask_server,
     .drop_server = drop_server,
     .make = make,
+    .update = update,
     .lock = lock,
     .unlock = unlock,
     .point = point,

@@ -5,6 +5,8 @@
 
 #include "store/shard_admin/front_private.h"
 
+#define OWN_COUNTER "auto_increment_mode \"1\""
+
 enum { COUNTER_WAIT_S = 2 };
 
 static void prepare(struct adm_script *x)
@@ -67,10 +69,47 @@ static const char *partitioning(struct adm_script *x, const char *key, struct ad
     dr_str_init(&out);
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
-        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, auto_increment_mode \"1\"'",
+        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER "'",
                     shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
     }
     dr_str_addc(&out, ')');
+    return adm_take(x, &out);
+}
+
+/* Repeats the mode, because reading the partitions' comments would make Spider ask the nodes. */
+static const char *comment(struct adm_script *x)
+{
+    return adm_format(x, "COMMENT = '%s, " OWN_COUNTER "'", adm_stamp(x));
+}
+
+static bool begins(const char *text, const char *with)
+{
+    return strncmp(text, with, strlen(with)) == 0;
+}
+
+/* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
+ * unique key without the shard key becomes a plain one. */
+static const char *front_columns(struct adm_script *x, const char *from, const char *upto,
+                                 const char *key)
+{
+    static const char unique[] = "  UNIQUE";
+    /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
+    const char *quoted = adm_format(x, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
+    const char *comma = "(";
+    struct dr_str out;
+    dr_str_init(&out);
+    for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
+        const size_t bytes = strcspn(at + 1, "\n");
+        const char *line = adm_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+        const char *list = strstr(line, "\" (");
+        if (begins(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
+            line += strlen(unique);
+        }
+        if (!begins(line, "  FULLTEXT") && !begins(line, "  SPATIAL")) {
+            dr_str_addf(&out, "%s\n%s", comma, line);
+            comma = ",";
+        }
+    }
     return adm_take(x, &out);
 }
 
@@ -88,9 +127,9 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
                                      shard);
     const char *from = strchr(adm_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
     const char *upto = from == NULL ? NULL : strstr(from, "\n)");
-    if (upto != NULL) {
-        adm_run(x, "CREATE TABLE \"%s\" %.*s) ENGINE = SPIDER COLLATE = %s COMMENT = '%s' %s",
-                x->id->name, (int)(upto - from), from, collation, adm_stamp(x),
+    if (upto != NULL && key[0] != '\0') {
+        adm_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
+                front_columns(x, from, upto, key), collation, comment(x),
                 partitioning(x, key, layout));
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
@@ -140,7 +179,8 @@ static void point(struct adm_script *x, struct adm_layout layout)
         hand_over_counter(x, definition, layout);
         from += strlen(before);
         const char *key = adm_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
-        adm_run(x, "ALTER TABLE \"%s\" %s", x->id->name, partitioning(x, key, layout));
+        adm_run(x, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
+                partitioning(x, key, layout));
     } else if (x->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
                         x->id->name);
@@ -148,8 +188,6 @@ static void point(struct adm_script *x, struct adm_layout layout)
 }
 
 const struct adm_front adm_front_spider = {
-    .has_numbering = "SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND "
-                     "TABLE_NAME = '{shard}' AND INSTR(EXTRA, 'auto_increment')",
     .list_servers = "SELECT Server_name FROM mysql.servers",
     .drop = "DROP TABLE \"{shard}\"",
     .prepare = prepare,

@@ -65,6 +65,15 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
     return adm_end(&x);
 }
 
+char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns)
+{
+    struct adm_script x = adm_begin(s, id, NULL);
+    const char *text = adm_own_names(&x, columns);
+    char *copy = x.rc == DR_OK ? dr_strdup(text) : NULL;
+    (void)adm_end(&x);
+    return copy;
+}
+
 enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                   struct dr_err *err)
 {

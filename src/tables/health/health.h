@@ -12,6 +12,7 @@
 struct dr_table_health {
     json_t *silent;   /* nodes that did not answer */
     json_t *missing;  /* the catalog says that it is there, the node or the queue that it is not */
+    json_t *fronts;   /* outdated ones, and those with columns that they cannot carry */
     json_t *few;      /* shards with fewer live copies than there should be */
     json_t *locked;   /* tables that a stopped operation holds */
     json_t *foreign;  /* on a peer: tables that an operation of another queue holds */

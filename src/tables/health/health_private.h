@@ -16,6 +16,7 @@ struct dr_seen {
     json_t *earlier; /* the same before the nodes and the queue were asked */
     /* {"name","url","engine","answered","why","records":[{"name","table","owner","operation",
      * "role","created_at","exists"}],"owners":{uuid: catalog},"lost_fronts":[tables],
+     * "tables":{name of a front or of one of its shards: as dr_front_describe},
      * "clusters":[names],"facts":{as surveyed},"system_tables":[names]} */
     json_t *nodes;
     /* uuids of table operations in the queue that are not over: uuid -> number of the operation */

@@ -17,6 +17,7 @@ struct one_node {
     char *name, *url;
     bool is_manticore;
     json_t *fronts; /* name -> uuid of the tables whose front it should be */
+    json_t *models; /* name of a table that has fronts -> one of its shards here */
     json_t *said;   /* NULL: nothing yet */
 };
 
@@ -40,6 +41,7 @@ static void leave(struct round *r)
         dr_free(r->node[i].name);
         dr_free(r->node[i].url);
         json_decref(r->node[i].fronts);
+        json_decref(r->node[i].models);
         json_decref(r->node[i].said);
     }
     (void)pthread_cond_destroy(&r->changed);
@@ -86,14 +88,34 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     return rc;
 }
 
-static enum dr_code ask_fronts(struct dr_store *s, json_t *fronts, json_t *said, struct dr_err *err)
+/* A table that is not there is reported by other means. */
+static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *said,
+                              struct dr_err *err)
+{
+    json_t *facts = NULL;
+    enum dr_code rc = dr_front_describe(s, table, &facts, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_OK && json_object_set_new(json_object_get(said, "tables"), table, facts) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}
+
+static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *said,
+                               struct dr_err *err)
 {
     const char *table;
     const json_t *uuid;
     json_t *lost = json_array();
     enum dr_code rc =
         json_object_set_new(said, "lost_fronts", lost) == 0 ? DR_OK : dr_fail_nomem(err);
-    json_object_foreach(fronts, table, uuid)
+    if (rc == DR_OK && json_object_set_new(said, "tables", json_object()) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_object_foreach(n->fronts, table, uuid)
     {
         const char *owner = json_string_value(uuid);
         const struct dr_shard_id id = {
@@ -104,6 +126,16 @@ static enum dr_code ask_fronts(struct dr_store *s, json_t *fronts, json_t *said,
         }
         if (rc == DR_OK && !exists && json_array_append_new(lost, json_string(table)) != 0) {
             rc = dr_fail_nomem(err);
+        }
+        if (rc == DR_OK && exists) {
+            rc = ask_facts(s, table, said, err);
+        }
+    }
+    const json_t *shard;
+    json_object_foreach(n->models, table, shard)
+    {
+        if (rc == DR_OK) {
+            rc = ask_facts(s, json_string_value(shard), said, err);
         }
     }
     return rc;
@@ -148,7 +180,7 @@ static json_t *ask_node(const struct one_node *n)
         rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
     }
     if (rc == DR_OK) {
-        rc = ask_fronts(s, n->fronts, said, &err);
+        rc = ask_fronts(s, n, said, &err);
     }
     dr_free(url);
     dr_store_close(s);
@@ -190,12 +222,39 @@ static struct one_node *find_node(const struct round *r, const char *url)
     return NULL;
 }
 
+/* The first shard that the node holds of a table that has fronts, or NULL. */
+static json_t *model_of(const json_t *table, const char *node)
+{
+    const json_t *nodes = json_object_get(table, "nodes");
+    const json_t *shards = json_object_get(table, "shards");
+    bool has_front = false;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        has_front = has_front || dr_record_flag(json_array_get(nodes, i), "front");
+    }
+    for (size_t i = 0; has_front && i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const char *holder =
+            json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
+        if (holder != NULL && strcmp(holder, node) == 0) {
+            return json_object_get(shard, "table");
+        }
+    }
+    return NULL;
+}
+
+/* The threads get copies, because they may outlive the records. */
 static enum dr_code note_front(struct one_node *n, const json_t *table, const json_t *node,
                                struct dr_err *err)
 {
-    return !dr_record_flag(node, "front") ||
-                   json_object_set_new(n->fronts, dr_record_text(table, "name"),
-                                       json_string(dr_record_text(table, "uuid"))) == 0
+    const bool is_front = dr_record_flag(node, "front");
+    const bool is_ready = strcmp(dr_record_text(table, "state"), "ready") == 0;
+    const json_t *value =
+        is_front ? json_object_get(table, "uuid") : model_of(table, dr_record_text(node, "name"));
+    if (value == NULL || !is_ready) { /* an operation may hold the tables' locks for long */
+        return DR_OK;
+    }
+    return json_object_set_new(is_front ? n->fronts : n->models, dr_record_text(table, "name"),
+                               json_deep_copy(value)) == 0
                ? DR_OK
                : dr_fail_nomem(err);
 }
@@ -215,6 +274,7 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
     *n = (struct one_node){.name = dr_strdup(dr_record_text(node, "name")),
                            .url = dr_strdup(url),
                            .fronts = json_object(),
+                           .models = json_object(),
                            .is_manticore =
                                strcmp(dr_record_text(table, "engine"), "manticore") == 0};
     return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : note_front(n, table, node, err);

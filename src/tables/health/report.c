@@ -2,6 +2,7 @@
 /* Lists what is wrong with the tables and their nodes. */
 #include <string.h>
 
+#include "store/shard_admin.h"
 #include "tables/health/health_private.h"
 #include "tables/manticore/copies.h"
 
@@ -67,7 +68,55 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
     }
 }
 
-/* Finds nodes that have come back, and fronts that have lost their table. */
+static void tell(json_t *list, const json_t *table, const char *node, json_t *why)
+{
+    (void)json_array_append_new(list,
+                                json_pack("{s:s, s:s, s:o}", "table", dr_record_text(table, "name"),
+                                          "node", node, "why", why));
+}
+
+static const json_t *facts_of(const struct dr_seen *seen, const json_t *table, const char *node,
+                              const char *name)
+{
+    const char *url = node == NULL ? NULL : dr_record_node_url(table, node);
+    const json_t *said = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
+    return json_object_get(json_object_get(said, "tables"), name);
+}
+
+/* Finds what a migration has changed on the front alone. */
+static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
+                          const json_t *table, const char *node)
+{
+    const char *name = dr_record_text(table, "name");
+    const json_t *shards = json_object_get(table, "shards");
+    const json_t *front = facts_of(seen, table, node, name);
+    for (size_t i = 0; front != NULL && i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const char *holder =
+            json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
+        const json_t *facts = facts_of(seen, table, holder, dr_record_text(shard, "table"));
+        struct dr_err difference = {0};
+        if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
+            tell(h->missing, table, node,
+                 json_sprintf(
+                     "it differs from %s: %s. If a migration ran on the front, repeat it "
+                     "on the shards: drover table exec %s --on-fronts never --do ... --undo ...",
+                     dr_record_text(shard, "table"), difference.msg, name));
+            break;
+        }
+    }
+    const char *outdated = json_string_value(json_array_get(json_object_get(front, "outdated"), 0));
+    if (outdated != NULL) {
+        tell(h->fronts, table, node,
+             json_sprintf("%s: run drover table node up %s", outdated, node));
+    }
+    const json_t *flaws = json_object_get(front, "flaws");
+    for (size_t i = 0; i < json_array_size(flaws); i++) {
+        tell(h->fronts, table, node, json_copy(json_array_get(flaws, i)));
+    }
+}
+
+/* Finds nodes that have come back, and fronts that have lost their table or differ from it. */
 static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, const json_t *table,
                          const json_t *node)
 {
@@ -86,8 +135,9 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
         json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
                                    "drover table node up %s",
                                    name, name);
-        (void)json_array_append_new(h->missing, json_pack("{s:s, s:s, s:o}", "table", table_name,
-                                                          "node", name, "why", why));
+        tell(h->missing, table, name, why);
+    } else if (dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
+        look_at_front(seen, h, table, name);
     }
 }
 
@@ -125,6 +175,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
     }
     *out = (struct dr_table_health){.silent = json_array(),
                                     .missing = json_array(),
+                                    .fronts = json_array(),
                                     .few = json_array(),
                                     .clusters = json_array(),
                                     .locked = json_array(),

@@ -26,6 +26,14 @@ static bool has_copy(struct tp_planner *p, uint32_t shard, uint32_t node)
     return dr_record_flag(seen, "exists") && dr_record_flag(seen, "owned");
 }
 
+void tp_add_warnings(struct tp_planner *p)
+{
+    const json_t *warnings = json_object_get(p->plan->extra, "warnings");
+    for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(warnings); i++) {
+        dr_plan_add_scope(p->plan, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    }
+}
+
 /* --- exec --- */
 
 static void add_statement(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
@@ -177,6 +185,13 @@ static void publish_map(struct tp_planner *p)
     }
 }
 
+static void add_update(struct tp_planner *p, int64_t after, const char *front)
+{
+    tp_add_after(p, after,
+                 tp_step(0, front, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT), NULL,
+                         tp_text(p, "bring %s on %s up to date", p->table, front)));
+}
+
 static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str *about,
                               struct dr_err *err)
 {
@@ -237,12 +252,20 @@ static enum dr_code plan_up(struct tp_planner *p, uint32_t node, struct dr_err *
                           tp_shard_name(p, s), name));
     }
     if (p->node[node].is_front) {
-        add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT),
-                  tp_text(p, "bring %s on %s up to date", p->table, name));
+        add_update(p, (int64_t)p->plan->step_count, name);
     }
     add_final(p, DR_TABLE_CATALOG_NODE, tp_entry(p, "table_up", json_pack("{s:s}", "node", name)),
               tp_text(p, "let %s serve %s again", name, p->table));
     return tp_check_ready(p, err);
+}
+
+static enum dr_code plan_update(struct tp_planner *p, uint32_t front, struct dr_err *err)
+{
+    const char *name = p->node[front].name;
+    add_update(p, (int64_t)p->plan->step_count, name);
+    return p->node[front].is_alive ? tp_check_ready(p, err)
+                                   : dr_fail(err, DR_UNREACHABLE, "node %s does not answer: %s",
+                                             name, p->node[front].why);
 }
 
 static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr_err *err)
@@ -275,9 +298,7 @@ static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr
     for (uint32_t n = p->node_count - p->front_count; is_in_use && n < p->node_count; n++) {
         const char *name = p->node[n].name;
         if (p->node[n].is_alive) {
-            tp_add_after(p, recorded,
-                         tp_step(0, name, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT), NULL,
-                                 tp_text(p, "bring %s on %s up to date", p->table, name)));
+            add_update(p, recorded, name);
         } else if (!p->node[n].is_down) {
             return dr_fail(err, DR_REFUSED,
                            "%s does not answer and would miss the failover; first run: drover "
@@ -321,6 +342,8 @@ enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
             rc = plan_failover(&p, node, err);
         } else if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
             rc = goes_down ? plan_down(&p, node, &about, err) : plan_up(&p, node, err);
+        } else if (rc == DR_OK && node != UINT32_MAX && !goes_down && p.node[node].is_front) {
+            rc = plan_update(&p, node, err);
         }
     }
     for (size_t i = 0; rc == DR_OK && goes_down && i < json_array_size(tables); i++) {

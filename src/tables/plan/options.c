@@ -199,7 +199,7 @@ const struct dr_form dr_table_up_form = {
     .command = "table node-up",
     .summary = "empty a node that was down and take it in again",
     .help = "Also written: table node up NAME. Drops its outdated copies; drover table rebalance "
-            "then gives it shards again.",
+            "then gives it shards again. A front is brought up to date, also if it was not down.",
     .options = small_options,
     .name_key = "node",
 };

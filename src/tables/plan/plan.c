@@ -421,5 +421,6 @@ enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
         return rc;
     }
     describe(&p);
+    tp_add_warnings(&p);
     return make_facts(&p, err);
 }

@@ -60,6 +60,7 @@ enum dr_code tp_check_ready(const struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_check_alive(const struct tp_planner *p, struct dr_err *err); /* unless down */
 
 /* --- admin.c --- */
+void tp_add_warnings(struct tp_planner *p); /* those of the survey */
 enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err);

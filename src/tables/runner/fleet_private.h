@@ -73,9 +73,16 @@ void fl_fronts_unlock(struct fl_fleet *f);
 /* Checks that every front can connect to this node. DR_BUSY if one cannot. */
 enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const struct dr_shard_id *id,
                              const char *node, struct dr_err *err);
+/* DR_REFUSED if the new copy of a shard on this node has other types or collations than a front. */
+enum dr_code fl_fronts_accept(struct fl_fleet *f, const json_t *record,
+                              const struct dr_shard_id *id, const char *node, struct dr_err *err);
 /* The commands front and unfront. */
 enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err);
+
+/* ---- front_survey.c ---- */
+/* Refuses what a front would get wrong, and adds "warnings" to the survey of one table. */
+enum dr_code fl_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err);
 
 /* ---- catch_up.c ---- */
 /* Applies the source's log to the `idle` copies, which take no writes, until little is left. The

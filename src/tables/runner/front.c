@@ -6,7 +6,7 @@
 #include "base/json_build.h"
 #include "tables/runner/fleet_private.h"
 
-enum action { MAKE, DROP, LOCK, POINT };
+enum action { MAKE, DROP, LOCK, POINT, CHECK_ROWS };
 
 /* Statements that try to connect to a dead primary keep the front busy until they time out. */
 enum { UPDATE_WAIT_MS = 20000 };
@@ -95,6 +95,9 @@ static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const 
         break;
     case POINT:
         rc = dr_front_point(s, &front, err);
+        break;
+    case CHECK_ROWS:
+        rc = dr_front_check_rows(s, &front, err);
         break;
     }
 out:
@@ -185,6 +188,88 @@ enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const str
     return rc;
 }
 
+static enum dr_code facts_on(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+                             const char *table, json_t **out, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    enum dr_code rc = fl_open_node(f, id->table, node, &s, err);
+    return rc == DR_OK ? fl_note(f, node, dr_front_describe(s, table, out, err)) : rc;
+}
+
+/* A column without a collation takes that of its database. A front would then compare and sort
+ * other than the node does. */
+static enum dr_code match(struct fl_fleet *f, const struct dr_shard_id *id, const json_t *front,
+                          const char *node, const char *shard, struct dr_err *err)
+{
+    json_t *facts = NULL;
+    enum dr_code rc = facts_on(f, id, node, shard, &facts, err);
+    if (rc == DR_OK && dr_front_compare(front, facts, false, err) != DR_OK) {
+        dr_wrap(err,
+                "%s on %s would give wrong answers; use the same encoding everywhere, and the "
+                "same default collation or COLLATE in the column",
+                shard, node);
+        rc = DR_REFUSED;
+    }
+    json_decref(facts);
+    return rc;
+}
+
+/* A table that differs from its front already may move to a node where it stays as it is. */
+enum dr_code fl_fronts_accept(struct fl_fleet *f, const json_t *record,
+                              const struct dr_shard_id *id, const char *node, struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
+    const char *holder =
+        holders == NULL ? first_holder(record, 0) : json_string_value(json_array_get(holders, 0));
+    const json_t *front = NULL;
+    for (size_t i = 0; front == NULL && i < json_array_size(nodes); i++) {
+        front = is_front_in_use(json_array_get(nodes, i)) ? json_array_get(nodes, i) : NULL;
+    }
+    if (front == NULL) {
+        return DR_OK;
+    }
+    json_t *facts = NULL;
+    enum dr_code rc =
+        facts_on(f, id, holder, holders == NULL ? shard_name(record, 0) : id->name, &facts, err);
+    if (rc == DR_OK) {
+        rc = match(f, id, facts, node, id->name, err);
+    }
+    if (rc == DR_REFUSED) {
+        json_decref(facts);
+        facts = NULL;
+        dr_err_clear(err);
+        rc = facts_on(f, id, dr_record_text(front, "name"), id->table, &facts, err);
+        if (rc == DR_OK) {
+            rc = match(f, id, facts, node, id->name, err);
+        }
+    }
+    json_decref(facts);
+    return rc;
+}
+
+/* Compares a new front with one shard of each node, and with the rows. */
+static enum dr_code check_new(struct fl_fleet *f, const json_t *record,
+                              const struct dr_shard_id *id, const char *name, struct dr_err *err)
+{
+    json_t *facts = NULL;
+    json_t *compared = json_object();
+    bool is_whole = true;
+    enum dr_code rc = facts_on(f, id, name, id->table, &facts, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(json_object_get(record, "shards")); i++) {
+        const char *node = first_holder(record, i);
+        if (dr_record_is_down(record, node)) {
+            is_whole = false;
+        } else if (json_object_get(compared, node) == NULL) {
+            dr_json_put(&compared, node, json_true());
+            rc = match(f, id, facts, node, shard_name(record, i), err);
+        }
+    }
+    json_decref(compared);
+    json_decref(facts);
+    return rc == DR_OK && is_whole ? act(f, id, name, CHECK_ROWS, 0, err) : rc;
+}
+
 /* A new front must reach all nodes, and gets the grants of the fronts that were there before. */
 static enum dr_code complete_new(struct fl_fleet *f, const json_t *record,
                                  const struct dr_shard_id *id, const char *name, struct dr_err *err)
@@ -201,6 +286,9 @@ static enum dr_code complete_new(struct fl_fleet *f, const json_t *record,
         } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
             rc = fl_open_node(f, id->table, dr_record_text(node, "name"), &model, err);
         }
+    }
+    if (rc == DR_OK) {
+        rc = check_new(f, record, id, name, err);
     }
     if (rc == DR_OK && model != NULL) {
         rc = fl_open_node(f, id->table, name, &s, err);

@@ -68,6 +68,9 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
     if (rc == DR_OK) {
         rc = dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err);
     }
+    if (rc == DR_OK && is_move) {
+        rc = fl_fronts_accept(f, record, &c->shard, node, err);
+    }
     json_decref(definition);
     json_decref(record);
     return rc;

@@ -368,7 +368,7 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
     *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
                      "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
                      "record", copy_record(p->record), "nodes", p->nodes);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_nomem(err) : fl_fronts_survey(p->request, *out, err);
 }
 
 /* {"tables": [the survey of each table that has the node]} */

@@ -1,0 +1,32 @@
+-- Describes the front or shard {shard} in lines of "KIND text". dr_front_describe explains the kinds.
+-- It selects only what the server knows without opening the table, which would make Spider ask the nodes.
+WITH i AS (SELECT INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME, SUB_PART FROM information_schema.STATISTICS
+           WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
+k AS (SELECT COLUMN_NAME AS name, SUB_PART FROM i WHERE INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1),
+c AS (SELECT COLUMN_NAME AS name, DATA_TYPE, COLUMN_TYPE, COLLATION_NAME, IS_NULLABLE, EXTRA
+      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}')
+SELECT CONCAT_WS(' ', 'columns column', name, COLUMN_TYPE, COLLATION_NAME, IF(IS_NULLABLE = 'NO', 'NOT NULL', NULL),
+                 IF(INSTR(EXTRA, 'auto_increment'), 'AUTO_INCREMENT', NULL)) FROM c
+UNION ALL SELECT CONCAT('columns the shard key ', name) FROM k
+UNION ALL SELECT CONCAT('rules ', sort, ' index on ', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX SEPARATOR ', '))
+    FROM i JOIN (SELECT 'an' AS sort UNION SELECT 'a unique') s ON sort = 'an' OR NOT NON_UNIQUE GROUP BY INDEX_NAME, sort
+UNION ALL SELECT CONCAT('key ', name) FROM k
+UNION ALL SELECT CONCAT_WS(' ', 'hash', name, COLLATION_NAME, IF(DATA_TYPE REGEXP '^var|int$', DATA_TYPE, COLUMN_TYPE),
+                           INSTR(COLUMN_TYPE, 'unsigned') > 0) FROM k JOIN c USING (name)
+UNION ALL SELECT CONCAT('numbered ', name) FROM c WHERE INSTR(EXTRA, 'auto_increment')
+UNION ALL SELECT CONCAT('flaws column ', name, CASE
+    WHEN DATA_TYPE = 'float' THEN ' is a FLOAT, which Spider cannot write; use DOUBLE'
+    WHEN DATA_TYPE = 'bit' THEN ' is a BIT, which Spider compares wrongly; use an integer'
+    WHEN INSTR(COLUMN_TYPE, ' COMPRESSED*/') THEN ' is COMPRESSED, which Spider writes as empty text; compress the table instead'
+    WHEN DATA_TYPE REGEXP 'geometry|point|linestring|polygon' THEN ' has a spatial type, which Spider lacks; use a BLOB'
+    END) FROM c
+UNION ALL SELECT CONCAT('flaws the shard key ', name, ' is only a prefix in the primary key; use the whole of a VARCHAR')
+    FROM k WHERE SUB_PART IS NOT NULL
+UNION ALL SELECT CONCAT('loose (', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX SEPARATOR ', '), ')')
+    FROM i, k WHERE NOT NON_UNIQUE GROUP BY INDEX_NAME HAVING NOT MAX(COLUMN_NAME = name)
+UNION ALL SELECT CONCAT('cautions Spider evaluates MIN, MAX and functions of TIMESTAMP columns (', GROUP_CONCAT(name SEPARATOR ', '),
+                        ') in UTC; sessions on the front must use that time zone')
+    FROM c WHERE DATA_TYPE = 'timestamp' HAVING COUNT(*) > 0
+UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM information_schema.TABLES
+    WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND TABLE_COMMENT LIKE 'table "drover:%'
+    AND NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))

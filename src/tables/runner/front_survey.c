@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of a survey that concerns fronts: refuses columns and statements that a front would get
+ * wrong, and collects the plan's warnings. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "tables/runner/fleet_private.h"
+
+struct front_survey {
+    const json_t *request, *record, *nodes;
+    struct dr_shard_id id;
+    uint32_t front_count;
+    json_t *warnings;
+};
+
+static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
+{
+    json_t *facts = NULL;
+    enum dr_code rc = dr_front_try_columns(node, dr_record_text(v->request, "columns"),
+                                           dr_record_text(v->request, "extra"), &facts, err);
+    (void)json_array_extend(v->warnings, json_object_get(facts, "cautions"));
+    const json_t *loose = json_object_get(facts, "loose");
+    for (size_t i = 0; i < json_array_size(loose); i++) {
+        dr_json_push(
+            &v->warnings,
+            json_sprintf(
+                "the unique index on %s lacks the shard key, so it holds only within each shard",
+                json_string_value(json_array_get(loose, i))));
+    }
+    json_decref(facts);
+    return rc;
+}
+
+static enum dr_code warn_of_deadlocks(struct front_survey *v, struct dr_store *node,
+                                      const char *name, struct dr_err *err)
+{
+    uint32_t wait_s = 0;
+    enum dr_code rc = dr_front_slow_deadlock_s(node, &wait_s, err);
+    if (wait_s > 0) {
+        dr_json_push(&v->warnings, json_sprintf("a deadlock across nodes lasts %u s; set "
+                                                "innodb_lock_wait_timeout = 8 on node %s",
+                                                wait_s, name));
+    }
+    return rc;
+}
+
+static enum dr_code try_change(struct front_survey *v, struct dr_store *s, const char *table,
+                               const char *node, struct dr_err *err)
+{
+    v->id.name = table;
+    enum dr_code rc =
+        dr_front_try_change(s, &v->id, dr_record_text(v->request, "do"), v->front_count == 1, err);
+    if (rc == DR_BUSY) {
+        dr_json_push(&v->warnings,
+                     json_sprintf("the statement could not be tried on %s: %s", node, err->msg));
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_first,
+                            struct dr_err *err)
+{
+    const char *name = dr_record_text(node, "name");
+    const char *shard =
+        dr_record_text(json_array_get(json_object_get(v->record, "shards"), 0), "table");
+    const bool is_front = dr_record_flag(node, "is_front");
+    const bool is_new_node = dr_record_flag(node, "is_new") && !is_front;
+    const bool is_tried = strcmp(dr_record_text(v->request, "kind"), "table.exec") == 0 &&
+                          strcmp(dr_record_text(v->record, "state"), "ready") == 0 &&
+                          (is_front ? strcmp(dr_record_text(v->request, "on_fronts"), "never") != 0
+                                    : dr_record_is_holder(v->record, shard, name));
+    struct dr_store *s = NULL;
+    if (!dr_record_flag(node, "is_alive") || (!is_new_node && !is_tried)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    if (rc == DR_OK && is_tried) {
+        rc = try_change(v, s, is_front ? v->id.table : shard, name, err);
+    }
+    if (rc == DR_OK && is_first && v->record == NULL &&
+        json_object_get(v->request, "columns") != NULL) {
+        rc = try_columns(v, s, err);
+    }
+    if (rc == DR_OK && is_new_node) {
+        rc = warn_of_deadlocks(v, s, name, err);
+    }
+    dr_store_close(s);
+    return rc;
+}
+
+enum dr_code fl_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err)
+{
+    const char *engine = dr_record_text(survey, "engine");
+    const json_t *record = json_object_get(survey, "record");
+    struct front_survey v = {.request = request,
+                             .record = json_is_object(record) ? record : NULL,
+                             .nodes = json_object_get(survey, "nodes"),
+                             .id = {.table = dr_record_text(request, "table"),
+                                    .owner = dr_record_text(survey, "uuid"),
+                                    .operation = dr_record_text(survey, "operation")}};
+    bool has_new_front = false;
+    for (size_t i = 0; i < json_array_size(v.nodes); i++) {
+        const json_t *node = json_array_get(v.nodes, i);
+        v.front_count += dr_record_flag(node, "is_front");
+        has_new_front |= dr_record_flag(node, "is_front") && dr_record_flag(node, "is_new");
+    }
+    if (v.front_count == 0 || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
+        return DR_OK;
+    }
+    v.warnings = json_array();
+    if (has_new_front) {
+        dr_json_push(&v.warnings, json_sprintf("a dump of a front has none of the rows of %s; back "
+                                               "up the nodes (docs/table-fronts.md)",
+                                               v.id.table));
+    }
+    enum dr_code rc = DR_OK;
+    for (int turn = 0; turn < 2; turn++) { /* a shard's refusal is the clearer one */
+        for (size_t i = 0; rc == DR_OK && i < json_array_size(v.nodes); i++) {
+            const json_t *node = json_array_get(v.nodes, i);
+            if (dr_record_flag(node, "is_front") == (turn == 1)) {
+                rc = look_at(&v, node, i == 0, err);
+            }
+        }
+    }
+    if (rc != DR_OK) {
+        json_decref(v.warnings);
+        dr_wrap(err, "%s", v.id.table);
+        return rc;
+    }
+    return json_object_set_new(survey, "warnings", v.warnings) == 0 ? DR_OK : dr_fail_nomem(err);
+}
