@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "archive/keys.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"
@@ -64,10 +65,11 @@ enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
     if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
-        rc = dr_conflicts_read(dr_queue_data_dir(q), c->op_id, &c->reply, err);
+        rc = dr_conflicts_read(q, c->op_id, &c->reply, err);
     }
     if (rc == DR_OK && c->reply == NULL) {
-        c->reply = json_pack("{s:n, s:[]}", "path", "first");
+        c->reply = json_pack("{s:n, s:b, s:[]}", "path", "encrypted", dr_uid_is_encrypted(op.uid),
+                             "first");
         rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;

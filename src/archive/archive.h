@@ -6,7 +6,10 @@
  * has the bytes. All calls block. One thread per handle.
  *
  * DR_CONFLICT always means that the segment belongs to another operation, step or installation.
- * Nothing of it is read, changed or removed then. DR_UNSUPPORTED is a newer format. */
+ * Nothing of it is read, changed or removed then. DR_UNSUPPORTED is a newer format.
+ *
+ * The segments of an encrypted operation (keys.h) are encrypted and decrypted here. Opening one is
+ * DR_REFUSED without its key. Verifying then checks only the checksums. */
 #ifndef DR_ARCHIVE_ARCHIVE_H
 #define DR_ARCHIVE_ARCHIVE_H
 

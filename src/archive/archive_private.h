@@ -6,16 +6,20 @@
 #include <zstd.h>
 
 #include "archive/archive.h"
+#include "archive/keys.h"
 #include "base/json.h"
 
 enum {
     ARCHIVE_CHECKSUM_BYTES = 8,
     ARCHIVE_FIXED_BYTES = 16, /* of the file header, before its text */
     ARCHIVE_CONTEXT_BYTES_MAX = 64 * 1024,
-    ARCHIVE_TEXT_BYTES_MAX = ARCHIVE_CONTEXT_BYTES_MAX + 256,
+    ARCHIVE_TEXT_BYTES_MAX = ARCHIVE_CONTEXT_BYTES_MAX / 3 * 4 + 512, /* may be in base64 */
     ARCHIVE_HEADER_BYTES_MAX = ARCHIVE_FIXED_BYTES + ARCHIVE_TEXT_BYTES_MAX + 8,
     ARCHIVE_RECORD_HEADER_BYTES = 56,
-    ARCHIVE_OLD_HEADER_BYTES = 40, /* of a frame in format 1 */
+    ARCHIVE_BOUND_BYTES = 40, /* of that header: all but the checksums */
+    ARCHIVE_ENCRYPTED = 1,    /* a flag of a record */
+    ARCHIVE_SEALING_BYTES = 2 * DR_CIPHER_OVERHEAD_BYTES, /* what encryption adds to a record */
+    ARCHIVE_OLD_HEADER_BYTES = 40,                        /* of a frame in format 1 */
     ARCHIVE_ITEM_HEADER_BYTES = 8,
     ARCHIVE_SCHEMA_HEADER_BYTES = 4,
     ARCHIVE_RUN_BYTES = 5,
@@ -46,6 +50,8 @@ struct archive_record {
 bool archive_has_file_magic(const uint8_t *from);
 /* Writes a file header around `text`, and returns its length. */
 size_t archive_header_encode(uint8_t *to, uint32_t version, const char *text);
+/* Writes the first ARCHIVE_BOUND_BYTES of a record's header. */
+void archive_record_describe(uint8_t *to, struct archive_record *record);
 /* Writes the header before a body that is already in place, and sets both checksums. */
 void archive_record_encode(uint8_t *to, struct archive_record *record);
 /* False if these bytes do not begin with a record's header. */
@@ -73,6 +79,11 @@ struct archive_entry {
     bool is_note_certain;
 };
 
+struct archive_part {
+    const uint8_t *data;
+    size_t bytes;
+};
+
 struct archive_segment {
     struct dr_archive_place place;
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -80,6 +91,7 @@ struct archive_segment {
     uint64_t known_frames, known_bytes;
     uint64_t owner;
     uint64_t size;
+    struct dr_cipher_key key; /* see archive_unlock */
     /* From the file header. */
     uint64_t header_bytes; /* 0 if it is not whole */
     char *context;
@@ -93,6 +105,8 @@ struct archive_segment {
     /* The bytes read last. */
     struct archive_buffer window;
     uint64_t window_offset, window_bytes;
+    struct archive_part sections, payload; /* of the record loaded last, decrypted */
+    struct archive_buffer plain_sections, plain_payload;
     struct archive_buffer raw;
     ZSTD_DCtx *unpacker;
 };
@@ -119,21 +133,47 @@ DR_MUST enum dr_code archive_view(struct archive_segment *s, uint64_t offset, si
 /* The record header at `offset`. Its version is 0 if there is none. */
 DR_MUST enum dr_code archive_peek(struct archive_segment *s, uint64_t offset,
                                   struct archive_record *out, struct dr_err *err);
-/* The whole record, or NULL if it is cut off or fails its checksum. Borrowed like a view. */
+/* The whole record, or NULL if it is cut off or fails its checksum or its authentication.
+ * Sets s->sections and s->payload. All are borrowed like a view. */
 DR_MUST enum dr_code archive_load(struct archive_segment *s, uint64_t offset,
                                   struct archive_record *record, const uint8_t **whole_out,
                                   struct dr_err *err);
 /* The offset of the next record magic at or after `from`, or `size`. */
 DR_MUST enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *offset_out,
                                     struct dr_err *err);
-/* Decompresses a frame's payload into s->raw. DR_CORRUPT, without a message, if it cannot. */
+/* Decompresses a frame's plain payload into s->raw. DR_CORRUPT, without a message, if it cannot. */
 DR_MUST enum dr_code archive_unpack(struct archive_segment *s, const struct archive_record *record,
-                                    const uint8_t *whole, struct dr_err *err);
+                                    struct archive_part payload, struct dr_err *err);
+
+/* --- sealing.c: encryption --- */
+
+/* Loads s->key if the operation is encrypted. Unless `is_needed`, a process that cannot open the
+ * key goes on without it: it checks checksums, and finds notes and sections empty. */
+DR_MUST enum dr_code archive_unlock(struct archive_segment *s, bool is_needed, struct dr_err *err);
+bool archive_is_locked(const struct archive_segment *s);
+bool archive_has_unknown_flags(const struct archive_segment *s,
+                               const struct archive_record *record);
+/* In base64; dr_free it. NULL when memory is short. */
+char *archive_seal_context(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+                           const char *context);
+/* Encrypts a body that is in place, with ARCHIVE_SEALING_BYTES of room after it. */
+void archive_seal_record(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+                         struct archive_record *record, uint8_t *whole);
+/* These three return DR_CORRUPT, without a message, for what is not authentic. They set s->context;
+ * replace *sections; and set s->sections and s->payload, also of a plain record. */
+DR_MUST enum dr_code archive_open_context(struct archive_segment *s, const char *sealed,
+                                          struct dr_err *err);
+DR_MUST enum dr_code archive_open_sections(struct archive_segment *s, const uint8_t *header,
+                                           struct archive_part *sections, struct dr_err *err);
+DR_MUST enum dr_code archive_open_record(struct archive_segment *s,
+                                         const struct archive_record *record, const uint8_t *whole,
+                                         struct dr_err *err);
 
 /* --- identity.c: the file header --- */
 
 /* The text of a new file header; dr_free it. NULL when memory is short. */
-char *archive_identity_text(const struct dr_archive_place *place, const char *context);
+char *archive_identity_text(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+                            const char *context);
 /* Whether a file header or a manifest names the operation of this place. */
 bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity);
 /* Reads the file header, and checks whose it is. A damaged header is not an error. */

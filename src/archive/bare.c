@@ -22,7 +22,7 @@ void dr_bare_archives_fini(struct dr_bare_archives *list)
 static const char *get_id(const json_t *identity, const char *key)
 {
     const char *id = json_string_value(json_object_get(identity, key));
-    const size_t length = id == NULL ? 0 : strspn(id, "0123456789abcdef");
+    const size_t length = id == NULL ? 0 : strspn(id, "0123456789abcdefk"); /* k: keys.h */
     return id != NULL && id[length] == '\0' && length < DR_ARCHIVE_ID_BYTES ? id : NULL;
 }
 

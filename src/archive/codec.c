@@ -39,10 +39,9 @@ static uint64_t hash_body(const struct archive_record *record, const uint8_t *wh
                        (size_t)(record->section_bytes + record->payload_bytes));
 }
 
-void archive_record_encode(uint8_t *to, struct archive_record *record)
+void archive_record_describe(uint8_t *to, struct archive_record *record)
 {
     record->version = DR_ARCHIVE_VERSION;
-    record->body_checksum = hash_body(record, to);
     memcpy(to, record_magic, sizeof record_magic);
     to[4] = record->version;
     to[5] = record->type;
@@ -53,6 +52,12 @@ void archive_record_encode(uint8_t *to, struct archive_record *record)
     dr_put_le(to + 28, record->raw_bytes, 4);
     dr_put_le(to + 32, record->section_bytes, 4);
     dr_put_le(to + 36, record->payload_bytes, 4);
+}
+
+void archive_record_encode(uint8_t *to, struct archive_record *record)
+{
+    archive_record_describe(to, record);
+    record->body_checksum = hash_body(record, to);
     dr_put_le(to + 40, record->body_checksum, 8);
     record->checksum = XXH3_64bits(to, CHECKED_HEADER_BYTES);
     dr_put_le(to + CHECKED_HEADER_BYTES, record->checksum, 8);
@@ -66,7 +71,9 @@ static bool has_possible_sizes(const struct archive_record *r)
     return r->count > 0 && r->raw_bytes <= DR_ARCHIVE_FRAME_BYTES_MAX &&
            r->count <= r->raw_bytes / ARCHIVE_ITEM_HEADER_BYTES &&
            r->section_bytes <= DR_ARCHIVE_FRAME_BYTES_MAX &&
-           r->payload_bytes <= ZSTD_compressBound((size_t)r->raw_bytes);
+           r->payload_bytes <=
+               ZSTD_compressBound((size_t)r->raw_bytes) +
+                   ((r->flags & ARCHIVE_ENCRYPTED) != 0 ? DR_CIPHER_OVERHEAD_BYTES : 0);
 }
 
 bool archive_record_decode(const uint8_t *from, size_t bytes, struct archive_record *out)

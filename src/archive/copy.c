@@ -100,6 +100,9 @@ enum dr_code dr_archive_copy(const struct dr_archive_place *from, const struct d
     if (rc == DR_OK) {
         rc = copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err);
     }
+    if (rc == DR_OK && dr_uid_is_encrypted(from->op_uid)) {
+        rc = copy_object(&from->repository, dr_data_key_name(from->op_id, name), to, err);
+    }
     if (rc == DR_OK) {
         rc = dr_archive_list_segments(from, &segments, err);
     }

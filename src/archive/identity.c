@@ -11,12 +11,22 @@
 
 enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
 
-char *archive_identity_text(const struct dr_archive_place *place, const char *context)
+char *archive_identity_text(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+                            const char *context)
 {
-    return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
-                       ",\"step\":%" PRId64 ",\"context\":%s}",
-                       place->installation, place->op_uid, archive_written_op(place),
-                       archive_written_step(place), context == NULL ? "{}" : context);
+    const char *plain = context == NULL ? "{}" : context;
+    const char *quote = key->is_set ? "\"" : "";
+    char *sealed = key->is_set ? archive_seal_context(place, key, plain) : NULL;
+    if (key->is_set && sealed == NULL) {
+        return NULL;
+    }
+    char *text =
+        dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
+                    ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
+                    place->installation, place->op_uid, archive_written_op(place),
+                    archive_written_step(place), quote, key->is_set ? sealed : plain, quote);
+    dr_free(sealed);
+    return text;
 }
 
 enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err)
@@ -119,11 +129,17 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
     if (rc == DR_OK && !has_uid) {
         rc = check_context(s, stored, context, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && s->key.is_set) {
+        rc = archive_open_context(s, json_string_value(stored), err);
+    } else if (rc == DR_OK) {
         s->context = json_is_object(stored) ? dr_json_text_in_order(stored) : dr_strdup("");
         rc = s->context == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     json_decref(header);
+    if (rc == DR_CORRUPT) { /* a changed header is a damaged one */
+        s->header_bytes = 0;
+        return DR_OK;
+    }
     return rc;
 }
 

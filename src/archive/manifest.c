@@ -41,6 +41,13 @@ static json_t *checksum_json(const json_t *manifest)
     return checksum;
 }
 
+static void add_mac(const struct dr_cipher_key *key, json_t **manifest)
+{
+    char *text = *manifest == NULL ? NULL : dr_json_text(*manifest);
+    dr_json_put(manifest, "mac", text == NULL ? NULL : dr_data_key_sign(key, text));
+    dr_free(text);
+}
+
 static json_t *object_json(const struct dr_archive_place *place, const struct dr_archive_object *o)
 {
     const json_int_t number = o->id - place->step_shift;
@@ -55,6 +62,11 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
                               struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
+    struct dr_cipher_key key;
+    enum dr_code rc = dr_data_key_load(place, &key, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     json_t *objects = json_array();
     for (size_t i = 0; i < m->objects.count; i++) {
         dr_json_push(&objects, object_json(place, &m->objects.at[i]));
@@ -64,6 +76,10 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
                           (json_int_t)archive_written_op(place));
     const bool is_short = json_object_update_missing(j, m->facts) != 0;
     dr_json_put(&j, "objects", objects);
+    if (key.is_set) {
+        add_mac(&key, &j);
+        dr_cipher_key_wipe(&key);
+    }
     dr_json_put(&j, "checksum", checksum_json(j));
     char *text = j == NULL || is_short ? NULL : dr_json_text_in_order(j);
     json_decref(j);
@@ -72,8 +88,8 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
-    enum dr_code rc = place->repository.ops->put(
-        &place->repository, archive_manifest_name(place->op_id, name), text, bytes + 1, err);
+    rc = place->repository.ops->put(&place->repository, archive_manifest_name(place->op_id, name),
+                                    text, bytes + 1, err);
     dr_free(text);
     return rc;
 }
@@ -114,6 +130,32 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
     }
     json_decref(stored);
     json_decref(computed);
+    return rc;
+}
+
+/* Without the data key the manifest is taken on trust, so that archives can still be listed and
+ * removed. Whatever reads rows needs that key, and so checks it. */
+static enum dr_code check_mac(const struct dr_archive_place *place, json_t *manifest,
+                              struct dr_err *err)
+{
+    struct dr_cipher_key key = {0};
+    json_t *mac = json_incref(json_object_get(manifest, "mac"));
+    (void)json_object_del(manifest, "mac");
+    enum dr_code rc =
+        archive_is_of_operation(place, manifest) ? dr_data_key_load(place, &key, err) : DR_OK;
+    if (rc == DR_REFUSED || rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (key.is_set) {
+        char *text = dr_json_text(manifest);
+        rc = text == NULL                              ? dr_fail_nomem(err)
+             : dr_data_key_has_signed(&key, text, mac) ? DR_OK
+                                                       : DR_CORRUPT;
+        dr_free(text);
+    }
+    dr_cipher_key_wipe(&key);
+    json_decref(mac);
     return rc;
 }
 
@@ -158,6 +200,9 @@ enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_ma
     }
     if (rc == DR_OK && get_count(out->facts, "format") != DR_ARCHIVE_VERSION) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
+    }
+    if (rc == DR_OK) {
+        rc = check_mac(place, out->facts, err);
     }
     if (rc == DR_OK) {
         rc = take_objects(place, out, err);

@@ -16,9 +16,9 @@ struct dr_archive_reader {
     size_t section_bytes;
 };
 
-enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
-                                  const struct dr_archive_known *known,
-                                  struct dr_archive_reader **out, struct dr_err *err)
+static enum dr_code open_reader(const struct dr_archive_place *place,
+                                const struct dr_archive_known *known, bool needs_key,
+                                struct dr_archive_reader **out, struct dr_err *err)
 {
     *out = NULL;
     struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
@@ -26,13 +26,23 @@ enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
         return dr_fail_nomem(err);
     }
     archive_segment_init(&r->segment, place, known);
-    enum dr_code rc = archive_scan(&r->segment, known->context, ARCHIVE_BY_HEADER, err);
+    enum dr_code rc = archive_unlock(&r->segment, needs_key, err);
+    if (rc == DR_OK) {
+        rc = archive_scan(&r->segment, known->context, ARCHIVE_BY_HEADER, err);
+    }
     if (rc != DR_OK) {
         dr_archive_read_close(r);
         return rc;
     }
     *out = r;
     return DR_OK;
+}
+
+enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
+                                  const struct dr_archive_known *known,
+                                  struct dr_archive_reader **out, struct dr_err *err)
+{
+    return open_reader(place, known, true, out, err);
 }
 
 uint64_t dr_archive_frame_count(const struct dr_archive_reader *r)
@@ -67,6 +77,23 @@ const uint8_t *dr_archive_sections(const struct dr_archive_reader *r, size_t *by
     return r->sections.data;
 }
 
+/* Sections that are not authentic count as none, and reading the frame then finds the damage. */
+static enum dr_code read_sealed_sections(struct archive_segment *s, const struct archive_entry *e,
+                                         struct archive_part *out, struct dr_err *err)
+{
+    const uint8_t *header = NULL;
+    enum dr_code rc = archive_view(
+        s, e->frame.offset, ARCHIVE_RECORD_HEADER_BYTES + (size_t)e->section_bytes, &header, err);
+    if (rc == DR_OK) {
+        *out = (struct archive_part){header + ARCHIVE_RECORD_HEADER_BYTES, e->section_bytes};
+        rc = archive_open_sections(s, header, out, err);
+    }
+    if (rc != DR_OK) {
+        *out = (struct archive_part){0};
+    }
+    return rc == DR_CORRUPT ? DR_OK : rc;
+}
+
 enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n, size_t bytes_max,
                                       const uint8_t **sections_out, size_t *bytes_out,
                                       struct dr_err *err)
@@ -79,19 +106,25 @@ enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n, s
     if (bytes == 0 || e->frame.is_damaged) {
         return DR_OK;
     }
+    if (r->segment.key.is_set) {
+        struct archive_part sections = {0};
+        const enum dr_code rc = read_sealed_sections(&r->segment, e, &sections, err);
+        *sections_out = sections.data;
+        *bytes_out = sections.bytes < bytes ? sections.bytes : bytes;
+        return rc;
+    }
     enum dr_code rc = archive_view(&r->segment, e->frame.offset + ARCHIVE_RECORD_HEADER_BYTES,
                                    bytes, sections_out, err);
     *bytes_out = rc == DR_OK ? bytes : 0;
     return rc;
 }
 
-static enum dr_code take_sections(struct dr_archive_reader *r, const struct archive_record *record,
-                                  const uint8_t *whole, struct dr_err *err)
+static enum dr_code take_sections(struct dr_archive_reader *r, struct dr_err *err)
 {
-    const size_t bytes = (size_t)record->section_bytes;
+    const size_t bytes = r->segment.sections.bytes;
     enum dr_code rc = bytes == 0 ? DR_OK : archive_reserve(&r->sections, bytes, err);
     if (rc == DR_OK && bytes > 0) {
-        memcpy(r->sections.data, whole + ARCHIVE_RECORD_HEADER_BYTES, bytes);
+        memcpy(r->sections.data, r->segment.sections.data, bytes);
         r->section_bytes = bytes;
     }
     return rc;
@@ -159,13 +192,16 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
         record.count != frame->count || (record.version != 1 && record.owner != s->owner)) {
         return DR_CORRUPT;
     }
-    if (record.flags != 0) {
+    if (archive_has_unknown_flags(s, &record)) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: frame %" PRIu64 " needs a newer drover", s->path,
                        n);
     }
-    rc = take_sections(r, &record, whole, err);
+    if (archive_is_locked(s)) { /* it is being verified, and the checksums have to do */
+        return DR_OK;
+    }
+    rc = take_sections(r, err);
     if (rc == DR_OK) {
-        rc = archive_unpack(s, &record, whole, err);
+        rc = archive_unpack(s, &record, s->payload, err);
     }
     if (rc == DR_OK && record.version != 1) {
         rc = take_schema(r, &record, &from, err);
@@ -184,9 +220,9 @@ static enum dr_code apply_note(struct dr_archive_reader *r, const struct archive
         return rc;
     }
     struct dr_archive_item *item = items_of(r);
-    const uint8_t *run = archive_record_payload(&record, whole);
+    const uint8_t *run = r->segment.payload.data;
     uint64_t i = 0;
-    for (uint64_t k = 0; k < record.payload_bytes / ARCHIVE_RUN_BYTES; k++) {
+    for (uint64_t k = 0; k < r->segment.payload.bytes / ARCHIVE_RUN_BYTES; k++) {
         const enum dr_archive_outcome outcome =
             run[4] <= DR_ARCHIVE_STAYED ? (enum dr_archive_outcome)run[4] : DR_ARCHIVE_UNKNOWN;
         for (uint64_t upto = i + dr_get_le(run, 4); i < upto && i < e->frame.count; i++) {
@@ -280,7 +316,7 @@ enum dr_code dr_archive_verify_part(const struct dr_archive_place *place,
     struct dr_archive_reader *r = NULL;
     *summary_out = (struct dr_archive_summary){0};
     portion->damaged_frame = 0;
-    enum dr_code rc = dr_archive_read_open(place, known, &r, err);
+    enum dr_code rc = open_reader(place, known, false, &r, err);
     if (r == NULL) {
         return rc;
     }

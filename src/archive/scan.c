@@ -87,10 +87,10 @@ static void count_outcomes(struct dr_archive_frame *frame, const uint8_t *run, u
 }
 
 static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_record *record,
-                              const uint8_t *whole, struct dr_err *err)
+                              struct dr_err *err)
 {
     enum dr_code rc = extend(w, record->sequence + 1, err);
-    if (rc != DR_OK || record->flags != 0) {
+    if (rc != DR_OK || archive_has_unknown_flags(w->s, record)) {
         return rc;
     }
     struct archive_entry *e = &w->s->entry[record->sequence];
@@ -100,7 +100,7 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     e->frame.has_returned = e->is_note_certain && record->type == ARCHIVE_GUESSES;
     if (record->type == ARCHIVE_OUTCOMES) {
         e->is_note_certain = true;
-        count_outcomes(&e->frame, archive_record_payload(record, whole), record->payload_bytes);
+        count_outcomes(&e->frame, w->s->payload.data, w->s->payload.bytes);
     }
     if (record->type == ARCHIVE_OUTCOMES || !e->is_note_certain) {
         e->note_offset = at;
@@ -108,9 +108,9 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     return DR_OK;
 }
 
-/* `whole` is NULL for a frame that is taken by its header. */
+/* The record has just been loaded, unless it is a frame that is taken by its header. */
 static enum dr_code take_record(struct walk *w, uint64_t at, const struct archive_record *record,
-                                const uint8_t *whole, struct dr_err *err)
+                                struct dr_err *err)
 {
     struct archive_segment *s = w->s;
     enum dr_code rc = DR_OK;
@@ -119,7 +119,7 @@ static enum dr_code take_record(struct walk *w, uint64_t at, const struct archiv
     } else if (record->type == ARCHIVE_FRAME) {
         rc = take_frame(w, at, record, false, err);
     } else if (record->type == ARCHIVE_OUTCOMES || record->type == ARCHIVE_GUESSES) {
-        rc = take_note(w, at, record, whole, err);
+        rc = take_note(w, at, record, err);
     } else if (record->type == ARCHIVE_SEAL) {
         rc = extend(w, record->sequence, err);
     }
@@ -146,7 +146,9 @@ static enum dr_code recount(struct archive_segment *s, uint64_t at, struct archi
     enum dr_code rc =
         bytes > s->size - at ? DR_CORRUPT : archive_view(s, at, (size_t)bytes, &view, err);
     if (rc == DR_OK) {
-        rc = archive_unpack(s, record, view, err);
+        const struct archive_part payload = {archive_record_payload(record, view),
+                                             (size_t)record->payload_bytes};
+        rc = archive_unpack(s, record, payload, err);
     }
     uint64_t count = rc == DR_OK ? archive_items_decode(s->raw.data, record->raw_bytes, NULL) : 0;
     record->count = count > 0 ? count : record->count;
@@ -184,8 +186,9 @@ static bool is_own(struct walk *w, const struct archive_record *record)
 
 /* A frame's body is left for later if another record begins exactly where it ends. */
 static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_record *record,
-                               const uint8_t **whole_out, bool *is_whole_out, struct dr_err *err)
+                               bool *is_whole_out, struct dr_err *err)
 {
+    const uint8_t *whole = NULL;
     struct archive_record next = {0};
     enum dr_code rc = DR_OK;
     if (w->depth == ARCHIVE_BY_HEADER && record->version != 1 && record->type == ARCHIVE_FRAME) {
@@ -193,8 +196,8 @@ static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_recor
     }
     *is_whole_out = next.version != 0 && next.owner == record->owner;
     if (rc == DR_OK && !*is_whole_out) {
-        rc = archive_load(w->s, at, record, whole_out, err);
-        *is_whole_out = *whole_out != NULL;
+        rc = archive_load(w->s, at, record, &whole, err);
+        *is_whole_out = whole != NULL;
     }
     return rc;
 }
@@ -203,14 +206,12 @@ static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_recor
 static enum dr_code advance(struct walk *w, uint64_t *at, struct dr_err *err)
 {
     struct archive_record record;
-    const uint8_t *whole = NULL;
     bool is_whole = false;
     enum dr_code rc = archive_peek(w->s, *at, &record, err);
     if (rc == DR_OK && is_own(w, &record)) {
-        rc = check_body(w, *at, &record, &whole, &is_whole, err);
+        rc = check_body(w, *at, &record, &is_whole, err);
         if (rc == DR_OK) {
-            rc = is_whole ? take_record(w, *at, &record, whole, err)
-                          : take_broken(w, *at, &record, err);
+            rc = is_whole ? take_record(w, *at, &record, err) : take_broken(w, *at, &record, err);
         }
     }
     if (rc != DR_OK || is_whole) {

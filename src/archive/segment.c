@@ -110,7 +110,10 @@ void archive_segment_fini(struct archive_segment *s)
     dr_free(s->context);
     dr_free(s->entry);
     dr_free(s->window.data);
+    dr_free(s->plain_sections.data);
+    dr_free(s->plain_payload.data);
     dr_free(s->raw.data);
+    dr_cipher_key_wipe(&s->key);
     (void)ZSTD_freeDCtx(s->unpacker);
 }
 
@@ -179,8 +182,13 @@ enum dr_code archive_load(struct archive_segment *s, uint64_t offset, struct arc
     const size_t bytes = (size_t)archive_record_bytes(record);
     const bool is_there = record->version != 0 && bytes_from(s, offset, bytes) == bytes;
     enum dr_code rc = is_there ? archive_view(s, offset, bytes, &view, err) : DR_OK;
-    *whole_out = view != NULL && archive_record_check(record, view, s->seed) ? view : NULL;
-    return rc;
+    *whole_out = NULL;
+    if (view == NULL || !archive_record_check(record, view, s->seed)) {
+        return rc;
+    }
+    rc = archive_open_record(s, record, view, err);
+    *whole_out = rc == DR_OK ? view : NULL;
+    return rc == DR_CORRUPT ? DR_OK : rc;
 }
 
 enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *offset_out,
@@ -204,12 +212,10 @@ enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *
 }
 
 enum dr_code archive_unpack(struct archive_segment *s, const struct archive_record *record,
-                            const uint8_t *whole, struct dr_err *err)
+                            struct archive_part payload, struct dr_err *err)
 {
-    const uint8_t *payload = archive_record_payload(record, whole);
-    const size_t packed = (size_t)record->payload_bytes;
     const size_t raw = (size_t)record->raw_bytes;
-    if (ZSTD_getFrameContentSize(payload, packed) != (unsigned long long)raw) {
+    if (ZSTD_getFrameContentSize(payload.data, payload.bytes) != (unsigned long long)raw) {
         return DR_CORRUPT;
     }
     if (s->unpacker == NULL) {
@@ -219,6 +225,7 @@ enum dr_code archive_unpack(struct archive_segment *s, const struct archive_reco
     if (rc != DR_OK) {
         return rc;
     }
-    const size_t got = ZSTD_decompressDCtx(s->unpacker, s->raw.data, raw, payload, packed);
+    const size_t got =
+        ZSTD_decompressDCtx(s->unpacker, s->raw.data, raw, payload.data, payload.bytes);
     return got == raw ? DR_OK : DR_CORRUPT;
 }

@@ -17,6 +17,8 @@ struct dr_archive_writer {
     const struct dr_repository_ops *ops;
     struct dr_appender *appender;
     char path[DR_REPOSITORY_PATH_BYTES];
+    struct dr_archive_place place;
+    struct dr_cipher_key key;
     uint64_t owner;
     uint64_t length; /* up to the end of the last whole record */
     uint64_t synced_length;
@@ -31,10 +33,10 @@ struct dr_archive_writer {
     struct archive_buffer record;
 };
 
-static enum dr_code write_header(struct dr_archive_writer *w, const struct dr_archive_place *place,
-                                 const char *context, struct dr_err *err)
+static enum dr_code write_header(struct dr_archive_writer *w, const char *context,
+                                 struct dr_err *err)
 {
-    char *text = archive_identity_text(place, context);
+    char *text = archive_identity_text(&w->place, &w->key, context);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -66,7 +68,7 @@ static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segm
         rc = w->ops->resize(w->appender, w->length, err);
     }
     if (rc == DR_OK && w->length == 0) {
-        rc = write_header(w, &s->place, context, err);
+        rc = write_header(w, context, err);
     }
     if (rc == DR_OK && w->length < found->bytes) {
         w->length = found->bytes;
@@ -126,9 +128,13 @@ enum dr_code dr_archive_open(const struct dr_archive_place *place,
     w->owner = s.owner;
     w->packer = ZSTD_createCCtx();
     w->indexer = dr_indexer_create();
-    enum dr_code rc = w->packer == NULL || w->indexer == NULL
-                          ? dr_fail_nomem(err)
-                          : open_segment(w, &s, known->context, damage, err);
+    enum dr_code rc = w->packer == NULL || w->indexer == NULL ? dr_fail_nomem(err)
+                                                              : archive_unlock(&s, true, err);
+    w->place = *place;
+    w->key = s.key;
+    if (rc == DR_OK) {
+        rc = open_segment(w, &s, known->context, damage, err);
+    }
     archive_segment_fini(&s);
     if (rc != DR_OK) {
         dr_archive_close(w);
@@ -182,6 +188,9 @@ static enum dr_code append_record(struct dr_archive_writer *w, struct archive_re
         return rc;
     }
     record->owner = w->owner;
+    if (w->key.is_set && record->type != ARCHIVE_SEAL) {
+        archive_seal_record(&w->place, &w->key, record, w->record.data);
+    }
     archive_record_encode(w->record.data, record);
     const size_t bytes = (size_t)archive_record_bytes(record);
     rc = record->type == ARCHIVE_FRAME ? write_frame(w, bytes, err)
@@ -226,7 +235,7 @@ static enum dr_code pack_frame(struct dr_archive_writer *w, const char *schema,
         rc = archive_reserve(&w->raw, raw, err);
     }
     if (rc == DR_OK) {
-        rc = archive_reserve(&w->record, payload_from + room, err);
+        rc = archive_reserve(&w->record, payload_from + room + ARCHIVE_SEALING_BYTES, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -266,7 +275,8 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
 /* Where the body of a small record goes, or NULL when memory is short. */
 static uint8_t *reserve_body(struct dr_archive_writer *w, size_t bytes)
 {
-    return archive_reserve(&w->record, ARCHIVE_RECORD_HEADER_BYTES + bytes, NULL) == DR_OK
+    return archive_reserve(&w->record, ARCHIVE_RECORD_HEADER_BYTES + bytes + ARCHIVE_SEALING_BYTES,
+                           NULL) == DR_OK
                ? w->record.data + ARCHIVE_RECORD_HEADER_BYTES
                : NULL;
 }
@@ -346,5 +356,6 @@ void dr_archive_close(struct dr_archive_writer *w)
     (void)ZSTD_freeCCtx(w->packer);
     dr_free(w->raw.data);
     dr_free(w->record.data);
+    dr_cipher_key_wipe(&w->key);
     dr_free(w);
 }

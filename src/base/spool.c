@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps texts in a temporary file, and only their ends in memory. */
+/* Keeps texts in a temporary file, and only their ends in memory. They may be keys of rows, so the
+ * file is encrypted with a key that ends with the spool. */
 #include "base/spool.h"
 
 #include <assert.h>
@@ -10,12 +11,14 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/cipher.h"
 #include "base/file.h"
 #include "base/mem.h"
 
 struct dr_spool {
     int fd;
     char *path; /* that the file had, for messages */
+    struct dr_cipher_key key;
     uint64_t *upto;
     size_t count, room;
 };
@@ -39,6 +42,7 @@ void dr_spool_destroy(struct dr_spool *s)
     }
     dr_free(s->path);
     dr_free(s->upto);
+    dr_cipher_key_wipe(&s->key);
     dr_free(s);
 }
 
@@ -61,6 +65,7 @@ static enum dr_code open_file(struct dr_spool *s, struct dr_err *err)
         return dr_fail_errno(err, errno, "create a temporary file in", folder);
     }
     (void)unlink(s->path);
+    dr_cipher_key_make(&s->key);
     return DR_OK;
 }
 
@@ -71,18 +76,23 @@ static uint64_t start_of(const struct dr_spool *s, uint64_t n)
 
 enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *err)
 {
-    const size_t bytes = strlen(text);
-    if (!DR_ARRAY_GROW(s->upto, s->count, s->room)) {
+    const size_t length = strlen(text);
+    const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
+    uint8_t *message = DR_ARRAY_GROW(s->upto, s->count, s->room) ? dr_malloc(bytes) : NULL;
+    if (message == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = s->fd < 0 ? open_file(s, err) : DR_OK;
     if (rc == DR_OK) {
-        rc = dr_file_write_all(s->fd, s->path, text, bytes, err);
+        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length);
+        dr_cipher_seal(&s->key, NULL, 0, message, length);
+        rc = dr_file_write_all(s->fd, s->path, message, bytes, err);
     }
     if (rc == DR_OK) {
         s->upto[s->count] = start_of(s, s->count) + bytes;
         s->count++;
     }
+    dr_free(message);
     return rc;
 }
 
@@ -91,14 +101,15 @@ enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, str
     assert(n < s->count);
     const size_t bytes = s->upto[n] - start_of(s, n);
     size_t got = 0;
-    *out = dr_calloc(bytes + 1, 1);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
+    uint8_t *message = dr_malloc(bytes);
+    *out = message == NULL ? NULL : dr_calloc(bytes, 1);
+    enum dr_code rc =
+        *out == NULL ? dr_fail_nomem(err)
+                     : dr_file_read_at(s->fd, s->path, start_of(s, n), message, bytes, &got, err);
+    if (rc == DR_OK && !dr_cipher_open(&s->key, NULL, 0, message, got, *out)) {
+        rc = dr_fail(err, DR_CORRUPT, "the temporary file %s is damaged", s->path);
     }
-    enum dr_code rc = dr_file_read_at(s->fd, s->path, start_of(s, n), *out, bytes, &got, err);
-    if (rc == DR_OK && got != bytes) {
-        rc = dr_fail(err, DR_CORRUPT, "the temporary file %s was cut short", s->path);
-    }
+    dr_free(message);
     if (rc != DR_OK) {
         dr_free(*out);
         *out = NULL;

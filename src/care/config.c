@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/keys.h"
 #include "base/host.h"
 #include "care/health.h"
 #include "care/notify.h"
@@ -60,6 +61,25 @@ static enum dr_code check_defaults(const struct dr_config *c, const char *name, 
     return dr_tuning_parse(c->rules.defaults, path, &checked, err);
 }
 
+static enum dr_code read_encryption(struct dr_config *c, const json_t *section, const char *name,
+                                    struct dr_err *err)
+{
+    char path[PATH_BYTES + 64];
+    struct dr_jr r;
+    struct dr_public_key key;
+    (void)snprintf(path, sizeof path, "%s.encryption", name);
+    dr_jr_init(&r, section, path, err);
+    (void)dr_jr_string(&r, "key_file", false, &c->key_file);
+    (void)dr_jr_array(&r, "recipients", false, DR_KEYS_MAX - 1, &c->recipients);
+    enum dr_code rc = dr_jr_finish(&r);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->recipients); i++) {
+        (void)snprintf(path, sizeof path, "%s.encryption.recipients[%zu]", name, i);
+        rc = dr_public_key_parse(path, json_string_value(json_array_get(c->recipients, i)), &key,
+                                 err);
+    }
+    return rc;
+}
+
 /* The section that a kind's route starts its jobs from. Its other keys are checked with each job.
  */
 static enum dr_code check_route_section(const json_t *section, const struct dr_form_route *route,
@@ -112,6 +132,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     struct dr_jr r;
     const json_t *protect = NULL;
     const json_t *schedule = NULL; /* only checked here; schedule.c and notify.c read it */
+    const json_t *encryption = NULL;
     const char *level = NULL;
     uint64_t threads = 0;
     remove_comments(c->json);
@@ -123,12 +144,16 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
+    (void)dr_jr_object(&r, "encryption", false, &encryption);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, "tend", false, &schedule);
     (void)dr_jr_object(&r, "notify", false, &schedule);
     enum dr_code rc = read_route_sections(&r, name, err);
     if (rc == DR_OK) {
         rc = dr_jr_finish(&r);
+    }
+    if (rc == DR_OK && encryption != NULL) {
+        rc = read_encryption(c, encryption, name, err);
     }
     if (rc == DR_OK && protect != NULL) {
         rc = read_protect(c, protect, name, err);

@@ -19,6 +19,8 @@ struct dr_config {
     bool allows_rows;            /* a daemon without tokens serves rows */
     uint32_t threads;            /* 0: the pool's default */
     const char *log_file;        /* NULL: standard error */
+    const char *key_file;        /* of "encryption", or NULL */
+    const json_t *recipients;    /* likewise; valid public keys */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };

@@ -12,6 +12,7 @@
 #include "base/json_build.h"
 #include "care/health_private.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 
 enum {
@@ -26,7 +27,7 @@ enum {
 static const dr_wall_ms rotation_ms = 7LL * DR_DAY_MS;
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 
-enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, TOPICS };
+enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, LOCKED, TOPICS };
 
 static const struct {
     const char *type;
@@ -44,6 +45,9 @@ static const struct {
     [OUTDATED] = {"outdated_queue", false,
                   "queue.db is older than these archives; drover run OPERATION or drover rollback "
                   "OPERATION brings it up to date"},
+    [LOCKED] = {"locked_archives", false,
+                "without their key these cannot be rolled back, and only their checksums were "
+                "checked; name the key file with --key-file"},
 };
 
 /* Operations are read newest first, and their steps and frames in order. */
@@ -166,9 +170,13 @@ static void tell_harm(struct look *l, const struct dr_archive_place *place, cons
     add_detail(l, DAMAGED, detail);
 }
 
-static enum dr_code check_contents(struct look *l, const struct dr_inventory *v, struct dr_err *err)
+static enum dr_code check_contents(struct look *l, const struct dr_op *op,
+                                   const struct dr_inventory *v, struct dr_err *err)
 {
     struct harm harm = {.error = v->manifest_error};
+    if (dr_secrecy_check(l->queue, op, NULL) == DR_REFUSED) {
+        add_detail(l, LOCKED, describe_folder(&v->place));
+    }
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
         rc = check_segment(l, v, &v->expected.at[i], &harm, err);
@@ -209,7 +217,7 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
                     json_string(dr_wall_text(op->archive_until, when, sizeof when)));
         add_detail(l, OVERDUE, detail);
     }
-    return is_kept && !dr_custody_is_due(op, l->now) ? check_contents(l, v, err) : DR_OK;
+    return is_kept && !dr_custody_is_due(op, l->now) ? check_contents(l, op, v, err) : DR_OK;
 }
 
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)

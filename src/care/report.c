@@ -165,7 +165,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
         rc = dr_certificate_read(dr_queue_data_dir(q), op_id, &s->certificate, err);
     }
     if (rc == DR_OK && dr_show_not_restored(&s->op) > 0) {
-        rc = dr_conflicts_read(dr_queue_data_dir(q), op_id, &s->conflicts, err);
+        rc = dr_conflicts_read(q, op_id, &s->conflicts, err);
     }
     if (rc != DR_OK) {
         drop_sources(s);

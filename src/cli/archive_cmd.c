@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cli/cli_private.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/secrecy.h"
 
 enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
 
@@ -16,7 +17,8 @@ struct segments {
     uint64_t files, bytes, frames, items;
     uint64_t damaged, damaged_frames; /* `damaged` counts files, the manifest included */
     char first_damage[512];
-    json_t *list; /* archive list --json */
+    struct dr_err locked; /* why only checksums can be checked, or DR_OK */
+    json_t *list;         /* archive list --json */
 };
 
 static void note_damage(struct segments *s, const struct dr_err *why)
@@ -29,13 +31,36 @@ static void note_damage(struct segments *s, const struct dr_err *why)
     }
 }
 
+/* Sets *is_lost_out if the data key is gone or damaged, which makes every segment unreadable. */
+static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *is_lost_out,
+                              struct dr_err *err)
+{
+    struct dr_err why = {0};
+    const enum dr_code rc =
+        op->archive_until == 0 ? DR_OK : dr_secrecy_check(s->c->queue, op, &why);
+    *is_lost_out = rc == DR_CORRUPT;
+    if (rc == DR_REFUSED) {
+        s->locked = why;
+    } else if (rc == DR_CORRUPT) {
+        note_damage(s, &why);
+    } else if (rc != DR_OK) {
+        return dr_fail(err, rc, "%s", why.msg);
+    }
+    return DR_OK;
+}
+
 /* Damage is reported and counted. Other errors end the command. */
 static enum dr_code check_segments(struct segments *s, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_inventory v;
     s->c->place = DR_AT_ARCHIVE;
     enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
-    for (size_t i = 0; rc == DR_OK && i < v.expected.count; i++) {
+    bool is_lost = false;
+    if (rc == DR_OK) {
+        rc = check_key(s, op, &is_lost, err);
+    }
+    s->files = is_lost ? v.expected.count : 0;
+    for (size_t i = 0; rc == DR_OK && !is_lost && i < v.expected.count; i++) {
         struct dr_archive_portion portion = {.bytes = s->is_verify ? UINT64_MAX : 0};
         struct dr_archive_summary found;
         rc = dr_inventory_check(&v, &v.expected.at[i], &portion, &found, err);
@@ -61,12 +86,24 @@ static json_t *archive_json(const struct dr_op *op, const struct segments *s)
 {
     char when[WHEN_BYTES];
     return json_pack(
-        "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b}", "operation", (json_int_t)op->id,
-        "target", op->target, "status", dr_op_status_name(op->status), "segments",
-        (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames", (json_int_t)s->frames,
-        "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged, "until",
-        op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when),
-        "expired", op->is_archive_expired ? 1 : 0);
+        "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b, s:b, s:b}", "operation",
+        (json_int_t)op->id, "target", op->target, "status", dr_op_status_name(op->status),
+        "segments", (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames",
+        (json_int_t)s->frames, "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged,
+        "until", op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when),
+        "expired", op->is_archive_expired ? 1 : 0, "encrypted", dr_uid_is_encrypted(op->uid),
+        "locked", s->locked.code != DR_OK);
+}
+
+static const char *remark(const struct dr_op *op, const struct segments *s)
+{
+    if (s->damaged > 0) {
+        return "  DAMAGED, see archive verify";
+    }
+    if (s->locked.code != DR_OK) {
+        return "  encrypted, NO KEY HERE";
+    }
+    return dr_uid_is_encrypted(op->uid) ? "  encrypted" : "";
 }
 
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -92,8 +129,7 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
                  dr_op_status_name(op->status), (unsigned long long)s.files,
                  dr_human_bytes(s.bytes, bytes, sizeof bytes), (unsigned long long)s.frames,
                  dr_human_count(s.items, items, sizeof items),
-                 dr_show_when(op->archive_until, when, sizeof when),
-                 s.damaged > 0 ? "  DAMAGED, see archive verify" : "");
+                 dr_show_when(op->archive_until, when, sizeof when), remark(op, &s));
     return DR_OK;
 }
 
@@ -152,13 +188,19 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                        (unsigned long long)s.damaged_frames, (unsigned long long)s.frames,
                        s.first_damage);
     }
+    if (s.locked.code != DR_OK) {
+        return dr_fail(err, DR_REFUSED,
+                       "all checksums match, but only the key shows that nothing was forged: %s",
+                       s.locked.msg);
+    }
     if (c->is_json) {
         return dr_cli_put_json(archive_json(&op, &s), err);
     }
-    (void)printf("operation %lld: %llu segments, %llu frames, %s items, %s: all checksums match\n",
-                 (long long)op.id, (unsigned long long)s.files, (unsigned long long)s.frames,
-                 dr_human_count(s.items, items, sizeof items),
-                 dr_human_bytes(s.bytes, bytes, sizeof bytes));
+    (void)printf(
+        "operation %lld: %llu segments, %llu frames, %s items, %s: all checksums match%s\n",
+        (long long)op.id, (unsigned long long)s.files, (unsigned long long)s.frames,
+        dr_human_count(s.items, items, sizeof items), dr_human_bytes(s.bytes, bytes, sizeof bytes),
+        dr_uid_is_encrypted(op.uid) ? ", and every frame is authentic" : "");
     return DR_OK;
 }
 

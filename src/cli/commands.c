@@ -9,6 +9,7 @@
 
 #include "cli/cli_private.h"
 #include "cli/import_cmd.h"
+#include "cli/key_cmd.h"
 #include "cli/look_cmd.h"
 #include "engine/option_shared.h"
 
@@ -18,6 +19,8 @@ static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
     {"config", "FILE", "configuration file (default drover.json in the data folder)",
+     .type = DR_OPT_TEXT},
+    {"key-file", "FILE", "secret keys of encrypted archives, or none (default $DROVER_KEY_FILE)",
      .type = DR_OPT_TEXT},
     {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
     {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},
@@ -61,6 +64,17 @@ static const struct dr_option global_options[] = {
 /* clang-format on */
 
 static const struct dr_option no_options[] = {{0}};
+static const struct dr_option key_create_options[] = {
+    {"recovery", NULL, "make a key to keep offline; the data folder does not use it",
+     .type = DR_OPT_FLAG},
+    {0},
+};
+static const struct dr_option key_reseal_options[] = {
+    {"recipient", "PUBLIC-KEY", "also seal for this key; may be repeated", DR_OPT_TEXT,
+     .is_many = true},
+    {"revoke", "ID", "take this key's access away; may be repeated", DR_OPT_TEXT, .is_many = true},
+    {0},
+};
 static const struct dr_option plan_options[] = {
     {"save", NULL, "store the plan; it runs only after drover run OP", .type = DR_OPT_FLAG},
     {"steps", "N", "show N steps (default 20, 0 for all)", .type = DR_OPT_U64},
@@ -388,6 +402,10 @@ static const struct dr_command other_commands[] = {
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
      .action = dr_cli_archive_verify},
+    {"archive conflicts", "OP", 1, 1, "list the rows that a rollback did not put back",
+     "Prints one JSON object for each conflict, misfit and damaged frame of the last rollback or "
+     "restore, also if the list is encrypted.",
+     no_options, .action = dr_cli_archive_conflicts},
     {"archive restore", "OP", 1, 1, "the same as rollback, or with a selection as restore",
      "With --table, --filter, --key or --into, see drover help restore. Otherwise see drover help "
      "rollback.",
@@ -404,6 +422,26 @@ static const struct dr_command other_commands[] = {
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",
      expire_options, .action = dr_cli_archive_expire},
+    {"key create", "[FILE]", 0, 1, "make a key, and encrypt new archives",
+     "Writes a secret key to FILE, to the file of --key-file, or else into ~/.config/drover, and "
+     "prints its public key. The data folder remembers where the file is. Without that file, no "
+     "encrypted archive can be rolled back (docs/encryption.md).",
+     key_create_options, .action = dr_cli_key_create},
+    {"key show", "[FILE]", 0, 1, "print the public key",
+     "Prints the public half of the newest key in FILE, or in the key file that is in use.",
+     no_options, .action = dr_cli_key_show},
+    {"key list", "", 0, 0, "list the keys, and how many operations each opens",
+     "A key is the current one, a recipient from the configuration, an old one of the key file, or "
+     "another that only the archives name.",
+     no_options, .action = dr_cli_key_list},
+    {"key rotate", "", 0, 0, "replace the key without rewriting archives",
+     "Adds a new key to the key file, and seals every data key for it instead of the old ones. The "
+     "old keys stay in the file, for backups of archives.",
+     no_options, .action = dr_cli_key_rotate},
+    {"key reseal", "", 0, 0, "give more keys access to existing archives, or fewer",
+     "Seals every data key for the current key and the configuration's recipients. Other keys keep "
+     "their access unless they are revoked.",
+     key_reseal_options, .action = dr_cli_key_reseal},
     {"audit", "[OP]", 0, 1, "show who did what, and when",
      "Lists the audit log of one operation or of all, oldest first.", no_options,
      .action = dr_cli_audit},

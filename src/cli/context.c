@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/module.h"
 #include "cli/cli_private.h"
+#include "cli/key_cmd.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };
 
@@ -129,6 +130,9 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "--data needs the path of a folder");
     }
     enum dr_code rc = load_config(c, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_keyring_init(c, err);
+    }
     return rc == DR_OK ? read_log_options(c, err) : rc;
 }
 
@@ -141,6 +145,7 @@ void dr_cli_fini(struct dr_cli *c)
         (void)close(c->log_fd);
         c->log_fd = -1;
     }
+    dr_cli_keyring_fini();
     dr_config_fini(&c->config);
     dr_free(c->state_dir);
     c->state_dir = NULL;

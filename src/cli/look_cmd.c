@@ -100,6 +100,9 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
         dr_cli_add_visible(json_object_get(gap, "message"), &text);
         if (rc == DR_OK && strcmp(code, DR_LOOK_DAMAGED) == 0) {
             rc = dr_fail(err, DR_CORRUPT, "%s", dr_str_text(&text));
+        } else if (rc == DR_OK && strcmp(code, DR_LOOK_LOCKED) == 0) {
+            rc = dr_fail(err, DR_REFUSED, "not every archive was searched: %s",
+                         json_string_value(json_object_get(gap, "message")));
         } else {
             (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&text));
         }

@@ -127,8 +127,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     dr_str_init(&out);
     /* Errors are ignored here, because the final status line follows anyway. */
     json_t *conflicts = NULL;
-    if (dr_conflicts_read(dr_queue_data_dir(c->queue), op_id, &conflicts, &err) == DR_OK &&
-        conflicts != NULL) {
+    if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
         dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
         json_decref(conflicts);
     } else if (!dr_certificate_print(dr_queue_data_dir(c->queue), op_id, &out) &&

@@ -10,6 +10,7 @@
 #include "cli/look_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/sample.h"
 
@@ -78,6 +79,11 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
     }
     if (rc == DR_OK && out->request->source_op != 0) {
         rc = dr_cli_queue(c, true, err);
+    }
+    if (rc == DR_OK && dr_keyring_settings().key_file != NULL) {
+        /* Its archives show whether the key is right. Storing the plan reports any failure. */
+        const enum dr_code ignored = dr_cli_queue(c, true, NULL);
+        (void)ignored;
     }
     if (rc == DR_OK) {
         out->request->is_dry_run =
@@ -494,6 +500,9 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_cli_catch_up_records(c);
         rc = dr_cli_conclude(c, op.id, false, exit_out, err);
         return dr_cli_report_op(c, op.id, rc, *exit_out, err);
+    }
+    if (rc == DR_OK && !op.is_archive_expired) {
+        rc = dr_secrecy_check(c->queue, &op, err);
     }
     if (rc == DR_OK) {
         rc = dr_cli_approve_op(c, &op, err);

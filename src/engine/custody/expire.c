@@ -2,6 +2,7 @@
 /* Decides when an archive expires, and removes it. Any thread. */
 #include "engine/custody/custody_private.h"
 
+#include "archive/keys.h"
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
 #include "engine/operation/steer.h"
@@ -39,7 +40,8 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
     return DR_OK;
 }
 
-/* The queue forbids rollbacks first. A crash after that only leaves files for the next time. */
+/* The queue forbids rollbacks first. A crash after that only leaves files for the next time. The
+ * data key goes before the rest, so that whatever cannot be removed is unreadable. */
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
                            const char *by, uint64_t *bytes_out, struct dr_err *err)
 {
@@ -48,6 +50,11 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
         return rc;
     }
     dr_fault_mark("archive.expired");
+    rc = dr_data_key_destroy(&v->place, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("key.destroyed");
     custody_lock();
     rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
                                                 : dr_archive_remove(&v->place, bytes_out, err);
@@ -94,6 +101,34 @@ static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
            json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
 }
 
+/* An operation without an archive has a key for its cursors and lists. A restore's list names rows
+ * of its source, and is kept as long as they are. */
+static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
+{
+    struct dr_op source;
+    if (!dr_uid_is_encrypted(op->uid) || op->archive_until != 0 || op->is_archive_expired ||
+        dr_archive_objects_find(&s->folders, op->id) == NULL) {
+        return false;
+    }
+    if (op->source_op == 0) {
+        return op->status == DR_O_DONE;
+    }
+    const enum dr_code rc = dr_queue_op(s->queue, op->source_op, &source, NULL);
+    return rc == DR_NOT_FOUND || (rc == DR_OK && source.is_archive_expired);
+}
+
+static enum dr_code remove_spent_key(const struct sweep *s, const struct dr_op *op,
+                                     struct dr_err *err)
+{
+    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    struct dr_err failure = {0};
+    enum dr_code rc = dr_data_key_destroy(&place, &failure);
+    if (rc == DR_OK) {
+        rc = dr_archive_remove(&place, NULL, &failure);
+    }
+    return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
+}
+
 static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_err *err)
 {
     const struct sweep *s = arg;
@@ -102,6 +137,9 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     struct dr_err failure = {0};
     struct dr_op op;
     uint64_t bytes = 0;
+    if (!x->is_dry_run && has_spent_key(s, listed)) {
+        return remove_spent_key(s, listed, err);
+    }
     /* Read again: removing the archives before it may have taken long. */
     if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
         !is_chosen(s, &op)) {

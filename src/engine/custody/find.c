@@ -126,6 +126,10 @@ static enum dr_code search_archive(struct search *s, struct visit *v, enum dr_co
     }
     if (rc == DR_OK) {
         add_gaps(s, v);
+    } else if (rc == DR_REFUSED) {
+        add_gap(s, v->about, DR_LOOK_LOCKED, err->msg);
+        dr_err_clear(err);
+        rc = DR_OK;
     } else if (rc != DR_STOPPED &&
                dr_inventory_is_damage(rc)) { /* it does not hold up the other archives */
         add_gap(s, v->about, DR_LOOK_DAMAGED, err->msg);
@@ -166,11 +170,11 @@ static enum dr_code begin_search(const struct dr_look *look, struct search *s, s
                : dr_json_parse("filter", look->filter, strlen(look->filter), &s->filter, err);
 }
 
-static bool has_damage(const json_t *gaps)
+static bool has_unread(const json_t *gaps)
 {
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const char *code = json_string_value(json_object_get(json_array_get(gaps, i), "code"));
-        if (strcmp(code, DR_LOOK_DAMAGED) == 0) {
+        if (strcmp(code, DR_LOOK_DAMAGED) == 0 || strcmp(code, DR_LOOK_LOCKED) == 0) {
             return true;
         }
     }
@@ -180,7 +184,7 @@ static bool has_damage(const json_t *gaps)
 /* A mistyped table or key must not look like a row that was never deleted. */
 static enum dr_code check_searched(const struct search *s, struct dr_err *err)
 {
-    if (s->searched > 0 || has_damage(s->gaps)) {
+    if (s->searched > 0 || has_unread(s->gaps)) {
         return DR_OK;
     }
     if (s->misfit.code != DR_OK) {

@@ -54,6 +54,7 @@ DR_MUST enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *lo
  */
 json_t *dr_look_gaps(const struct dr_rows *rows);
 #define DR_LOOK_DAMAGED "damaged"
+#define DR_LOOK_LOCKED "encrypted" /* a search has no key for the archive */
 
 /* Searches every archive that has the table, or without one, every table whose key has that type:
  *   {"found": [ROW with the members of dr_look_about, and with cells also "columns"], "more": BOOL,

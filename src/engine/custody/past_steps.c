@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/secrecy.h"
 #include "engine/plan/walk.h"
 
 enum {
@@ -198,7 +199,8 @@ static enum dr_code count_items(struct dr_archive_reader *r, uint64_t known_fram
 struct survey {
     struct custody_past *past;
     struct dr_inventory inventory; /* only its place and `found` */
-    size_t listed_count;           /* of steps; they are sorted */
+    struct dr_cipher_key key;
+    size_t listed_count; /* of steps; they are sorted */
     bool has_ranges;
     int64_t first_damaged; /* the number of an erase step, or 0 */
 };
@@ -282,6 +284,9 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     }
     p->bytes += found.is_missing ? 0 : found.bytes;
     s->plan.estimated = listed != NULL ? s->plan.estimated : s->done;
+    if (rc == DR_OK && listed == NULL) { /* the manifest's commands are sealed already */
+        rc = dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err);
+    }
     return rc == DR_OK && listed == NULL ? add_step(p, s, err) : rc;
 }
 
@@ -338,7 +343,10 @@ enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
     struct survey v = {.past = p,
                        .inventory.place = p->place,
                        .has_ranges = json_is_array(json_object_get(p->manifest.facts, "ranges"))};
-    enum dr_code rc = take_listed(p, "commands", err);
+    enum dr_code rc = dr_data_key_load(&p->place, &v.key, err);
+    if (rc == DR_OK) {
+        rc = take_listed(p, "commands", err);
+    }
     if (rc == DR_OK) {
         rc = take_listed(p, "ranges", err);
     }
@@ -369,5 +377,6 @@ enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
     }
     p->op.step = p->step;
     dr_inventory_fini(&v.inventory);
+    dr_cipher_key_wipe(&v.key);
     return rc;
 }

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json_scan.h"
 #include "base/mem.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/promise.h"
 #include "engine/operation/selection.h"
@@ -149,6 +150,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     if (rc == DR_OK) {
         uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
         rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err);
     }
     if (rc == DR_OK) {
         rc = dr_promise_check(p->plan, p->session.store, err);
@@ -389,7 +393,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .slices = r->slices,
     };
     *place_out = DR_AT_DATA;
-    rc = dr_queue_put(q, &fields, next_step, &feed, op_id_out, err);
+    rc = dr_secrecy_put(q, p->plan, &fields, next_step, &feed, op_id_out, err);
     if (rc == DR_OK && !feed.is_asked) {
         rc = check_same(q, *op_id_out, put->key, asked, err);
     }

@@ -6,19 +6,22 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "archive/archive.h"
+#include "archive/keys.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "engine/custody/custody.h"
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 
 enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
 
 static const char file_name[] = "conflicts.jsonl";
+static const char line_label[] = "conflict";
 
 static const char *path_of(const char *data_dir, int64_t op_id, const char *name,
                            char path[PATH_MAX])
@@ -48,30 +51,98 @@ static void add_json(struct dr_str *out, const json_t *value)
     dr_free(text);
 }
 
-void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
+char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line)
+{
+    static const char *const readable[] = {"table", "fate", "cause", "items",
+                                           "round", "step", "batch"};
+    char *text = dr_json_text_in_order(line);
+    if (!key->is_set || text == NULL) {
+        return text;
+    }
+    json_t *stored = json_object();
+    for (size_t i = 0; i < sizeof readable / sizeof readable[0]; i++) {
+        dr_json_put(&stored, readable[i], json_incref(json_object_get(line, readable[i])));
+    }
+    char *sealed = dr_cipher_seal_text(key, line_label, text);
+    dr_json_put(&stored, "sealed", json_string(sealed));
+    dr_free(sealed);
+    dr_free(text);
+    text = stored == NULL ? NULL : dr_json_text_in_order(stored);
+    json_decref(stored);
+    return text;
+}
+
+json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)
+{
+    json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
+    const char *sealed = json_string_value(json_object_get(line, "sealed"));
+    char *plain = NULL;
+    if (line == NULL || (sealed == NULL && !key->is_set)) {
+        return line;
+    }
+    if (dr_cipher_open_text(key, line_label, sealed, &plain, NULL) == DR_OK) {
+        json_decref(line);
+        line = json_loads(plain, JSON_ALLOW_NUL, NULL);
+        dr_free(plain);
+        return line;
+    }
+    (void)json_object_del(line, "sealed");
+    dr_json_put(&line, "key", json_null());
+    dr_json_put(&line, "reason",
+                json_string(key->is_set ? "(this encrypted line is damaged)"
+                                        : "(encrypted, and the key is not here)"));
+    return line;
+}
+
+static void take_lines(const struct dr_cipher_key *key, json_t *list, const char *text,
+                       size_t count_max)
 {
     for (const char *end; json_array_size(list) < count_max && (end = strchr(text, '\n')) != NULL;
          text = end + 1) {
-        json_t *line = json_loadb(text, (size_t)(end - text), JSON_ALLOW_NUL, NULL);
+        json_t *line = dr_conflicts_line_parse(key, text, (size_t)(end - text));
         (void)json_array_append_new(list, line); /* a blank or torn line is skipped */
     }
 }
 
-static json_t *parse_lines(const char *text)
+void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
 {
-    json_t *lines = json_array();
-    dr_conflicts_take(lines, text, DR_CONFLICTS_SHOWN_MAX);
-    return lines;
+    take_lines(&(struct dr_cipher_key){0}, list, text, count_max);
 }
 
-enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,
-                               struct dr_err *err)
+static enum dr_code load_key(struct dr_queue *q, int64_t op_id, bool *is_encrypted_out,
+                             struct dr_cipher_key *out, struct dr_err *err)
+{
+    struct dr_op op;
+    *out = (struct dr_cipher_key){0};
+    const enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct dr_archive_place place = dr_custody_place(q, &op);
+    *is_encrypted_out = dr_uid_is_encrypted(op.uid);
+    return dr_data_key_load(&place, out, err);
+}
+
+/* A report is still worth having without the key. */
+static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path, const char *head)
+{
+    struct dr_cipher_key key;
+    bool is_encrypted = false;
+    json_t *lines = load_key(q, op_id, &is_encrypted, &key, NULL) == DR_NOMEM ? NULL : json_array();
+    take_lines(&key, lines, head, DR_CONFLICTS_SHOWN_MAX);
+    dr_cipher_key_wipe(&key);
+    return json_pack("{s:o, s:b, s:o}", "path", dr_show_text_json(path), "encrypted", is_encrypted,
+                     "first", lines);
+}
+
+enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
     char path[PATH_MAX];
     int fd = -1;
     size_t bytes = 0;
     *out = NULL;
-    if (access(path_of(data_dir, op_id, file_name, path), F_OK) != 0 && errno == ENOENT) {
+    if (access(dr_conflicts_path(dr_queue_data_dir(q), op_id, path), F_OK) != 0 &&
+        errno == ENOENT) {
         return DR_OK;
     }
     enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
@@ -82,11 +153,41 @@ enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out
     rc = head == NULL ? dr_fail_nomem(err)
                       : dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
     if (rc == DR_OK && bytes > 0) {
-        *out = json_pack("{s:o, s:o}", "path", dr_show_text_json(path), "first", parse_lines(head));
+        *out = describe_head(q, op_id, path, head);
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_free(head);
     (void)close(fd);
+    return rc;
+}
+
+enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
+                               void (*visit)(void *arg, const json_t *line), void *arg,
+                               struct dr_err *err)
+{
+    char path[PATH_MAX];
+    struct dr_cipher_key key;
+    bool is_encrypted = false;
+    char *text = NULL;
+    size_t room = 0;
+    FILE *file = fopen(dr_conflicts_path(dr_queue_data_dir(q), op_id, path), "re");
+    if (file == NULL) {
+        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
+    }
+    enum dr_code rc = load_key(q, op_id, &is_encrypted, &key, err);
+    for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0;) {
+        json_t *line = dr_conflicts_line_parse(&key, text, (size_t)bytes);
+        if (line != NULL) {
+            visit(arg, line);
+        }
+        json_decref(line);
+    }
+    if (rc == DR_OK && !feof(file)) {
+        rc = dr_fail_errno(err, errno, "read", path);
+    }
+    dr_cipher_key_wipe(&key);
+    free(text);
+    (void)fclose(file);
     return rc;
 }
 
@@ -126,5 +227,9 @@ void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
 void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
 {
     dr_conflicts_print_rows(json_object_get(list, "first"), rows_max, out);
-    dr_str_addf(out, "the whole list is in %s\n", text_of(list, "path", ""));
+    if (json_is_true(json_object_get(list, "encrypted"))) {
+        dr_str_add(out, "the whole list is encrypted; drover archive conflicts OP prints it\n");
+    } else {
+        dr_str_addf(out, "the whole list is in %s\n", text_of(list, "path", ""));
+    }
 }

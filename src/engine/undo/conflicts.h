@@ -7,17 +7,29 @@
 
 #include <limits.h>
 
+#include "base/cipher.h"
 #include "base/json.h"
 #include "base/str.h"
+
+struct dr_queue;
 
 enum { DR_CONFLICTS_SHOWN_MAX = 100 };
 
 /* Both return `path`. */
 const char *dr_conflicts_folder(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
 const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
-/* {"path", "first": [at most DR_CONFLICTS_SHOWN_MAX]}, or NULL if there is no list. Release it with
- * json_decref. */
-DR_MUST enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,
+/* A line as it is stored, without its end; dr_free it. With a key that is set, all that can show a
+ * row's values is sealed. NULL when memory is short. */
+char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line);
+/* NULL for a blank or torn line. One that cannot be opened has no key, and its reason says so. */
+json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes);
+/* Visits every line, borrowed. DR_REFUSED without the key of an encrypted operation. */
+DR_MUST enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
+                                       void (*visit)(void *arg, const json_t *line), void *arg,
+                                       struct dr_err *err);
+/* {"path", "encrypted", "first": [at most DR_CONFLICTS_SHOWN_MAX]}, or NULL if there is no list.
+ * Release it with json_decref. */
+DR_MUST enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out,
                                        struct dr_err *err);
 /* An array of lines, as a table for a terminal. */
 void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out);

@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "base/json_build.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/walk.h"
 #include "engine/step/step.h"
@@ -154,7 +155,7 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
     int64_t after = r->to_step;
     do {
         struct dr_lease lease;
-        rc = dr_queue_peek_undo(r->queue, &r->op, after, &lease, err);
+        rc = dr_secrecy_peek_undo(r->queue, &r->op, after, &lease, err);
         after = lease.step_id;
         if (rc == DR_OK && after != 0 && lease.rollback_query != NULL &&
             (r->choice == NULL || dr_choice_has_step(r->choice, after)) &&

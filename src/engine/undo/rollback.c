@@ -7,6 +7,7 @@
 
 #include "base/str.h"
 #include "engine/custody/custody.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
@@ -192,6 +193,9 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     if (rc == DR_OK) {
         *place_out = DR_AT_NOTHING;
         rc = merge_fit(r, request, err);
+    }
+    if (rc == DR_OK && op->archive_until != 0 && !op->is_archive_expired) {
+        rc = dr_secrecy_check(q, op, err);
     }
     if (rc == DR_OK) {
         rc = ask_kind(r, err);

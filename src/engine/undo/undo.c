@@ -25,12 +25,14 @@ void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease
                           .is_repeat_possible = l->needs_probe || l->tries > 0 || l->deaths > 0,
                           .data_dir = data_dir,
                           .op_id = l->op_id,
-                          .step_id = l->step_id};
+                          .step_id = l->step_id,
+                          .key = l->key};
 }
 
 void dr_undo_fini(struct dr_undo *u)
 {
     dr_str_fini(&u->lines);
+    dr_cipher_key_wipe(&u->key);
 }
 
 void dr_undo_discard(struct dr_undo *u)
@@ -49,7 +51,7 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
         "batch", (json_int_t)position);
     bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
-    char *text = is_whole ? dr_json_text_in_order(line) : NULL;
+    char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
     u->lines.is_short = u->lines.is_short || text == NULL;
     dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
     dr_free(text);
@@ -216,7 +218,7 @@ enum dr_code dr_undo_recall(const struct dr_undo *u, void (*take)(void *arg, con
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
     }
     for (ssize_t bytes; (bytes = getline(&text, &room, file)) > 0;) {
-        json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
+        json_t *line = dr_conflicts_line_parse(&u->key, text, (size_t)bytes);
         if (line != NULL && number_of(line, "step") == u->step_id) {
             take(arg, line);
         }

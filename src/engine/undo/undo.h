@@ -10,6 +10,7 @@
 #ifndef DR_ENGINE_UNDO_UNDO_H
 #define DR_ENGINE_UNDO_UNDO_H
 
+#include "base/cipher.h"
 #include "base/json.h"
 #include "base/str.h"
 #include "engine/undo/choice.h"
@@ -24,6 +25,7 @@ struct dr_undo {
     bool is_repeat_possible; /* an earlier holder may have listed more than it had saved */
     const char *data_dir;
     int64_t op_id, step_id;
+    struct dr_cipher_key key; /* seals the lines, if it is set */
     /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */
     bool creates_tables;
     uint64_t written;    /* the step adds the items that were missing and are back now */

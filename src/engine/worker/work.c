@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"
+#include "engine/custody/secrecy.h"
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
 #include "engine/worker/worker_private.h"
@@ -130,7 +131,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
 static enum dr_code slice_of(void *arg, uint64_t n, char **text_out, struct dr_err *err)
 {
     const struct ask *a = arg;
-    return dr_queue_slice(a->worker->pool->config->queue, a->lease->op_id, n, text_out, err);
+    return dr_secrecy_slice(a->worker->pool->config->queue, a->lease, n, text_out, err);
 }
 
 static bool may_erase(void *arg, uint64_t items)
@@ -389,7 +390,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     *is_done = report.is_done;
     l->tries = 0;
     if (!*is_done) {
-        rc = dr_queue_save(w->pool->config->queue, l, w->pool->lease_ms, false, err);
+        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, false, err);
         dr_fault_mark("worker.saved");
         rest_after(w, l, &o, ms);
     }
@@ -582,7 +583,7 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     /* A completion is posted: dying before it is durable only means finding the range empty again.
      * What a person or the next try must know is durable. */
     bool is_durable = f.outcome != DR_OUT_DONE;
-    enum dr_code rc = dr_queue_finish(w->pool->config->queue, l, &f, is_durable, &err);
+    enum dr_code rc = dr_secrecy_finish(w->pool->config->queue, l, &f, is_durable, &err);
     if (rc == DR_LOST) { /* somebody else has it by now; what was done is found by probing */
         dr_log_err(w->pool->config->log, DR_LOG_DEBUG, "a finish came too late", &err);
         return;
@@ -613,6 +614,9 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
                      "%" PRIu32 " workers in a row died or stopped responding during this step; "
                      "find the cause, then retry it",
                      l->deaths);
+    }
+    if (rc == DR_OK) {
+        rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
     }
     if (rc == DR_OK) {
         rc = run_with_options(w, l, &err);

@@ -9,6 +9,7 @@
 
 #include "base/fault.h"
 #include "base/hash.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/certificate.h"
 #include "engine/step/step.h"
 
@@ -241,7 +242,7 @@ static enum dr_code copy_lease(struct restorer *x, int64_t step_id, struct dr_er
 {
     struct dr_lease *l = &x->source_lease;
     enum dr_code rc =
-        dr_queue_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err);
+        dr_secrecy_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err);
     if (rc == DR_OK && l->step_id != step_id) {
         rc = dr_fail(err, DR_CONFLICT, "step %" PRId64 " is no longer in the queue", step_id);
     }

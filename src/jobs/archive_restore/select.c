@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/sample.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
@@ -135,7 +136,7 @@ static enum dr_code list_steps(struct dr_queue *q, struct restore_selection *s, 
     int64_t after = 0;
     do {
         struct dr_lease lease;
-        rc = dr_queue_peek_undo(q, &s->source, after, &lease, err);
+        rc = dr_secrecy_peek_undo(q, &s->source, after, &lease, err);
         after = lease.step_id;
         if (rc == DR_OK && after != 0 && lease.rollback_query != NULL) {
             rc = add_step(s, &lease, err);

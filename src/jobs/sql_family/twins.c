@@ -103,12 +103,43 @@ static const char *path_of(struct fam_run *r)
                     dr_conflicts_folder(r->env->data_dir, r->lease->op_id, folder));
 }
 
+/* The counts are kept by hashes of rows, so an encrypted operation seals them. */
+static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
+{
+    if (!key->is_set || left == NULL) {
+        return left;
+    }
+    char *text = dr_json_text(left);
+    char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "list of twins", text);
+    json_t *stored = json_pack("{s:s}", "sealed", sealed);
+    dr_free(sealed);
+    dr_free(text);
+    json_decref(left);
+    return stored;
+}
+
+static void open_left(struct fam_run *r, json_t **saved)
+{
+    char *text = NULL;
+    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins", fam_string(*saved, "sealed"),
+                                   &text, &r->db.err);
+    json_decref(*saved);
+    *saved = NULL;
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
+    }
+    dr_free(text);
+}
+
 /* The file no longer counts once the purge has gone on. */
 static bool load_left(struct fam_run *r)
 {
     json_t *saved = NULL;
     if (fam_ok(&r->db) && access(path_of(r), F_OK) == 0) {
         r->db.rc = dr_json_load(path_of(r), &saved, &r->db.err);
+    }
+    if (saved != NULL && r->lease->key.is_set) {
+        open_left(r, &saved);
     }
     const bool is_valid = saved != NULL && fam_count(saved, "done") == (uint64_t)r->state.done &&
                           fam_count(saved, "first") == (uint64_t)r->state.first_frame;
@@ -124,6 +155,7 @@ static void save_left(struct fam_run *r)
     json_t *saved =
         json_pack("{s:I, s:I, s:o}", "done", r->state.done, "first", r->state.first_frame, "twins",
                   fam_counts_to_json(&r->restorer.twins));
+    saved = seal_left(&r->lease->key, saved);
     char *text = saved == NULL ? NULL : dr_json_text(saved);
     if (fam_have(&r->db, text != NULL) && fam_ok(&r->db)) {
         r->db.rc = dr_file_replace(path_of(r), text, strlen(text), &r->db.err);

@@ -1,0 +1,337 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes, opens and destroys the object op-N/key. No state; any thread. */
+#include "archive/keys/keys_private.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/str.h"
+
+enum {
+    FORMAT = 1,
+    OBJECT_BYTES_MAX = 64 * 1024,
+    BASE64 = sodium_base64_VARIANT_ORIGINAL,
+    HEX_BYTES = 2 * crypto_generichash_BYTES + 1,
+    IDS_SHOWN_MAX = 5,
+};
+
+char *dr_data_key_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
+{
+    (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/key", op_id);
+    return name;
+}
+
+/* ---- hashes with the data key ---- */
+
+static char *hash_text(const struct dr_cipher_key *key, const char *text, char hex[HEX_BYTES])
+{
+    uint8_t hash[crypto_generichash_BYTES];
+    (void)crypto_generichash(hash, sizeof hash, (const uint8_t *)text, strlen(text), key->bytes,
+                             sizeof key->bytes);
+    return sodium_bin2hex(hex, HEX_BYTES, hash, sizeof hash);
+}
+
+static char *make_uid(const struct dr_cipher_key *key, char uid[DR_ARCHIVE_ID_BYTES])
+{
+    char hex[HEX_BYTES];
+    uid[0] = 'k';
+    dr_copy_text(uid + 1, DR_ARCHIVE_ID_BYTES - 1, hash_text(key, "uid", hex));
+    return uid;
+}
+
+json_t *dr_data_key_sign(const struct dr_cipher_key *key, const char *text)
+{
+    char hex[HEX_BYTES];
+    return json_string(hash_text(key, text, hex));
+}
+
+bool dr_data_key_has_signed(const struct dr_cipher_key *key, const char *text, const json_t *mac)
+{
+    char hex[HEX_BYTES];
+    return json_string_length(mac) == HEX_BYTES - 1 &&
+           sodium_memcmp(hash_text(key, text, hex), json_string_value(mac), HEX_BYTES - 1) == 0;
+}
+
+/* ---- the object ---- */
+
+static const char *text_of(const json_t *object, const char *member)
+{
+    const char *text = json_string_value(json_object_get(object, member));
+    return text == NULL ? "" : text;
+}
+
+static enum dr_code refuse_object(const struct dr_archive_place *place, const char *state,
+                                  struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    char path[DR_REPOSITORY_PATH_BYTES];
+    const struct dr_repository *r = &place->repository;
+    return dr_fail(err, DR_CORRUPT,
+                   "%s: %s, and the encrypted archive cannot be read without it; restore the file "
+                   "from a backup",
+                   r->ops->locate(r, dr_data_key_name(place->op_id, name), path, sizeof path),
+                   state);
+}
+
+/* *out is NULL if the object is not JSON. */
+static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const struct dr_repository *r = &place->repository;
+    size_t bytes = 0;
+    char *text = dr_malloc(OBJECT_BYTES_MAX);
+    *out = NULL;
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text,
+                                  OBJECT_BYTES_MAX, &bytes, err);
+    if (rc == DR_OK && dr_json_parse(name, text, bytes, out, NULL) == DR_NOMEM) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_free(text);
+    return rc;
+}
+
+/* Its entries: {"key": ID, "sealed": BASE64}. */
+static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t **out,
+                                  struct dr_err *err)
+{
+    json_t *object = NULL;
+    enum dr_code rc = fetch(place, &object, err);
+    json_t *entries = json_object_get(object, "recipients");
+    if (rc == DR_NOT_FOUND) {
+        rc = refuse_object(place, "is missing", err);
+    } else if (rc == DR_OK && (json_array_size(entries) == 0 ||
+                               json_integer_value(json_object_get(object, "format")) != FORMAT)) {
+        rc = refuse_object(place, "is damaged", err);
+    } else if (rc == DR_OK && strcmp(text_of(object, "uid"), place->op_uid) != 0) {
+        rc = refuse_object(place, "is not this operation's key", err);
+    }
+    *out = rc == DR_OK ? json_incref(entries) : NULL;
+    json_decref(object);
+    return rc;
+}
+
+/* Takes the reference to `entries`, which is NULL when memory is short. */
+static enum dr_code store_entries(const struct dr_archive_place *place, json_t *entries,
+                                  struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const struct dr_repository *r = &place->repository;
+    if (json_array_size(entries) > DR_KEYS_MAX) {
+        json_decref(entries);
+        return dr_fail(err, DR_REFUSED, "an archive can have at most %d recipients", DR_KEYS_MAX);
+    }
+    json_t *object =
+        json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", place->op_uid, "recipients", entries);
+    char *text = object == NULL ? NULL : dr_json_text_in_order(object);
+    json_decref(object);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    const size_t bytes = strlen(text);
+    text[bytes] = '\n';
+    const enum dr_code rc =
+        r->ops->put(r, dr_data_key_name(place->op_id, name), text, bytes + 1, err);
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code add_entries(const struct dr_cipher_key *key, const struct dr_public_keys *keys,
+                                json_t **entries, struct dr_err *err)
+{
+    for (const struct dr_public_key *to = keys->at; to < keys->at + keys->count; to++) {
+        uint8_t sealed[KEYS_SEALED_BYTES];
+        char text[sodium_base64_ENCODED_LEN(KEYS_SEALED_BYTES, BASE64)];
+        if (crypto_box_seal(sealed, key->bytes, sizeof key->bytes, to->bytes) != 0) {
+            return dr_fail(err, DR_INPUT, "the public key %s cannot be used", to->id);
+        }
+        (void)sodium_bin2base64(text, sizeof text, sealed, sizeof sealed, BASE64);
+        dr_json_push(entries, json_pack("{s:s, s:s}", "key", to->id, "sealed", text));
+    }
+    return DR_OK;
+}
+
+void dr_data_key_make(struct dr_cipher_key *out, char uid_out[DR_ARCHIVE_ID_BYTES])
+{
+    dr_cipher_key_make(out);
+    (void)make_uid(out, uid_out);
+}
+
+enum dr_code dr_data_key_store(const struct dr_archive_place *place,
+                               const struct dr_cipher_key *key, struct dr_err *err)
+{
+    struct dr_public_keys recipients;
+    json_t *entries = json_array();
+    enum dr_code rc = dr_keyring_recipients(&recipients, err);
+    if (rc == DR_OK) {
+        rc = add_entries(key, &recipients, &entries, err);
+    }
+    if (rc == DR_OK) {
+        rc = store_entries(place, json_incref(entries), err);
+    }
+    json_decref(entries);
+    return rc;
+}
+
+/* ---- opening ---- */
+
+static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_key *out)
+{
+    char own_uid[DR_ARCHIVE_ID_BYTES];
+    uint8_t sealed[KEYS_SEALED_BYTES] = {0};
+    const char *text = text_of(entry, "sealed");
+    return sodium_base642bin(sealed, sizeof sealed, text, strlen(text), NULL, NULL, NULL, BASE64) ==
+               0 &&
+           keyring_unseal(text_of(entry, "key"), sealed, out) &&
+           strcmp(make_uid(out, own_uid), uid) == 0;
+}
+
+/* `why` is the failure to read the key file, if any. */
+static enum dr_code refuse_locked(const struct dr_archive_place *place, const json_t *entries,
+                                  const struct dr_err *why, struct dr_err *err)
+{
+    struct dr_str ids = {0};
+    for (size_t i = 0; i < json_array_size(entries) && i < IDS_SHOWN_MAX; i++) {
+        const char *id = text_of(json_array_get(entries, i), "key");
+        dr_str_addf(&ids, "%s%.*s", i > 0 ? " or " : "", (int)strspn(id, "0123456789abcdef"), id);
+    }
+    if (why->code == DR_OK) {
+        (void)dr_fail(err, DR_REFUSED,
+                      "operation %" PRId64 " is encrypted for the key %.100s, which is not in %s; "
+                      "name the right file with --key-file",
+                      place->op_id, dr_str_text(&ids), dr_keyring_settings().key_file);
+    } else {
+        (void)dr_fail(err, DR_REFUSED,
+                      "operation %" PRId64 " is encrypted for the key %.100s, but %s", place->op_id,
+                      dr_str_text(&ids), why->msg);
+    }
+    dr_str_fini(&ids);
+    return DR_REFUSED;
+}
+
+static enum dr_code open_entries(const struct dr_archive_place *place, const json_t *entries,
+                                 struct dr_cipher_key *out, struct dr_err *err)
+{
+    struct dr_public_keys own;
+    struct dr_err why = {0};
+    bool is_named = false;
+    if (dr_keyring_own(&own, &why) == DR_NOMEM) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        const bool is_own = dr_public_keys_have(&own, text_of(entry, "key"));
+        if (is_own && open_entry(entry, place->op_uid, out)) {
+            return DR_OK;
+        }
+        is_named = is_named || is_own;
+    }
+    dr_cipher_key_wipe(out);
+    return is_named ? refuse_object(place, "is damaged", err)
+                    : refuse_locked(place, entries, &why, err);
+}
+
+enum dr_code dr_data_key_load(const struct dr_archive_place *place, struct dr_cipher_key *out,
+                              struct dr_err *err)
+{
+    json_t *entries = NULL;
+    *out = (struct dr_cipher_key){0};
+    if (!dr_uid_is_encrypted(place->op_uid) || keyring_recall(place->op_uid, out)) {
+        return DR_OK;
+    }
+    enum dr_code rc = fetch_entries(place, &entries, err);
+    if (rc == DR_OK) {
+        rc = open_entries(place, entries, out, err);
+    }
+    if (rc == DR_OK) {
+        keyring_remember(place->op_uid, out);
+    }
+    json_decref(entries);
+    return rc;
+}
+
+/* ---- recipients ---- */
+
+enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t **out,
+                                    struct dr_err *err)
+{
+    json_t *entries = NULL;
+    const enum dr_code rc = fetch_entries(place, &entries, err);
+    *out = rc == DR_OK ? json_array() : NULL;
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const char *id = text_of(json_array_get(entries, i), "key");
+        dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
+    }
+    json_decref(entries);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static bool has_id(const json_t *ids, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        if (strcmp(json_string_value(json_array_get(ids, i)), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
+                                const struct dr_public_keys *added, const json_t *removed,
+                                bool *is_changed_out, struct dr_err *err)
+{
+    struct dr_cipher_key key = {0};
+    json_t *before = NULL;
+    json_t *after = json_array();
+    size_t unchanged = 0;
+    enum dr_code rc = fetch_entries(place, &before, err);
+    if (rc == DR_OK) {
+        rc = open_entries(place, before, &key, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_entries(&key, added, &after, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(before); i++) {
+        json_t *entry = json_array_get(before, i);
+        const bool is_added = dr_public_keys_have(added, text_of(entry, "key"));
+        const bool stays = !is_added && !has_id(removed, text_of(entry, "key"));
+        if (stays) {
+            dr_json_push(&after, json_incref(entry));
+        }
+        unchanged += is_added || stays;
+    }
+    *is_changed_out = rc == DR_OK &&
+                      (unchanged != json_array_size(before) || unchanged != json_array_size(after));
+    if (*is_changed_out) {
+        rc = store_entries(place, json_incref(after), err);
+    }
+    dr_cipher_key_wipe(&key);
+    json_decref(before);
+    json_decref(after);
+    return rc;
+}
+
+enum dr_code dr_data_key_destroy(const struct dr_archive_place *place, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const struct dr_repository *r = &place->repository;
+    json_t *object = NULL;
+    if (!dr_uid_is_encrypted(place->op_uid)) {
+        return DR_OK;
+    }
+    keyring_remember(place->op_uid, &(struct dr_cipher_key){0});
+    enum dr_code rc = fetch(place, &object, err);
+    const char *uid = text_of(object, "uid");
+    const bool is_foreign = uid[0] != '\0' && strcmp(uid, place->op_uid) != 0;
+    json_decref(object);
+    if (is_foreign || (rc != DR_OK && rc != DR_NOT_FOUND)) {
+        return rc;
+    }
+    dr_err_clear(err);
+    rc = r->ops->remove(r, dr_data_key_name(place->op_id, name), err);
+    strchr(name, '/')[1] = '\0';
+    return rc == DR_OK ? r->ops->remove(r, name, err) : rc; /* makes the removal durable */
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command archive conflicts. Main thread. */
+#include <stdio.h>
+
+#include "cli/key_cmd.h"
+#include "engine/undo/conflicts.h"
+
+/* A failing write shows in ferror(stdout), which the end of the program looks at. */
+static void print_line(void *arg, const json_t *line)
+{
+    (void)arg;
+    (void)json_dumpf(line, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
+    (void)fputc('\n', stdout);
+}
+
+enum dr_code dr_cli_archive_conflicts(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_op op;
+    (void)exit_out;
+    enum dr_code rc = dr_cli_op(c, &op, err);
+    if (rc == DR_OK && op.is_archive_expired) {
+        rc = dr_fail(err, DR_REFUSED, "the list of operation %lld has expired with its archive",
+                     (long long)op.id);
+    }
+    return rc == DR_OK ? dr_conflicts_each(c->queue, op.id, print_line, NULL, err) : rc;
+}

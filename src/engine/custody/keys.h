@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists and changes who can open the encrypted operations of a queue. Any process; calls block. */
+#ifndef DR_ENGINE_CUSTODY_KEYS_H
+#define DR_ENGINE_CUSTODY_KEYS_H
+
+#include "archive/keys.h"
+#include "engine/queue/queue.h"
+
+/* An object that maps each key's id to the number of operations that it opens. Those whose data
+ * key is missing or damaged are left out. */
+DR_MUST enum dr_code dr_custody_count_keys(struct dr_queue *q, json_t **out, struct dr_err *err);
+
+struct dr_resealing {
+    struct dr_public_keys added;
+    const json_t *removed; /* an array of ids, or NULL */
+    const char *by;
+    uint64_t changed, unchanged, failed; /* operations */
+    struct dr_err failure;               /* the first; it does not hold up the others */
+};
+/* dr_data_key_reseal for every operation that has a data key. Durable; in the audit. */
+DR_MUST enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r,
+                                       struct dr_err *err);
+
+#endif

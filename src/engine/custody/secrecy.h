@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which operations are encrypted, and keeps the values of their rows out of the queue: the
+ * commands of erase and verify steps, slices and cursors are sealed with the operation's data key
+ * on their way in, and opened on their way out. The queue knows nothing of it, and for a plain
+ * operation every call only passes things on. Calls block; any thread. */
+#ifndef DR_ENGINE_CUSTODY_SECRECY_H
+#define DR_ENGINE_CUSTODY_SECRECY_H
+
+#include "archive/keys.h"
+#include "engine/queue/import.h"
+
+/* --- planning and storing --------------------------------------------------------------------- */
+
+/* Whether a plan's operation is to be encrypted. DR_REFUSED if the key is missing, or is not the
+ * one of the earlier archives. `q` may be NULL. */
+DR_MUST enum dr_code dr_secrecy_decide(struct dr_queue *q, const struct dr_plan *plan,
+                                       bool *is_encrypted_out, struct dr_err *err);
+/* The same, and says in the plan's scope who can read the archive. */
+DR_MUST enum dr_code dr_secrecy_plan(struct dr_queue *q, struct dr_plan *plan, struct dr_err *err);
+typedef enum dr_code (*dr_step_feed)(void *arg, struct dr_plan_step *step, bool *has_out,
+                                     struct dr_err *err);
+/* dr_queue_put. An encrypted operation's data key is in the repository before the operation exists.
+ */
+DR_MUST enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
+                                    const struct dr_put *put, dr_step_feed next, void *arg,
+                                    int64_t *op_id_out, struct dr_err *err);
+/* Seals a step that an import has taken from a segment's header. New texts go into `arena`. */
+DR_MUST enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
+                                          struct dr_plan_step *step, struct dr_err *err);
+
+/* --- working ---------------------------------------------------------------------------------- */
+
+/* Whether this process can work on the operation: the codes of dr_data_key_load. */
+DR_MUST enum dr_code dr_secrecy_check(const struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_err *err);
+/* Sets l->key, and opens the command and the cursor. After a failure the lease is unchanged, and
+ * can only be finished. */
+DR_MUST enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
+                                           struct dr_err *err);
+/* As their namesakes in queue.h. The leases are opened ones. */
+DR_MUST enum dr_code dr_secrecy_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
+                                          struct dr_lease *out, struct dr_err *err);
+DR_MUST enum dr_code dr_secrecy_slice(struct dr_queue *q, const struct dr_lease *l, uint64_t n,
+                                      char **out, struct dr_err *err);
+DR_MUST enum dr_code dr_secrecy_save(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
+                                     bool is_durable, struct dr_err *err);
+DR_MUST enum dr_code dr_secrecy_finish(struct dr_queue *q, struct dr_lease *l,
+                                       const struct dr_finish *f, bool is_durable,
+                                       struct dr_err *err);
+
+#endif
