@@ -28,7 +28,8 @@ struct dr_http_header {
 };
 
 /* AWS Signature Version 4. libcurl 7.88 signs the URL as it stands, so sort the query, give every
- * parameter a "=", encode in upper case, and send x-amz-content-sha256. */
+ * parameter a "=", encode in upper case, and send x-amz-content-sha256. The parts "." and
+ * ".." of a signed path are resolved. */
 struct dr_http_signer {
     const char *scope; /* "aws:amz:REGION:SERVICE" */
     const char *key_id, *secret;

@@ -313,8 +313,9 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L),
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1),
         curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https"),
-        /* The path is signed as it stands: no "..", no squashing. */
-        curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L),
+        /* The path is signed as it stands: no "..", no squashing. Newer versions of libcurl
+         * refuse this option together with their own signer. */
+        curl_easy_setopt(e, CURLOPT_PATH_AS_IS, request->signer == NULL ? 1L : 0L),
         curl_easy_setopt(e, CURLOPT_PROXY, choose_proxy(h, request->url)),
         curl_easy_setopt(e, CURLOPT_TCP_KEEPALIVE, 1L),
         curl_easy_setopt(e, CURLOPT_USERAGENT, "drover/" DROVER_VERSION),

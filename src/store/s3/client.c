@@ -19,6 +19,17 @@ bool s3_is_region(const char *text)
     return len > 0 && len < S3_REGION_BYTES && strspn(text, NAME_CHARACTERS) == len;
 }
 
+bool s3_has_dot_part(const char *path)
+{
+    for (const char *at = path; (at = strchr(at, '.')) != NULL; at++) {
+        const char after = at[at[1] == '.' ? 2 : 1];
+        if ((at == path || at[-1] == '/') && (after == '/' || after == '\0')) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void s3_copy_region(struct dr_s3 *s3, char region_out[S3_REGION_BYTES])
 {
     pthread_mutex_lock(&s3->lock);
@@ -114,8 +125,7 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
         return dr_fail_nomem(err);
     }
     s3->prefix = path + 1;
-    if (len > PREFIX_BYTES_MAX + 1 || strstr(path, "//") != NULL || strstr(path, "/./") != NULL ||
-        strstr(path, "/../") != NULL) {
+    if (len > PREFIX_BYTES_MAX + 1 || strstr(path, "//") != NULL || s3_has_dot_part(path)) {
         return dr_fail(err, DR_INPUT,
                        "the prefix in bucket %s must have at most %d bytes, and no part that is "
                        "empty, \".\" or \"..\"",

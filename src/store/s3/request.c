@@ -219,6 +219,10 @@ static enum dr_code check_request(const struct dr_s3 *s3, const struct s3_reques
     if (key_bytes == 0 || key_bytes > DR_S3_KEY_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "a key must have 1 to %d bytes", DR_S3_KEY_BYTES_MAX);
     }
+    /* libcurl would resolve these, and so address another object. */
+    if (r->name != NULL && s3_has_dot_part(r->name)) {
+        return dr_fail(err, DR_INPUT, "a key cannot have \".\" or \"..\" between slashes");
+    }
     return r->query != NULL && r->query->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 

@@ -86,6 +86,8 @@ struct dr_s3 {
 };
 
 bool s3_is_region(const char *text);
+/* Whether a part between slashes is "." or "..". */
+bool s3_has_dot_part(const char *path);
 void s3_copy_region(struct dr_s3 *s3, char region_out[S3_REGION_BYTES]);
 const char *s3_amazon_domain(const char *region);
 /* Whether the URL's host is this machine. */
