@@ -87,7 +87,7 @@ static void a_profile_gives_endpoint_region_and_keys(DR_UNUSED void **state)
                    port);
     assert_int_equal(dr_dir_make(".aws", NULL), DR_OK);
     write_file(".aws/config", config);
-    write_file(".aws/credentials", "\xEF\xBB\xBF[team a]\r\naws_access_key_id=P\r\n"
+    write_file(".aws/credentials", "\xEF\xBB\xBF[team a]\r\naws_access_key_id='P'\r\n"
                                    "aws_secret_access_key = secret-P \r\naws_session_token = t==");
     forget_keys();
     set("AWS_ENDPOINT_URL", "");

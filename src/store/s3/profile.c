@@ -25,6 +25,16 @@ static char *trim(char *text)
     return text;
 }
 
+static char *unquote(char *text)
+{
+    const size_t len = strlen(text);
+    if (len < 2 || strchr("\"'", text[0]) == NULL || text[len - 1] != text[0]) {
+        return text;
+    }
+    text[len - 1] = '\0';
+    return text + 1;
+}
+
 /* Whether `heading`, the text after '[', is `kind` and `name`, as in: profile "backup"] */
 static bool is_section(char *heading, const char *kind, const char *name)
 {
@@ -36,12 +46,7 @@ static bool is_section(char *heading, const char *kind, const char *name)
     if (strncmp(heading, kind, strlen(kind)) != 0) {
         return false;
     }
-    heading = trim(heading + strlen(kind));
-    if (heading[0] == '"' || heading[0] == '\'') {
-        const char quote[] = {*heading++, '\0'};
-        heading[strcspn(heading, quote)] = '\0';
-    }
-    return strcmp(heading, name) == 0;
+    return strcmp(unquote(trim(heading + strlen(kind))), name) == 0;
 }
 
 static void cut_comment(char *line)
@@ -92,7 +97,7 @@ static bool read_section(struct s3_profile *p, char *text, const char *kind, con
             if (value[0] == '\0' && group[0] == '\0') {
                 group = trim(line);
                 group_indent = indent;
-            } else if (!add_setting(p, group, trim(line), value)) {
+            } else if (!add_setting(p, group, trim(line), unquote(value))) {
                 return false;
             }
         }
