@@ -39,6 +39,7 @@ THREADS = {
     "src/engine/queue/db/committer.c": "test_queue",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
+    "src/engine/worker/member.c": "",
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_live test_fleet test_obs test_metrics test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",

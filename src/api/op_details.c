@@ -45,8 +45,7 @@ enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "query.format: must be json or html");
     }
     c->place = DR_AT_DATA;
-    enum dr_code rc =
-        dr_certificate_read(dr_queue_data_dir(c->api->serve->queue), c->op_id, &c->reply, err);
+    enum dr_code rc = dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err);
     if (rc == DR_OK && c->reply == NULL) {
         rc = dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
     }

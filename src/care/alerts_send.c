@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/mem.h"
 #include "care/health.h"
 #include "care/hook.h"
+#include "engine/queue/documents.h"
 
 enum { HOST_BYTES = 128 };
 
@@ -29,7 +29,7 @@ struct memory {
 struct dr_alerter {
     struct dr_alert_rules rules; /* its texts point to the copies below */
     char *webhook, *command;
-    char *data_dir, *path; /* DIR/alerts.json */
+    struct dr_queue *queue;
     char host[HOST_BYTES];
     struct dr_log *log;
     struct memory memory[DR_ALERT_COUNT];
@@ -72,21 +72,19 @@ static void load_one(struct dr_alerter *a, const char *name, const json_t *j)
     }
 }
 
-/* If the file is unreadable, the only effect is that an alert may be sent twice. */
+/* If the record is unreadable, the only effect is that an alert may be sent twice. */
 static void load_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
     json_t *j = NULL;
     const char *name;
     json_t *one;
-    enum dr_code rc = dr_json_load(a->path, &j, &err);
-    if (rc == DR_OK) {
-        json_object_foreach(json_object_get(j, "alerts"), name, one)
-        {
-            load_one(a, name, one);
-        }
-    } else if (rc != DR_NOT_FOUND) {
+    if (dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err) != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
+    }
+    json_object_foreach(json_object_get(j, "alerts"), name, one)
+    {
+        load_one(a, name, one);
     }
     json_decref(j);
 }
@@ -116,8 +114,9 @@ static void save_memory(struct dr_alerter *a)
     struct dr_err err = {0};
     json_t *j = memory_json(a);
     char *text = j == NULL ? NULL : dr_json_text(j);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(&err) : dr_file_replace(a->path, text, strlen(text), &err);
+    enum dr_code rc = text == NULL
+                          ? dr_fail_nomem(&err)
+                          : dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
     if (rc != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
     }
@@ -134,7 +133,7 @@ static char *alert_text(const struct dr_alerter *a, const struct dr_alert *alert
     json_t *j = json_pack("{s:s, s:s, s:f, s:f, s:s, s:s, s:s, s:s}", "alert", alert->name, "state",
                           alert->is_firing ? "firing" : "resolved", "value", alert->value, "limit",
                           alert->limit, "text", alert->text, "at", dr_wall_text(now, at, sizeof at),
-                          "host", a->host, "data", a->data_dir);
+                          "host", a->host, "data", dr_queue_data_dir(a->queue));
     char *text = j == NULL ? NULL : dr_json_text(j);
     json_decref(j);
     return text;
@@ -203,6 +202,9 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
     struct dr_alert alert[DR_ALERT_COUNT];
     dr_wall_ms now = dr_wall_now();
     bool is_changed = false;
+    if (dr_queue_is_shared(a->queue)) {
+        load_memory(a); /* another daemon may have sent some since */
+    }
     dr_alerts_judge(&a->rules, r, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
         struct memory *m = remember(a, alert[i].name);
@@ -241,7 +243,7 @@ static enum dr_code copy_rules(struct dr_alerter *a, const struct dr_alert_rules
     return DR_OK;
 }
 
-enum dr_code dr_alerter_create(const char *data_dir, const struct dr_alert_rules *rules,
+enum dr_code dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules,
                                struct dr_log *log, struct dr_alerter **out, struct dr_err *err)
 {
     *out = NULL;
@@ -250,13 +252,11 @@ enum dr_code dr_alerter_create(const char *data_dir, const struct dr_alert_rules
         return dr_fail_nomem(err);
     }
     a->log = log;
-    a->data_dir = dr_strdup(data_dir);
-    a->path = dr_asprintf("%s/alerts.json", data_dir);
+    a->queue = q;
     if (gethostname(a->host, sizeof a->host - 1) != 0) {
         dr_copy_text(a->host, sizeof a->host, "?");
     }
-    enum dr_code rc =
-        a->data_dir == NULL || a->path == NULL ? dr_fail_nomem(err) : copy_rules(a, rules, err);
+    enum dr_code rc = copy_rules(a, rules, err);
     if (rc != DR_OK) {
         dr_alerter_destroy(a);
         return rc;
@@ -272,8 +272,6 @@ void dr_alerter_destroy(struct dr_alerter *a)
     if (a != NULL) {
         dr_free(a->webhook);
         dr_free(a->command);
-        dr_free(a->data_dir);
-        dr_free(a->path);
         dr_free(a);
     }
 }

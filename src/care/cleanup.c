@@ -74,6 +74,11 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *con
                                 bool is_dry_run, json_t *items, json_t *errors, struct dr_err *err)
 {
     uint32_t count = 0;
+    char daemons[DR_NAME_BYTES];
+    if (!is_dry_run && dr_queue_is_shared(q) && dr_queue_is_owned(q, daemons, sizeof daemons)) {
+        return DR_OK; /* a daemon claims the operation for that, so that nobody resumes it meanwhile
+                       */
+    }
     struct dr_cleanup *c = dr_calloc(RECORDS_MAX, sizeof *c);
     enum dr_code rc =
         c == NULL ? dr_fail_nomem(err) : dr_queue_cleanups(q, true, c, RECORDS_MAX, &count, err);
@@ -344,7 +349,7 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                       .what = what,
                       .is_dry_run = is_dry_run,
                       .by = by,
-                      .now = dr_wall_now()};
+                      .now = dr_queue_now(q)};
     *out = NULL;
     enum dr_code rc = is_dry_run ? DR_OK : dr_queue_own(q, err);
     if (rc != DR_OK) {

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/daemons.h"
 
 enum { HELD_STEPS_MAX = 64, HEARTBEATS_MAX = 256, DETAILS_MAX = 1000, HOLDER_BYTES = 256 };
 
@@ -84,7 +85,8 @@ static bool is_braked(const struct dr_op *op, const struct held *h)
     if (op->waiting_cause == DR_CAUSE_QUIET_HOURS) {
         return true;
     }
-    if (h->is_failing || op->waiting_cause == DR_CAUSE_DISK_FULL) {
+    if (h->is_failing || op->waiting_cause == DR_CAUSE_DISK_FULL ||
+        op->waiting_cause == DR_CAUSE_NO_DAEMON) {
         return false;
     }
     return op->waiting_cause != DR_CAUSE_NONE || (h->is_told && !h->is_worked);
@@ -339,6 +341,34 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
                           "start drover serve again; it takes over the dead worker's steps", err);
 }
 
+/* Other daemons take over, so a dead one is an issue only when none is left for the work. */
+static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report *r,
+                                    struct dr_err *err)
+{
+    json_t *all = NULL;
+    enum dr_code rc = dr_queue_daemons(q, &all, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *dead = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *d = json_array_get(all, i);
+        if (!json_is_true(json_object_get(d, "alive"))) {
+            dr_json_push(&dead, json_pack("{s:O, s:O, s:O}", "worker", json_object_get(d, "name"),
+                                          "seen", json_object_get(d, "seen_at"), "silent_ms",
+                                          json_object_get(d, "silent_ms")));
+        }
+    }
+    const size_t count = json_array_size(dead);
+    const bool is_issue = count == json_array_size(all) && r->numbers.depth > 0;
+    json_decref(all);
+    return dead == NULL ? dr_fail_nomem(err)
+                        : dr_finding_add(r, "dead_workers", is_issue, count, dead,
+                                         "find out why the daemon died or was cut off; any daemon "
+                                         "on the same state takes over its operations",
+                                         err);
+}
+
 static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct dr_health_report *r,
                                     struct dr_err *err)
 {
@@ -362,13 +392,14 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
                             const struct dr_health_rules *rules, struct dr_health_report *out,
                             struct dr_err *err)
 {
-    *out = (struct dr_health_report){.at = dr_wall_now()};
+    *out = (struct dr_health_report){.at = dr_queue_now(q)};
     enum dr_code rc = dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err);
     if (rc == DR_OK) {
         rc = look_at_ops(q, rules, out, err);
     }
     if (rc == DR_OK) {
-        rc = look_at_workers(q, rules, out, err);
+        rc = dr_queue_is_shared(q) ? look_at_daemons(q, out, err)
+                                   : look_at_workers(q, rules, out, err);
     }
     if (rc == DR_OK) {
         rc = look_at_numbers(rules, out, err);

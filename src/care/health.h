@@ -132,13 +132,13 @@ struct dr_alert {
 /* Compares a report with the rules. Pure. */
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
                      struct dr_alert alert[DR_ALERT_COUNT]);
-/* Records what was sent (in memory and in DIR/alerts.json, so that a restart does not repeat it)
- * and sends new, resolved and repeated alerts:
+/* Records what was sent (in memory and in the document alerts.json, so that a restart does not
+ * repeat it) and sends new, resolved and repeated alerts:
  * {"alert","state":"firing"|"resolved","value","limit", "text","at","host","data"}. A hook that
  * fails or takes longer than 10 s is logged and tried again at the next check; it never holds up
  * the work. */
 struct dr_alerter;
-DR_MUST enum dr_code dr_alerter_create(const char *data_dir, const struct dr_alert_rules *rules,
+DR_MUST enum dr_code dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules,
                                        struct dr_log *log, struct dr_alerter **out,
                                        struct dr_err *err);
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r);

@@ -14,6 +14,7 @@
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/documents.h"
 
 enum {
     DETAILS_MAX = 1000,
@@ -283,15 +284,16 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
 
 /* --- the rotation ----------------------------------------------------------------------------- */
 
+#define STATE_DOCUMENT "archive-check.json"
 #define STATE_FORMAT "{s:I, s:I, s:I, s:I, s:I, s:O}"
 
 /* The share grows with the time since the last check, so that a rotation takes about a week. */
-static void load_state(struct look *l, const char *path)
+static void load_state(struct look *l)
 {
     json_t *state = NULL;
     json_int_t at = 0;
     json_int_t bytes = 0;
-    if (access(path, F_OK) == 0 && dr_json_load(path, &state, NULL) == DR_OK &&
+    if (dr_queue_load_document(l->queue, STATE_DOCUMENT, &state, NULL) == DR_OK &&
         json_unpack(state, STATE_FORMAT, "at", &at, "bytes", &bytes, "operation", &l->from.op_id,
                     "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
                     &l->was_damaged) == 0) {
@@ -304,7 +306,7 @@ static void load_state(struct look *l, const char *path)
 }
 
 /* A folder that is full or read-only is still checked, always from the same position. */
-static void save_state(const struct look *l, const char *path)
+static void save_state(const struct look *l)
 {
     if (l->from.op_id == 0 && l->next.op_id == 0 &&
         json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
@@ -315,7 +317,7 @@ static void save_state(const struct look *l, const char *path)
                               l->next.step_id, "frame", l->next.frame, "damaged", l->is_damaged);
     char *text = state == NULL ? NULL : dr_json_text(state);
     enum dr_code ignored =
-        text == NULL ? DR_NOMEM : dr_file_replace(path, text, strlen(text), NULL);
+        text == NULL ? DR_NOMEM : dr_queue_save_document(l->queue, STATE_DOCUMENT, text, NULL);
     (void)ignored;
     dr_free(text);
     json_decref(state);
@@ -348,17 +350,15 @@ static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r
 enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
                                      struct dr_health_report *r, struct dr_err *err)
 {
-    char path[DR_REPOSITORY_PATH_BYTES];
     struct look l = {
         .queue = q, .now = r->at, .is_damaged = json_object(), .budget_bytes = share_bytes};
-    (void)snprintf(path, sizeof path, "%s/archive-check.json", dr_queue_data_dir(q));
     for (int t = 0; t < TOPICS; t++) {
         l.details[t] = json_array();
     }
-    load_state(&l, path);
+    load_state(&l);
     enum dr_code rc = look_at_archives(&l, err);
     if (rc == DR_OK) {
-        save_state(&l, path);
+        save_state(&l);
     }
     for (int t = 0; t < TOPICS; t++) {
         if (rc == DR_OK) {

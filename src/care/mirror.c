@@ -19,12 +19,14 @@
 #include "base/mem.h"
 #include "care/account.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/daemons.h"
 #include "store/store.h"
 
 enum {
     INTERVAL_MS = 5000,
     INTERVAL_TIMES = 50, /* polling takes at most 2% of the time */
     EVENT_MS = 200,      /* how often the queue is asked whether something ended */
+    SHARED_EVENT_MS = 1000,
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 60000,
     ROOM_FIRST = 16,
@@ -58,6 +60,7 @@ struct dr_mirror {
     size_t count, room;
     size_t sorted; /* the count before the current poll */
     uint64_t version;
+    int64_t term; /* of the leader */
     dr_mono_ms asked_at;
 };
 
@@ -352,10 +355,19 @@ static void write_due(struct dr_mirror *m, bool is_last)
 static void look(struct dr_mirror *m, bool is_last)
 {
     struct dr_err err = {0};
+    const int64_t term = dr_queue_begin_leading(m->config.queue);
+    if (term == 0) {
+        return;
+    }
+    if (term != m->term) { /* what was written is no longer known */
+        m->count = 0;
+        m->term = term;
+    }
     if (look_at_all(m, &err) != DR_OK) {
         dr_log_err(m->config.log, DR_LOG_WARN, "the queue cannot be read for status records", &err);
     }
     write_due(m, is_last);
+    dr_queue_end_leading(m->config.queue);
 }
 
 /* --- the thread --------------------------------------------------------------------------------
@@ -394,7 +406,9 @@ static bool is_time_over(void *arg)
         return true;
     }
     dr_mono_ms now = dr_mono_now();
-    if (now - m->asked_at < EVENT_MS) {
+    const bool is_shared = dr_queue_is_shared(m->config.queue);
+    if (now - m->asked_at < (is_shared ? SHARED_EVENT_MS : EVENT_MS) ||
+        !dr_queue_is_leader(m->config.queue)) {
         return false;
     }
     m->asked_at = now;

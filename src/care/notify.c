@@ -9,10 +9,11 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
-#include "base/file.h"
 #include "base/mem.h"
 #include "care/hook.h"
 #include "engine/operation/show.h"
+#include "engine/queue/daemons.h"
+#include "engine/queue/documents.h"
 #include "engine/queue/watch.h"
 
 enum {
@@ -20,6 +21,7 @@ enum {
     APPROVAL_MS = 60000, /* whoever stores a plan usually approves it at once */
     OVERLAP_MS = 600000, /* an ending becomes visible only when its transaction commits */
     SEND_MS_MAX = 10000,
+    IDLE_LOOK_MS = 10000, /* while shared state does not change */
     OUTBOX_MAX = 500,
     HOOKS = 2,
 };
@@ -37,7 +39,9 @@ struct dr_notifier {
     struct dr_queue *queue;
     struct dr_log *log;
     struct hook hook[HOOKS];
-    char *path;
+    int64_t term;     /* of the leader that has loaded the rest, or 0 */
+    uint64_t version; /* of shared state at the last poll */
+    dr_mono_ms looked_at;
     dr_wall_ms since; /* earlier endings have been dealt with */
     json_t *seen;     /* the ids of the events that were true at the last poll */
     bool is_unsaved;
@@ -68,41 +72,50 @@ enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
     return read_hooks(config, hook, err);
 }
 
-static void load(struct dr_notifier *n)
+/* False: try again later. A damaged record is not worth waiting for. */
+static bool load(struct dr_notifier *n)
 {
     struct dr_err err = {0};
     json_t *state = NULL;
-    enum dr_code rc = dr_json_load(n->path, &state, &err);
-    if (rc != DR_OK && rc != DR_NOT_FOUND) {
+    enum dr_code rc = dr_queue_load_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, &state, &err);
+    if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "unsent notifications cannot be read", &err);
+    }
+    if (dr_queue_is_shared(n->queue) && dr_code_retry(rc) != DR_RETRY_NEVER) {
+        return false;
     }
     const json_t *since = json_object_get(state, "since");
     n->is_unsaved = !json_is_integer(since);
-    n->since = n->is_unsaved ? dr_wall_now() : json_integer_value(since);
+    n->since = n->is_unsaved ? n->since : json_integer_value(since);
+    n->looked_at = 0;
+    json_decref(n->seen);
     n->seen = json_incref(json_object_get(state, "seen"));
     for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
         json_t *outbox = json_object_get(state, h->name);
+        json_decref(h->outbox);
         h->outbox = h->target != NULL && json_is_array(outbox) ? json_incref(outbox) : json_array();
     }
     json_decref(state);
+    return true;
 }
 
 static void save(struct dr_notifier *n)
 {
     struct dr_err err = {0};
-    if (!n->is_unsaved) {
+    if (!n->is_unsaved || !dr_queue_is_leader(n->queue)) {
         return;
     }
     json_t *state =
         json_pack("{s:I, s:O*, s:O, s:O}", "since", (json_int_t)n->since, "seen", n->seen,
                   n->hook[0].name, n->hook[0].outbox, n->hook[1].name, n->hook[1].outbox);
     char *text = state == NULL ? NULL : dr_json_text(state);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(&err) : dr_file_replace(n->path, text, strlen(text), &err);
+    enum dr_code rc = text == NULL
+                          ? dr_fail_nomem(&err)
+                          : dr_queue_save_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, text, &err);
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications may be repeated after a restart", &err);
     }
-    n->is_unsaved = false;
+    n->is_unsaved = rc != DR_OK && dr_queue_is_shared(n->queue);
     dr_free(text);
     json_decref(state);
 }
@@ -113,7 +126,7 @@ static bool is_blocked(const struct dr_op *op)
 }
 
 /* NULL: nothing to tell. */
-static const char *event_of(const struct dr_op *op)
+static const char *event_of(const struct dr_op *op, dr_wall_ms now)
 {
     if (dr_op_status_is_final(op->status)) {
         return "ended";
@@ -122,8 +135,7 @@ static const char *event_of(const struct dr_op *op)
         return "blocked";
     }
     const bool is_at_limit = op->status == DR_O_PAUSED && !dr_op_is_paused_by_person(op);
-    const bool is_unapproved =
-        op->status == DR_O_PLANNED && dr_wall_now() - op->created_at >= APPROVAL_MS;
+    const bool is_unapproved = op->status == DR_O_PLANNED && now - op->created_at >= APPROVAL_MS;
     return is_at_limit || is_unapproved ? "needs_person" : NULL;
 }
 
@@ -190,7 +202,7 @@ static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, 
     char id[DR_NAME_BYTES];
     struct dr_op op;
     enum dr_code rc = dr_queue_op(n->queue, op_id, &op, err);
-    const char *event = rc == DR_OK ? event_of(&op) : NULL;
+    const char *event = rc == DR_OK ? event_of(&op, dr_queue_now(n->queue)) : NULL;
     if (event == NULL) {
         return rc == DR_NOT_FOUND ? DR_OK : rc;
     }
@@ -212,7 +224,7 @@ static void look(struct dr_notifier *n)
 {
     struct dr_err err = {0};
     struct dr_op_ids ids = {.count = DR_WATCH_OPS};
-    const dr_wall_ms now = dr_wall_now();
+    const dr_wall_ms now = dr_queue_now(n->queue);
     int64_t after = 0;
     json_t *seen = json_object();
     enum dr_code rc = DR_OK;
@@ -229,6 +241,7 @@ static void look(struct dr_notifier *n)
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications are delayed", &err);
         (void)json_object_update(seen, n->seen);
+        n->looked_at = 0;
     } else if (n->since < now - OVERLAP_MS) {
         n->since = now - OVERLAP_MS;
     }
@@ -241,7 +254,8 @@ static void deliver(struct dr_notifier *n, struct hook *h)
 {
     static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
     const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
-    while (json_array_size(h->outbox) > 0 && dr_mono_now() < until) {
+    while (json_array_size(h->outbox) > 0 && dr_mono_now() < until &&
+           dr_queue_is_leader(n->queue)) {
         struct dr_err err = {0};
         char *text = dr_json_text(json_array_get(h->outbox, 0));
         enum dr_code rc = text == NULL ? dr_fail_nomem(&err) : h->send(h->target, text, &err);
@@ -256,6 +270,9 @@ static void deliver(struct dr_notifier *n, struct hook *h)
         h->failures = 0;
         (void)json_array_remove(h->outbox, 0);
         n->is_unsaved = true;
+        if (dr_queue_is_shared(n->queue)) {
+            save(n);
+        }
     }
 }
 
@@ -265,19 +282,49 @@ static bool is_stopping(void *arg)
     return atomic_load(&n->is_stopping);
 }
 
+static bool has_news(struct dr_notifier *n)
+{
+    uint64_t version = 0;
+    const dr_mono_ms now = dr_mono_now();
+    if (!dr_queue_is_shared(n->queue) || dr_queue_version(n->queue, &version, NULL) != DR_OK) {
+        return true;
+    }
+    if (version == n->version && n->looked_at != 0 && now - n->looked_at < IDLE_LOOK_MS) {
+        return false;
+    }
+    n->version = version;
+    n->looked_at = now;
+    return true;
+}
+
+static void look_and_send(struct dr_notifier *n, bool is_last)
+{
+    if (has_news(n)) {
+        look(n);
+    }
+    save(n);
+    for (struct hook *h = n->hook; h < n->hook + HOOKS && !n->is_unsaved; h++) {
+        if (is_last || dr_mono_now() >= h->retry_at) {
+            deliver(n, h);
+            save(n);
+        }
+    }
+}
+
 static void *notifier_main(void *arg)
 {
     struct dr_notifier *n = arg;
     for (bool is_last = false; !is_last;) {
         is_last = dr_wait_ms(LOOK_MS, is_stopping, n);
-        look(n);
-        save(n);
-        for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
-            if (is_last || dr_mono_now() >= h->retry_at) {
-                deliver(n, h);
-                save(n);
-            }
+        const int64_t term = dr_queue_begin_leading(n->queue);
+        if (term == 0) {
+            continue;
         }
+        if (term == n->term || load(n)) {
+            n->term = term;
+            look_and_send(n, is_last);
+        }
+        dr_queue_end_leading(n->queue);
     }
     return NULL;
 }
@@ -291,19 +338,20 @@ static void destroy(struct dr_notifier *n)
         json_decref(n->hook[i].outbox);
     }
     json_decref(n->seen);
-    dr_free(n->path);
     dr_free(n);
 }
 
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
-    n->path = dr_asprintf("%s/notifications.json", dr_queue_data_dir(n->queue));
-    enum dr_code rc = n->path == NULL ? dr_fail_nomem(err) : read_hooks(config, n->hook, err);
+    enum dr_code rc = read_hooks(config, n->hook, err);
     if (rc != DR_OK) {
         return rc;
     }
-    load(n);
-    save(n); /* before any work, so that a crash cannot hide the first ending */
+    n->since = dr_queue_now(n->queue);
+    if (!dr_queue_is_shared(n->queue) && load(n)) {
+        n->term = 1;
+        save(n); /* before any work, so that a crash cannot hide the first ending */
+    }
     return pthread_create(&n->thread, NULL, notifier_main, n) == 0
                ? DR_OK
                : dr_fail(err, DR_NOMEM, "a thread cannot be started");

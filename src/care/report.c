@@ -162,7 +162,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
         rc = dr_queue_late(q, op_id, &s->late, err);
     }
     if (rc == DR_OK) {
-        rc = dr_certificate_read(dr_queue_data_dir(q), op_id, &s->certificate, err);
+        rc = dr_certificate_read(q, op_id, &s->certificate, err);
     }
     if (rc == DR_OK && dr_show_not_restored(&s->op) > 0) {
         rc = dr_conflicts_read(q, op_id, &s->conflicts, err);
@@ -278,7 +278,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     }
     dr_str_addc(out, '\n');
     if (s.certificate != NULL) {
-        (void)dr_certificate_print(dr_queue_data_dir(q), op_id, out);
+        (void)dr_certificate_print(q, op_id, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         dr_account_print(s.account, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */

@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "care/health.h"
+#include "engine/queue/daemons.h"
 #include "obs/metrics.h"
 #include "tables/health/manticore.h"
 
@@ -40,6 +41,7 @@ struct dr_scheduler {
     struct dr_alerter *alerter;
     pthread_t thread;
     atomic_bool is_stopping;
+    bool has_led;
     dr_mono_ms next_mono[ROUNDS]; /* HEALTH, QUORUM, CLUSTERS */
     dr_wall_ms next_wall[ROUNDS]; /* DAILY, WEEKLY */
 };
@@ -352,7 +354,9 @@ static void look(struct dr_scheduler *t)
     if (t->config.recovers && t->schedule.recovers) {
         recover(t, &r);
     }
-    dr_alerter_look(t->alerter, &r);
+    if (dr_queue_is_leader(t->config.queue)) {
+        dr_alerter_look(t->alerter, &r);
+    }
     dr_health_report_fini(&r);
 }
 
@@ -406,6 +410,24 @@ static void do_round(struct dr_scheduler *t, enum round round)
     }
 }
 
+/* Clusters belong to the catalog of this daemon. The other rounds are the leader's. */
+static void try_round(struct dr_scheduler *t, enum round round)
+{
+    const bool is_local = round == QUORUM || round == CLUSTERS;
+    if (is_local) {
+        do_round(t, round);
+    } else if (dr_queue_begin_leading(t->config.queue) != 0) {
+        do_round(t, round);
+        dr_queue_end_leading(t->config.queue);
+        t->has_led = true;
+    } else if (t->has_led) {
+        count(t,
+              &(struct dr_health_report){.at = dr_wall_now()}); /* the new leader's gauges count */
+        t->has_led = false;
+    }
+    plan_round(t, round);
+}
+
 static bool is_over(void *arg)
 {
     struct dr_scheduler *t = arg;
@@ -430,8 +452,7 @@ static void *scheduler_main(void *arg)
         (void)dr_wait_ms(SLICE_MS, is_any_due, t);
         for (int r = 0; r < ROUNDS && !is_over(t); r++) {
             if (is_due(t, (enum round)r)) {
-                do_round(t, (enum round)r);
-                plan_round(t, (enum round)r);
+                try_round(t, (enum round)r);
             }
         }
     }
@@ -450,8 +471,7 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
         rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);
     }
     if (rc == DR_OK) {
-        rc = dr_alerter_create(dr_queue_data_dir(t->config.queue), &alerts, t->config.log,
-                               &t->alerter, err);
+        rc = dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter, err);
     }
     for (int r = 0; rc == DR_OK && r < ROUNDS; r++) {
         plan_round(t, (enum round)r);

@@ -69,7 +69,7 @@ enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_er
     }
     enum dr_code rc = dr_cli_queue(c, false, err);
     if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
+        rc = dr_cli_own_folder(c, err);
     }
     if (rc == DR_OK && c->port == NULL) {
         rc = dr_port_create(c->data_dir, c->log, &c->port, err);

@@ -142,6 +142,8 @@ void dr_cli_close_folder(struct dr_cli *c);
 /* Takes ownership of the data folder. Waits up to five minutes for a check, cleanup or dry run, and
  * not at all for another owner. The error names the current owner. */
 DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
+/* The same also on shared state, where dr_cli_own needs no folder. */
+DR_MUST enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err);
 /* The same, but sets c->is_following instead of failing when the owner will do the work: a daemon,
  * or the run that waits in the pause of `op` (NULL: a new operation). */
 DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op,

@@ -246,7 +246,8 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
     enum dr_code rc = dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err);
     if (rc == DR_OK) {
         rc = dr_cli_open_catalog(c, false, err); /* opened lazily */
-        if (rc == DR_UNSUPPORTED) { /* a build without a catalog still runs all other kinds */
+        /* Without a catalog it still runs all other kinds. */
+        if (rc == DR_UNSUPPORTED || dr_queue_is_shared(c->queue)) {
             dr_err_clear(err);
             rc = DR_OK;
         }

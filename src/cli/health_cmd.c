@@ -174,8 +174,11 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
         rc = dr_health_look(c->queue, context_of(c), &looked, &report, err);
     }
     dr_cli_close_folder(c); /* a hook may run drover */
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, true, err);
+    }
     if (rc == DR_OK && !dr_args_has(c->args, "dry-run")) {
-        rc = dr_alerter_create(c->data_dir, &rules, c->log, &alerter, err);
+        rc = dr_alerter_create(c->queue, &rules, c->log, &alerter, err);
     }
     if (rc == DR_OK) {
         if (alerter != NULL) {

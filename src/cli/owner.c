@@ -3,7 +3,9 @@
  *
  * Cron starts checks, cleanups and jobs in the same minute. Each takes DIR/turn.lock before it asks
  * for the folder. A short command keeps that lock while it owns the folder, so the others wait for
- * it. A job releases the lock at once, so the others are refused without waiting. */
+ * it. A job releases the lock at once, so the others are refused without waiting.
+ *
+ * On shared state every process may work, and the folder matters only for its catalog. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -16,6 +18,7 @@
 #include "engine/custody/custody.h"
 #include "engine/operation/paths.h"
 #include "engine/queue/archives.h"
+#include "engine/queue/daemons.h"
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 
@@ -55,13 +58,14 @@ void dr_cli_close_folder(struct dr_cli *c)
     end_turn(c);
 }
 
-enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
+enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
     if (c->turn_fd < 0) {
         await_turn(c);
     }
-    enum dr_code rc = dr_queue_own(c->queue, err);
+    enum dr_code rc = dr_queue_is_shared(c->queue) ? dr_queue_lock_folder(c->queue, err)
+                                                   : dr_queue_own(c->queue, err);
     if (rc != DR_OK || !(c->is_dry_run || c->command->is_short)) {
         end_turn(c);
     }
@@ -75,6 +79,12 @@ enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
         c->owner.is_daemon
             ? "give it jobs with drover submit or --server URL, or end it first"
             : "wait for it, queue the job with drover submit, or use another --data DIR");
+}
+
+enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
+{
+    c->place = DR_AT_DATA;
+    return dr_queue_is_shared(c->queue) ? DR_OK : dr_cli_own_folder(c, err);
 }
 
 enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
@@ -107,7 +117,7 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 {
     struct dr_mirror *mirror = NULL;
     struct dr_err ignored = {0};
-    if (dr_cli_own(c, &ignored) == DR_OK) {
+    if (!dr_queue_is_shared(c->queue) && dr_cli_own(c, &ignored) == DR_OK) {
         const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
         if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
             dr_mirror_stop(mirror);

@@ -130,7 +130,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
         dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
         json_decref(conflicts);
-    } else if (!dr_certificate_print(dr_queue_data_dir(c->queue), op_id, &out) &&
+    } else if (!dr_certificate_print(c->queue, op_id, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, ROWS_SHOWN, &out);
     }

@@ -270,15 +270,28 @@ static enum dr_code read_allowed_hosts(const struct dr_args *a, json_t **names_o
     return DR_OK;
 }
 
-static enum dr_code own_folder(struct dr_cli *c, struct dr_err *err)
+/* On shared state a daemon needs the folder only for a catalog. It goes without one if the folder
+ * is taken or read-only, unless an option asks for it. */
+static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct dr_err *err)
 {
+    const size_t count = sizeof catalog_options / sizeof catalog_options[0];
+    struct dr_err lack = {0};
+    *has_catalog_out = !dr_args_has(c->args, "no-catalog");
     enum dr_code rc = dr_cli_queue(c, false, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!dr_queue_is_shared(c->queue) || given_of(c->args, catalog_options, count) != NULL) {
+        rc = dr_cli_own_folder(c, err);
+    } else if (*has_catalog_out) {
+        *has_catalog_out = dr_cli_own_folder(c, &lack) == DR_OK;
     }
     if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
         rc = dr_cli_log(c, DR_LOG_INFO, err);
+    }
+    if (rc == DR_OK && lack.code != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN, "this daemon has no catalog of sharded tables", &lack);
     }
     return rc;
 }
@@ -334,6 +347,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_metrics *metrics = NULL;
     struct dr_cluster *cluster = NULL;
     struct dr_catalog_port port = {0};
+    bool has_catalog = false;
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     (void)exit_out;
     dr_sqldb_skip_default_files();
@@ -342,7 +356,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = read_access(c->args, &given, err);
     }
     if (rc == DR_OK) {
-        rc = own_folder(c, err);
+        rc = own_folder(c, &has_catalog, err);
     }
     if (rc == DR_OK) {
         rc = dr_metrics_create(&metrics, err);
@@ -351,7 +365,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         goto out;
     }
     dr_cli_become_graceful(c);
-    if (!dr_args_has(c->args, "no-catalog")) {
+    if (has_catalog) {
         rc = start_cluster(c, given.peer_token, metrics, &cluster, err);
     }
     if (rc != DR_OK) {

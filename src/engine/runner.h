@@ -26,6 +26,8 @@ struct dr_context {
 struct dr_runner {
     const char *name;
     bool obeys_choice; /* its undo can serve a restore (undo/choice.h) */
+    bool needs_folder; /* it uses files in the data folder of its plan */
+    bool needs_catalog;
     /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);

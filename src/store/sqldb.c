@@ -4,9 +4,11 @@
 #include "store/sqldb.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
+#include "store/sqldb_fence.h"
 #include "store/sqldb_url.h"
 #include "store/sqltext.h"
 
@@ -18,7 +20,8 @@ struct dr_sqldb {
     const struct dr_sqldb_driver *driver;
     void *impl; /* NULL: not connected */
     bool is_borrowed;
-    bool is_pinned; /* the caller's transactions are savepoints in one of ours */
+    bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
+    bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
     char *url;
     char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
@@ -64,7 +67,7 @@ static void disconnect(struct dr_sqldb *db)
         db->driver->close(db->impl);
         db->impl = NULL;
     }
-    db->is_pinned = false;
+    db->is_pinned = db->has_idle_limit = false;
 }
 
 static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
@@ -428,6 +431,41 @@ enum dr_code dr_sqldb_value(struct dr_sqldb *db, const char *sql, const struct d
     return rc;
 }
 
+static _Thread_local const struct dr_sqldb_fence *thread_fence;
+
+void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
+{
+    thread_fence = fence;
+}
+
+/* MySQL can only limit all idle time, so there the limit lasts for one transaction. */
+static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
+{
+    char sql[96];
+    if (thread_fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
+        return DR_OK;
+    }
+    (void)snprintf(sql, sizeof sql,
+                   db->info.dialect == DR_SQL_POSTGRES
+                       ? "SET idle_in_transaction_session_timeout = '%us'"
+                   : db->info.is_mysql ? "SET @drover_idle = @@wait_timeout, wait_timeout = %u"
+                                       : "SET idle_transaction_timeout = %u",
+                   thread_fence->idle_s);
+    enum dr_code rc = run_plain(db, sql, err);
+    db->has_idle_limit = rc == DR_OK;
+    return rc;
+}
+
+static void allow_idling(struct dr_sqldb *db)
+{
+    if (db->has_idle_limit && db->info.is_mysql) {
+        db->has_idle_limit = false;
+        if (run_plain(db, "SET wait_timeout = CAST(@drover_idle AS UNSIGNED)", NULL) != DR_OK) {
+            disconnect(db);
+        }
+    }
+}
+
 enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
 {
     if (db->tx == TX_OPEN) {
@@ -438,7 +476,10 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    rc = run_plain(db, db->is_pinned ? "SAVEPOINT drover_pin" : "START TRANSACTION", err);
+    rc = limit_idling(db, err);
+    if (rc == DR_OK) {
+        rc = run_plain(db, db->is_pinned ? "SAVEPOINT drover_pin" : "START TRANSACTION", err);
+    }
     if (rc == DR_OK) {
         db->tx = TX_OPEN;
     } else {
@@ -452,6 +493,10 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     if (db->is_pinned) {
         dr_sqldb_rollback(db);
         return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
+    }
+    if (thread_fence != NULL && thread_fence->check(thread_fence->arg, err) != DR_OK) {
+        dr_sqldb_rollback(db);
+        return DR_LOST;
     }
     enum tx_state before = db->tx;
     db->tx = TX_NONE;
@@ -467,6 +512,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         rc = run_plain(db, "COMMIT", err);
     }
     if (rc == DR_OK) {
+        allow_idling(db);
         return rc;
     }
     if (!dr_sqldb_is_alive(db)) {
@@ -488,6 +534,7 @@ void dr_sqldb_rollback(struct dr_sqldb *db)
     if (before == TX_OPEN && db->impl != NULL) {
         undo_transaction(db);
     }
+    allow_idling(db);
 }
 
 enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)

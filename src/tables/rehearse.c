@@ -291,6 +291,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
     const struct dr_budget budget = {
         .items_max = BATCH_ITEMS, .bytes_max = batch_bytes, .ms_max = BATCH_MS};
     struct dr_step_env env = {.data_dir = dr_queue_data_dir(t->queue),
+                              .queue = t->queue,
                               .archive = dr_custody_step_place(t->queue, l),
                               .request = request_of,
                               .still_mine = still_mine,

@@ -125,6 +125,7 @@ struct mouth {
     char dir[64];
     char script[96], said[96], command[256];
     struct dr_alert_rules rules;
+    struct dr_queue *queue;
     struct dr_alerter *alerter;
 };
 
@@ -140,6 +141,7 @@ static struct mouth *make_mouth(void)
     struct mouth *m = calloc(1, sizeof *m);
     assert_non_null(m);
     make_folder(m->dir, sizeof m->dir);
+    assert_int_equal(dr_queue_open(m->dir, false, &m->queue, NULL), DR_OK);
     (void)snprintf(m->script, sizeof m->script, "%s/say.sh", m->dir);
     (void)snprintf(m->said, sizeof m->said, "%s/said", m->dir);
     (void)snprintf(m->command, sizeof m->command, "%s %s $HOME;x", m->script, m->said);
@@ -153,12 +155,13 @@ static void restart(struct mouth *m)
 {
     struct dr_err err = {0};
     dr_alerter_destroy(m->alerter);
-    assert_int_equal(dr_alerter_create(m->dir, &m->rules, NULL, &m->alerter, &err), DR_OK);
+    assert_int_equal(dr_alerter_create(m->queue, &m->rules, NULL, &m->alerter, &err), DR_OK);
 }
 
 static void free_mouth(struct mouth *m)
 {
     dr_alerter_destroy(m->alerter);
+    dr_queue_close(m->queue);
     remove_folder(m->dir);
     free(m);
 }

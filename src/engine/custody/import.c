@@ -202,15 +202,14 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
     (void)snprintf(source_dir, sizeof source_dir, "%s/../..", c->path);
     enum dr_code rc = c->past.op.status != DR_O_DONE
                           ? DR_OK
-                          : dr_certificate_read(source_dir, c->source->op_id, &facts, NULL);
+                          : dr_certificate_load(source_dir, c->source->op_id, &facts, NULL);
     const char *ended = custody_text(facts, "ended");
     const json_t *manifest = c->past.manifest.facts;
     if (rc == DR_OK && strcmp(ended, custody_text(manifest, "created_at")) >= 0 &&
         strcmp(ended, custody_text(manifest, "ended_at")) <= 0 && facts != NULL) {
         dr_json_put(&facts, "operation", json_integer(c->op_id));
-        rc = facts == NULL
-                 ? dr_fail_nomem(err)
-                 : dr_certificate_write(dr_queue_data_dir(x->queue), c->op_id, facts, err);
+        rc = facts == NULL ? dr_fail_nomem(err)
+                           : dr_certificate_write(x->queue, c->op_id, facts, err);
     } else {
         rc = rc == DR_NOMEM ? dr_fail_nomem(err) : DR_OK;
     }

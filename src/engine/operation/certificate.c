@@ -1,33 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores certificates and shows them. Only the owner of the data folder changes them. */
+/* Stores certificates and shows them. Only workers change them. */
 #include "engine/operation/certificate.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/file.h"
 #include "engine/plan/columns.h"
+#include "engine/queue/documents.h"
 
 enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
 
 static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
 
-static const char *folder_of(const char *data_dir, char path[PATH_MAX])
+static const char *name_of(int64_t op_id, const char *type, char name[WORD_BYTES])
 {
-    (void)snprintf(path, PATH_MAX, "%s/certificates", data_dir);
-    return path;
-}
-
-static const char *path_of(const char *data_dir, int64_t op_id, const char *type,
-                           char path[PATH_MAX])
-{
-    (void)snprintf(path, PATH_MAX, "%s/certificates/op-%" PRId64 ".%s", data_dir, op_id, type);
-    return path;
+    (void)snprintf(name, WORD_BYTES, "certificates/op-%" PRId64 ".%s", op_id, type);
+    return name;
 }
 
 static const char *label_of(const char *key, char word[WORD_BYTES])
@@ -158,38 +148,37 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
     dr_str_add(out, "</dl></html>\n");
 }
 
-enum dr_code dr_certificate_write(const char *data_dir, int64_t op_id, const json_t *facts,
+enum dr_code dr_certificate_write(struct dr_queue *q, int64_t op_id, const json_t *facts,
                                   struct dr_err *err)
 {
-    char path[PATH_MAX];
+    char name[WORD_BYTES];
     struct dr_str page = {0};
     char *text = dr_json_text_in_order(facts);
     dr_certificate_page(facts, &page);
-    enum dr_code rc = text == NULL || page.is_short ? dr_fail_nomem(err)
-                                                    : dr_dir_make(folder_of(data_dir, path), err);
-    if (rc == DR_OK) {
-        rc = dr_dir_sync(data_dir, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_file_replace(path_of(data_dir, op_id, "html", path), page.data, page.len, err);
+    enum dr_code rc = text == NULL || page.is_short ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK && !dr_queue_is_shared(q)) {
+        rc = dr_queue_save_document(q, name_of(op_id, "html", name), page.data, err);
     }
     if (rc == DR_OK) { /* last, because it marks the certificate as complete */
-        rc = dr_file_replace(path_of(data_dir, op_id, "json", path), text, strlen(text), err);
+        rc = dr_queue_save_document(q, name_of(op_id, "json", name), text, err);
     }
     dr_str_fini(&page);
     dr_free(text);
     return rc;
 }
 
-enum dr_code dr_certificate_read(const char *data_dir, int64_t op_id, json_t **out,
+enum dr_code dr_certificate_read(struct dr_queue *q, int64_t op_id, json_t **out,
                                  struct dr_err *err)
 {
-    char path[PATH_MAX];
-    *out = NULL;
-    if (access(path_of(data_dir, op_id, "json", path), F_OK) != 0 && errno == ENOENT) {
-        return DR_OK;
-    }
-    return dr_json_load(path, out, err);
+    char name[WORD_BYTES];
+    return dr_queue_load_document(q, name_of(op_id, "json", name), out, err);
+}
+
+enum dr_code dr_certificate_load(const char *data_dir, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    return dr_document_load(data_dir, name_of(op_id, "json", name), out, err);
 }
 
 static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
@@ -209,14 +198,14 @@ static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
     return (bad | json_array_append(list, entry)) == 0;
 }
 
-enum dr_code dr_certificate_amend(const char *data_dir, int64_t op_id, json_t *entry, bool is_copy,
+enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,
                                   struct dr_err *err)
 {
     json_t *facts = NULL;
     (void)pthread_mutex_lock(&changing);
-    enum dr_code rc = dr_certificate_read(data_dir, op_id, &facts, err);
+    enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
     if (rc == DR_OK && facts != NULL) {
-        rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(data_dir, op_id, facts, err)
+        rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(q, op_id, facts, err)
                                                 : dr_fail_nomem(err);
     }
     (void)pthread_mutex_unlock(&changing);
@@ -224,22 +213,14 @@ enum dr_code dr_certificate_amend(const char *data_dir, int64_t op_id, json_t *e
     return rc;
 }
 
-static enum dr_code remove_files(const char *data_dir, int64_t op_id, struct dr_err *err)
+enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    static const char *const types[] = {"json", "html"};
-    char path[PATH_MAX];
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-        if (unlink(path_of(data_dir, op_id, types[i], path)) != 0 && errno != ENOENT) {
-            return dr_fail_errno(err, errno, "remove", path);
-        }
-    }
-    return access(folder_of(data_dir, path), F_OK) == 0 ? dr_dir_sync(path, err) : DR_OK;
-}
-
-enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id, struct dr_err *err)
-{
+    char name[WORD_BYTES];
     (void)pthread_mutex_lock(&changing);
-    enum dr_code rc = remove_files(data_dir, op_id, err);
+    enum dr_code rc = dr_queue_remove_document(q, name_of(op_id, "json", name), err);
+    if (rc == DR_OK && !dr_queue_is_shared(q)) {
+        rc = dr_queue_remove_document(q, name_of(op_id, "html", name), err);
+    }
     (void)pthread_mutex_unlock(&changing);
     return rc;
 }
@@ -274,19 +255,22 @@ static void print_list(json_t *list, struct dr_str *out)
     dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
 }
 
-bool dr_certificate_print(const char *data_dir, int64_t op_id, struct dr_str *out)
+bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
 {
-    char path[PATH_MAX];
     char word[WORD_BYTES];
     struct dr_err ignored = {0};
     const char *key;
     json_t *value;
     json_t *facts = NULL;
-    if (dr_certificate_read(data_dir, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
+    if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
         return false;
     }
-    dr_str_addf(out, "%-*s%s\n", LABEL_WIDTH, "certificate",
-                path_of(data_dir, op_id, "html", path));
+    dr_str_addf(out, "%-*s", LABEL_WIDTH, "certificate");
+    if (dr_queue_is_shared(q)) {
+        dr_str_add(out, "in the state; every daemon's page has it for printing\n");
+    } else {
+        dr_str_addf(out, "%s/%s\n", dr_queue_data_dir(q), name_of(op_id, "html", word));
+    }
     json_object_foreach(facts, key, value)
     {
         if (json_array_size(value) > 0) {

@@ -11,6 +11,7 @@
 #include "engine/operation/cause.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/daemons.h"
 
 enum {
     NOW_SHOWN = 8,
@@ -133,11 +134,29 @@ static void tell_state(struct telling *t)
     }
 }
 
+static void tell_daemon(struct telling *t, bool is_resting)
+{
+    char name[DR_NAME_BYTES];
+    if (is_resting || dr_queue_owner_of(t->q, t->op->id, name, NULL) != DR_OK) {
+        return;
+    }
+    if (name[0] != '\0') {
+        dr_str_addf(t->out, "The daemon %s owns it.\n", name);
+    } else if (dr_queue_is_owned(t->q, name, sizeof name)) {
+        dr_str_addf(t->out, "It has no owner yet; the state has %s.\n", name);
+    } else {
+        dr_str_addf(t->out, "No daemon is working on this state; start one, or: drover %s %lld\n",
+                    t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)t->op->id);
+    }
+}
+
 static void tell_worker(struct telling *t)
 {
     char holder[HOLDER_BYTES];
     bool is_resting = dr_op_status_is_resting(t->op->status);
-    if (dr_queue_is_owned(t->q, holder, sizeof holder)) {
+    if (dr_queue_is_shared(t->q)) {
+        tell_daemon(t, is_resting);
+    } else if (dr_queue_is_owned(t->q, holder, sizeof holder)) {
         dr_str_addf(t->out, "The data folder is in use by %s.\n", holder);
     } else if (!is_resting) {
         dr_str_addf(t->out, "No process is working on this data folder; start: drover %s %lld\n",

@@ -18,6 +18,7 @@
     X(RETRY, "retry")                                                                              \
     X(QUARANTINE, "quarantine")                                                                    \
     X(INCOMPLETE, "incomplete")                                                                    \
+    X(NO_DAEMON, "no_daemon")                                                                      \
     X(OTHER, "other")
 
 enum dr_cause {

@@ -17,6 +17,7 @@
 #include "engine/custody/custody.h"
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
+#include "engine/queue/documents.h"
 
 enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
 
@@ -131,8 +132,22 @@ static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path
     json_t *lines = load_key(q, op_id, &is_encrypted, &key, NULL) == DR_NOMEM ? NULL : json_array();
     take_lines(&key, lines, head, DR_CONFLICTS_SHOWN_MAX);
     dr_cipher_key_wipe(&key);
-    return json_pack("{s:o, s:b, s:o}", "path", dr_show_text_json(path), "encrypted", is_encrypted,
-                     "first", lines);
+    return json_pack("{s:o, s:b, s:o}", "path",
+                     path != NULL ? dr_show_text_json(path) : json_null(), "encrypted",
+                     is_encrypted, "first", lines);
+}
+
+static enum dr_code read_shared(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    struct dr_str head = {0};
+    int64_t position = 0;
+    enum dr_code rc = dr_queue_conflicts(q, op_id, &position, &head, err);
+    if (rc == DR_OK && head.len > 0) {
+        *out = describe_head(q, op_id, NULL, head.data);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_fini(&head);
+    return rc;
 }
 
 enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
@@ -141,6 +156,9 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
     int fd = -1;
     size_t bytes = 0;
     *out = NULL;
+    if (dr_queue_is_shared(q)) {
+        return read_shared(q, op_id, out, err);
+    }
     if (access(dr_conflicts_path(dr_queue_data_dir(q), op_id, path), F_OK) != 0 &&
         errno == ENOENT) {
         return DR_OK;
@@ -161,33 +179,74 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
     return rc;
 }
 
+static void visit_line(const struct dr_conflicts_visit *v, const char *text, size_t bytes)
+{
+    json_t *line = dr_conflicts_line_parse(v->key, text, bytes);
+    if (line != NULL) {
+        v->visit(v->arg, line);
+    }
+    json_decref(line);
+}
+
+static enum dr_code walk_shared(struct dr_queue *q, int64_t op_id,
+                                const struct dr_conflicts_visit *v, struct dr_err *err)
+{
+    struct dr_str page = {0};
+    int64_t position = 0;
+    enum dr_code rc = DR_OK;
+    do {
+        dr_str_clear(&page);
+        rc = dr_queue_conflicts(q, op_id, &position, &page, err);
+        const char *at = dr_str_text(&page);
+        for (const char *end; rc == DR_OK && (end = strchr(at, '\n')) != NULL; at = end + 1) {
+            visit_line(v, at, (size_t)(end - at));
+        }
+    } while (rc == DR_OK && page.len > 0);
+    dr_str_fini(&page);
+    return rc;
+}
+
+enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
+                               const struct dr_conflicts_visit *v, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    char *text = NULL;
+    size_t room = 0;
+    if (shared != NULL) {
+        return walk_shared(shared, op_id, v, err);
+    }
+    FILE *file = fopen(dr_conflicts_path(data_dir, op_id, path), "re");
+    if (file == NULL) {
+        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
+    }
+    for (ssize_t bytes; (bytes = getline(&text, &room, file)) > 0;) {
+        visit_line(v, text, (size_t)bytes);
+    }
+    enum dr_code rc = feof(file) ? DR_OK : dr_fail_errno(err, errno, "read", path);
+    free(text);
+    (void)fclose(file);
+    return rc;
+}
+
 enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                void (*visit)(void *arg, const json_t *line), void *arg,
                                struct dr_err *err)
 {
-    char path[PATH_MAX];
     struct dr_cipher_key key;
     bool is_encrypted = false;
-    char *text = NULL;
-    size_t room = 0;
-    FILE *file = fopen(dr_conflicts_path(dr_queue_data_dir(q), op_id, path), "re");
-    if (file == NULL) {
-        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
+    json_t *head = NULL;
+    enum dr_code rc = dr_conflicts_read(q, op_id, &head, err);
+    if (head == NULL) { /* without a list, the key may be gone */
+        return rc;
     }
-    enum dr_code rc = load_key(q, op_id, &is_encrypted, &key, err);
-    for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0;) {
-        json_t *line = dr_conflicts_line_parse(&key, text, (size_t)bytes);
-        if (line != NULL) {
-            visit(arg, line);
-        }
-        json_decref(line);
-    }
-    if (rc == DR_OK && !feof(file)) {
-        rc = dr_fail_errno(err, errno, "read", path);
+    json_decref(head);
+    rc = load_key(q, op_id, &is_encrypted, &key, err);
+    if (rc == DR_OK) {
+        const struct dr_conflicts_visit v = {.key = &key, .visit = visit, .arg = arg};
+        rc = dr_conflicts_walk(dr_queue_is_shared(q) ? q : NULL, dr_queue_data_dir(q), op_id, &v,
+                               err);
     }
     dr_cipher_key_wipe(&key);
-    free(text);
-    (void)fclose(file);
     return rc;
 }
 
@@ -229,6 +288,8 @@ void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
     dr_conflicts_print_rows(json_object_get(list, "first"), rows_max, out);
     if (json_is_true(json_object_get(list, "encrypted"))) {
         dr_str_add(out, "the whole list is encrypted; drover archive conflicts OP prints it\n");
+    } else if (json_is_null(json_object_get(list, "path"))) {
+        dr_str_add(out, "drover archive conflicts OP prints the whole list\n");
     } else {
         dr_str_addf(out, "the whole list is in %s\n", text_of(list, "path", ""));
     }

@@ -23,6 +23,14 @@ const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PAT
 char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line);
 /* NULL for a blank or torn line. One that cannot be opened has no key, and its reason says so. */
 json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes);
+struct dr_conflicts_visit {
+    const struct dr_cipher_key *key;
+    void (*visit)(void *arg, const json_t *line);
+    void *arg;
+};
+/* Visits the lines in `shared` state or, if that is NULL, in the data folder. */
+DR_MUST enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
+                                       const struct dr_conflicts_visit *v, struct dr_err *err);
 /* Visits every line, borrowed. DR_REFUSED without the key of an encrypted operation. */
 DR_MUST enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                        void (*visit)(void *arg, const json_t *line), void *arg,

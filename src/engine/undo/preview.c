@@ -241,12 +241,14 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
                               .choice = r->choice,
                               .data_dir = dr_queue_data_dir(r->queue),
+                              .shared = dr_queue_is_shared(r->queue) ? r->queue : NULL,
                               .op_id = r->op.id,
                               .show = take_lines,
                               .arg = &p};
     p.env = (struct dr_step_env){.data_dir = p.undo.data_dir,
                                  .undo = &p.undo,
                                  .request = give_request,
+                                 .queue = r->queue,
                                  .still_mine = always_mine,
                                  .arg = &p};
     *out = NULL;

@@ -17,6 +17,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/operation/show.h"
+#include "engine/queue/documents.h"
 #include "engine/undo/conflicts.h"
 
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l)
@@ -128,7 +129,9 @@ enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
 {
     enum dr_code rc = u->lines.is_short ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && u->lines.len > 0 && u->restore.mode == DR_RESTORE_WRITE) {
-        rc = append(u, err);
+        rc = u->shared != NULL
+                 ? dr_queue_add_conflicts(u->shared, u->op_id, dr_str_text(&u->lines), err)
+                 : append(u, err);
     } else if (rc == DR_OK && u->lines.len > 0 && u->show != NULL) {
         u->show(u->arg, &u->lines);
     }
@@ -189,6 +192,9 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
 {
     char path[PATH_MAX];
     int fd = -1;
+    if (u->restore.mode == DR_RESTORE_WRITE && u->shared != NULL) {
+        return dr_queue_drop_conflicts(u->shared, u->op_id, u->round, u->step_id, position, err);
+    }
     if (u->restore.mode != DR_RESTORE_WRITE ||
         access(dr_conflicts_path(u->data_dir, u->op_id, path), F_OK) != 0) {
         return DR_OK;
@@ -207,25 +213,24 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
     return rc;
 }
 
+struct recall {
+    int64_t step_id;
+    void (*take)(void *arg, const json_t *line);
+    void *arg;
+};
+
+static void recall_line(void *arg, const json_t *line)
+{
+    const struct recall *r = arg;
+    if (number_of(line, "step") == r->step_id) {
+        r->take(r->arg, line);
+    }
+}
+
 enum dr_code dr_undo_recall(const struct dr_undo *u, void (*take)(void *arg, const json_t *line),
                             void *arg, struct dr_err *err)
 {
-    char path[PATH_MAX];
-    char *text = NULL;
-    size_t room = 0;
-    FILE *file = fopen(dr_conflicts_path(u->data_dir, u->op_id, path), "re");
-    if (file == NULL) {
-        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
-    }
-    for (ssize_t bytes; (bytes = getline(&text, &room, file)) > 0;) {
-        json_t *line = dr_conflicts_line_parse(&u->key, text, (size_t)bytes);
-        if (line != NULL && number_of(line, "step") == u->step_id) {
-            take(arg, line);
-        }
-        json_decref(line);
-    }
-    enum dr_code rc = feof(file) ? DR_OK : dr_fail_errno(err, errno, "read", path);
-    free(text);
-    (void)fclose(file);
-    return rc;
+    struct recall r = {.step_id = u->step_id, .take = take, .arg = arg};
+    const struct dr_conflicts_visit v = {.key = &u->key, .visit = recall_line, .arg = &r};
+    return dr_conflicts_walk(u->shared, u->data_dir, u->op_id, &v, err);
 }

@@ -17,6 +17,7 @@
 #include "store/restore.h"
 
 struct dr_lease;
+struct dr_queue;
 
 struct dr_undo {
     struct dr_restore restore;      /* unless its mode is to write, no file may be changed either */
@@ -24,6 +25,7 @@ struct dr_undo {
     uint32_t round;
     bool is_repeat_possible; /* an earlier holder may have listed more than it had saved */
     const char *data_dir;
+    struct dr_queue *shared; /* if set, this state keeps the list instead of the file */
     int64_t op_id, step_id;
     struct dr_cipher_key key; /* seals the lines, if it is set */
     /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */

@@ -24,6 +24,8 @@ enum dr_code dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t o
     c->queue = q;
     c->log = log;
     c->only_op = only_op;
+    c->is_shared = dr_queue_is_shared(q);
+    atomic_init(&c->term, 1);
     (void)pthread_mutex_init(&c->mutex, NULL);
     return DR_OK;
 }
@@ -124,10 +126,25 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
     return rc;
 }
 
-static void store_op(struct dr_control *c, const struct op_control *fresh, const struct dr_op *op)
+static void store_claim(struct op_claim *claim, const struct dr_op *op)
+{
+    const uint64_t *count = op->count;
+    claim->priority = op->priority;
+    claim->wanted_since = op->wanted_since;
+    claim->is_resting = dr_op_status_is_resting(op->status);
+    claim->has_pending = count[DR_S_CREATED] + count[DR_S_UNKNOWN] + count[DR_S_UNDOING] > 0;
+    claim->has_leased = count[DR_S_LEASED] > 0;
+    if (claim->busy_at == 0 || claim->is_waiting ||
+        count[DR_S_LEASED] + count[DR_S_WAITING] + count[DR_S_UNKNOWN] > 0) {
+        claim->busy_at = dr_mono_now();
+    }
+}
+
+static void store_op(struct dr_control *c, const struct op_control *fresh, const struct dr_op *op,
+                     bool may_add)
 {
     struct op_control *o = find_op(c, fresh->op_id);
-    if (o == NULL && c->op_count < CONTROL_OPS_MAX) {
+    if (o == NULL && may_add && c->op_count < CONTROL_OPS_MAX) {
         o = &c->op[c->op_count++];
         *o = *fresh;
         o->done = op->items_done;
@@ -146,6 +163,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     o->max_items = fresh->max_items;
     o->is_loaded = true;
     o->has_ended = dr_op_status_is_final(op->status);
+    store_claim(&o->claim, op);
     /* A limit on erasing must not hold up the rollback that it may have prompted. */
     bool is_rollback = op->wish == DR_WISH_ROLLBACK;
     if (is_rollback && !o->tuning.throttle_rollback) {
@@ -164,7 +182,8 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
                                   struct dr_op *op, struct dr_err *err)
 {
     if (o->run_time_ms == 0 || (op->status != DR_O_QUEUED && op->status != DR_O_RUNNING) ||
-        op->wish != DR_WISH_RUN || dr_wall_now() - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
+        op->wish != DR_WISH_RUN ||
+        dr_queue_now(c->queue) - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
         return DR_OK;
     }
     enum dr_code rc =
@@ -172,19 +191,31 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
     return rc == DR_OK ? dr_queue_op(c->queue, o->op_id, op, err) : rc;
 }
 
-enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err)
+/* A resume changes wanted_since. If the operation runs again without that, a failover has lost the
+ * request to halt it. Reads *op again if it has paused it. */
+static enum dr_code keep_halted(struct dr_control *c, const struct op_control *before,
+                                struct dr_op *op, struct dr_err *err)
+{
+    if (!c->is_shared || !before->is_loaded || before->wish == DR_WISH_RUN ||
+        op->wish != DR_WISH_RUN || op->wanted_since > before->claim.wanted_since ||
+        dr_op_status_is_final(op->status)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_wish(c->queue, op->id, DR_WISH_PAUSE, DR_BY_GUARD, LOST_WISH, err);
+    return rc == DR_OK ? dr_queue_op(c->queue, before->op_id, op, err) : rc;
+}
+
+static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, struct dr_err *err)
 {
     struct op_control fresh = {.op_id = op_id};
+    (void)dr_control_get(c, op_id, &fresh);
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, op_id, op, err);
-    (void)pthread_mutex_lock(&c->mutex);
-    struct op_control *known = find_op(c, op_id);
-    if (known != NULL) {
-        fresh = *known;
-    }
-    (void)pthread_mutex_unlock(&c->mutex);
     if (rc == DR_OK && (!fresh.is_loaded || fresh.tuning_version != op->tuning_version)) {
         rc = load_texts(c, &fresh, err);
+    }
+    if (rc == DR_OK) {
+        rc = keep_halted(c, &fresh, op, err);
     }
     if (rc == DR_OK) {
         rc = keep_run_time(c, &fresh, op, err);
@@ -192,11 +223,69 @@ enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err 
     if (rc == DR_OK) {
         fresh.estimated = op->items_estimated;
         (void)pthread_mutex_lock(&c->mutex);
-        store_op(c, &fresh, op);
+        store_op(c, &fresh, op, may_add);
         (void)pthread_mutex_unlock(&c->mutex);
     }
     dr_free(op);
     return rc;
+}
+
+enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err)
+{
+    return load(c, op_id, !c->is_shared, err);
+}
+
+enum dr_code dr_control_add(struct dr_control *c, int64_t op_id, struct dr_err *err)
+{
+    return load(c, op_id, true, err);
+}
+
+void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, uint64_t drift_limit)
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL) {
+        o->claim.term = term;
+        o->drift_limit = drift_limit > 0 ? drift_limit : o->drift_limit;
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+}
+
+void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability)
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL) {
+        o->claim.is_declined = true;
+        dr_copy_text(o->inability, sizeof o->inability, inability);
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+}
+
+void dr_control_forget(struct dr_control *c, int64_t op_id)
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL) {
+        *o = c->op[--c->op_count];
+    }
+    for (unsigned i = 0; i < CONTROL_UNSEEN_MAX; i++) {
+        if (c->unseen[i].op_id == op_id) {
+            c->unseen[i] = (struct unseen_erase){0};
+        }
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+}
+
+unsigned dr_control_list(struct dr_control *c, struct op_summary out[CONTROL_OPS_MAX])
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    const unsigned count = c->op_count;
+    for (unsigned i = 0; i < count; i++) {
+        out[i] = (struct op_summary){c->op[i].op_id, c->op[i].has_ended, c->op[i].claim};
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+    return count;
 }
 
 bool dr_control_get(struct dr_control *c, int64_t op_id, struct op_control *out)
@@ -294,32 +383,38 @@ static void load_new(struct dr_control *c)
     dr_free(op);
 }
 
-void dr_control_refresh(struct dr_control *c)
+static void refresh_op(struct dr_control *c, int64_t op_id)
 {
-    int64_t id[CONTROL_OPS_MAX];
-    unsigned count = 0;
     struct dr_err err;
-    load_new(c);
+    struct dr_waiting waiting = {0};
+    bool must_tell = !c->is_shared; /* a write to shared state takes every daemon's lock */
+    enum dr_code rc = dr_control_load(c, op_id, &err);
     (void)pthread_mutex_lock(&c->mutex);
-    for (; count < c->op_count; count++) {
-        id[count] = c->op[count].op_id;
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL && rc == DR_OK) {
+        find_waiting(c, o, &waiting);
+        const bool is_waiting = waiting.cause != DR_CAUSE_NONE;
+        must_tell |= o->claim.term == atomic_load(&c->term) && (is_waiting || o->claim.is_waiting);
+        o->claim.is_waiting = is_waiting && o->guard_cause == DR_CAUSE_NONE;
+    }
+    if (o != NULL && (rc == DR_NOT_FOUND || (!c->is_shared && o->has_ended && o->reserved == 0))) {
+        *o = c->op[--c->op_count];
     }
     (void)pthread_mutex_unlock(&c->mutex);
+    if (rc == DR_OK && must_tell) {
+        dr_queue_waiting(c->queue, op_id, &waiting);
+    }
+}
+
+void dr_control_refresh(struct dr_control *c)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    if (!c->is_shared) {
+        load_new(c);
+    }
+    const unsigned count = dr_control_list(c, op);
     for (unsigned i = 0; i < count; i++) {
-        struct dr_waiting waiting = {0};
-        enum dr_code rc = dr_control_load(c, id[i], &err);
-        (void)pthread_mutex_lock(&c->mutex);
-        struct op_control *o = find_op(c, id[i]);
-        if (o != NULL && rc == DR_OK) {
-            find_waiting(c, o, &waiting);
-        }
-        if (o != NULL && (rc == DR_NOT_FOUND || (o->has_ended && o->reserved == 0))) {
-            *o = c->op[--c->op_count];
-        }
-        (void)pthread_mutex_unlock(&c->mutex);
-        if (rc == DR_OK) {
-            dr_queue_waiting(c->queue, id[i], &waiting);
-        }
+        refresh_op(c, op[i].op_id);
     }
 }
 
@@ -329,8 +424,11 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
     (void)pthread_mutex_lock(&c->mutex);
     const struct op_control *o = find_op(c, op_id);
     const struct lane_control *l = find_lane(c, store_url, node);
-    bool may = (c->only_op == 0 || c->only_op == op_id) && c->global_reason[0] == '\0' &&
-               (l == NULL || l->until <= dr_mono_now()) &&
+    const bool is_admitted =
+        !c->is_shared ||
+        (o != NULL && o->claim.term == atomic_load(&c->term) && !o->claim.is_declined);
+    bool may = is_admitted && (c->only_op == 0 || c->only_op == op_id) &&
+               c->global_reason[0] == '\0' && (l == NULL || l->until <= dr_mono_now()) &&
                (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0)));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;

@@ -24,6 +24,7 @@ enum {
     EXPIRY_EVERY_MS = 60000,
     DISK_EVERY_MS = 1000,
     BEAT_EVERY_MS = 2000,
+    QUIET_REFRESH_MS = 1000,
 };
 
 bool dr_pool_is_over(void *arg)
@@ -54,6 +55,9 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err)
     bool is_first = atomic_compare_exchange_strong(&p->failing_since, &none, (int_fast64_t)now);
     if (is_first) {
         dr_log_err(p->config->log, DR_LOG_WARN, "the queue cannot be written", err);
+    }
+    if (p->control->is_shared) {
+        return;
     }
     bool heals = dr_code_retry(rc) == DR_RETRY_LATER;
     if (!heals || (!is_first && now - (dr_mono_ms)none > QUEUE_PATIENCE_MS)) {
@@ -98,11 +102,12 @@ static bool run_cleanups(struct pool *p)
     struct dr_err err;
     uint32_t count = 0;
     uint32_t done = 0;
+    const uint32_t term = atomic_load(&p->control->term);
     struct dr_cleanup *c = dr_malloc(CLEANUPS_MAX * sizeof *c);
     enum dr_code rc =
         c == NULL ? DR_NOMEM
                   : dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; rc == DR_OK && i < count && dr_member_may_work(p, term); i++) {
         enum dr_code did =
             dr_session_run_once(p->config->context, c[i].store_url, c[i].node, c[i].command, &err);
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
@@ -134,27 +139,57 @@ static void beat(struct pool *p, bool is_ending)
 {
     char host[DR_NAME_BYTES / 2] = "?";
     char name[DR_NAME_BYTES];
+    if (p->control->is_shared) {
+        return;
+    }
     (void)gethostname(host, sizeof host - 1);
     (void)snprintf(name, sizeof name, "%.48s:%ld", host, (long)getpid());
     dr_queue_heartbeat(p->config->queue, name, is_ending);
 }
 
+static void sweep_and_refresh(struct pool *p)
+{
+    struct dr_err err = {0};
+    uint64_t moved = 0;
+    dr_pool_note(p, dr_queue_sweep(p->config->queue, &moved, &err), &err);
+    dr_control_refresh(p->control);
+}
+
+/* Shared state is asked seldom while no step runs, and not at all without an operation. */
+static void keep_shared(struct pool *p, dr_mono_ms *busy_at, dr_mono_ms *refreshed_at)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    const dr_mono_ms now = dr_mono_now();
+    if (atomic_load(&p->busy) > 0) {
+        *busy_at = now;
+    }
+    if ((now - *busy_at < QUIET_REFRESH_MS || now - *refreshed_at >= QUIET_REFRESH_MS) &&
+        dr_control_list(p->control, op) > 0) {
+        *refreshed_at = now;
+        sweep_and_refresh(p);
+        dr_bell_ring(&p->more_work);
+    }
+    dr_claims_tend(p);
+}
+
 static void *keeper_main(void *arg)
 {
     struct pool *p = arg;
-    struct dr_err err = {0};
     dr_mono_ms disk_at = 0;
     dr_mono_ms beat_at = 0;
+    dr_mono_ms busy_at = 0;
+    dr_mono_ms refreshed_at = 0;
     do {
-        uint64_t moved = 0;
         for (uint32_t i = 0; i < p->threads; i++) {
             prolong(p, &p->worker[i]);
         }
-        enum dr_code rc = dr_queue_sweep(p->config->queue, &moved, &err);
-        dr_pool_note(p, rc, &err);
-        dr_control_refresh(p->control);
+        if (p->control->is_shared) {
+            keep_shared(p, &busy_at, &refreshed_at);
+        } else {
+            sweep_and_refresh(p);
+        }
         dr_mono_ms now = dr_mono_now();
-        if (now >= disk_at) {
+        if (now >= disk_at && !p->control->is_shared) {
             look_at_disk(p);
             disk_at = now + DISK_EVERY_MS;
         }
@@ -185,10 +220,26 @@ static void expire_archives(struct pool *p, struct dr_clock_watch *watch)
         return;
     }
     if (dr_custody_trusts_clock(watch, dr_wall_now(), dr_mono_now())) {
-        dr_custody_expire_on_time(c->queue, c->until_op, c->log);
+        if (dr_queue_begin_leading(c->queue) != 0) {
+            dr_custody_expire_on_time(c->queue, c->until_op, c->log);
+            dr_queue_end_leading(c->queue);
+        }
     } else if (was_trusted) {
         dr_log_event(c->log, DR_LOG_WARN,
                      "the clock has jumped ahead; no archive expires for a day");
+    }
+}
+
+/* The owner of an operation finishes up after it, and only then releases it. */
+static void finish_shared(struct pool *p)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    const unsigned count = dr_control_list(p->control, op);
+    if (count > 0 && dr_member_may_work(p, atomic_load(&p->control->term))) {
+        (void)record_manifests(p);
+        while (run_cleanups(p)) {
+        }
+        dr_claims_release(p, op, count, true);
     }
 }
 
@@ -200,14 +251,19 @@ static void *cleaner_main(void *arg)
     dr_mono_ms expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
     bool can_record = true; /* after a failure, the next try comes with the next expiry */
     expire_archives(p, &watch);
-    while (dr_bell_wait(&p->workers_gone, CLEANUP_EVERY_MS)) {
+    while (dr_bell_wait(&p->chores, CLEANUP_EVERY_MS)) {
         if (dr_mono_now() >= expiry_at) {
             expire_archives(p, &watch);
             expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
             can_record = true;
         }
-        can_record = can_record && record_manifests(p);
-        (void)run_cleanups(p);
+        if (p->control->is_shared) {
+            finish_shared(p);
+            dr_member_recover(p);
+        } else {
+            can_record = can_record && record_manifests(p);
+            (void)run_cleanups(p);
+        }
     }
     return NULL;
 }
@@ -223,12 +279,22 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
         return DR_OK;
     }
     if (c->until_op == 0) {
-        return dr_queue_is_idle(c->queue, out, err);
+        return p->control->is_shared ? dr_queue_is_idle_here(c->queue, out, err)
+                                     : dr_queue_is_idle(c->queue, out, err);
     }
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, c->until_op, op, err);
     *out = rc == DR_OK && dr_op_status_is_resting(op->status) &&
            !(c->waits_in_pause && dr_op_is_paused_by_person(op));
+    bool is_declined = false;
+    if (rc == DR_OK && !*out && op->waiting_cause == DR_CAUSE_NO_DAEMON) {
+        rc = dr_queue_is_idle_here(c->queue, &is_declined, err);
+    }
+    if (is_declined) {
+        (void)dr_fail(err, DR_REFUSED, "operation %lld is waiting: %s", (long long)op->id,
+                      op->waiting);
+        end_with(p, err);
+    }
     dr_free(op);
     return rc;
 }
@@ -297,6 +363,7 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
     }
     stop_all(p);
     dr_bell_close(&p->workers_gone);
+    dr_bell_close(&p->chores);
     if (has_cleaner) {
         (void)pthread_join(cleaner, NULL);
     }
@@ -305,12 +372,65 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
+static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 {
-    struct pool *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
+    struct dr_err late = {0};
+    enum dr_code flushed = dr_queue_flush(p->config->queue, &late);
+    if (flushed != DR_OK) {
+        /* A posted write that failed temporarily was repeated by the step's next holder, so only
+         * the operation's current state counts. */
+        dr_log_err(p->config->log, DR_LOG_WARN, "a posted write failed", &late);
     }
+    if (rc == DR_OK && flushed != DR_OK && dr_code_retry(flushed) != DR_RETRY_LATER &&
+        flushed != DR_LOST) {
+        rc = flushed;
+        *err = late;
+    }
+    return rc;
+}
+
+static enum dr_code run_alone(struct pool *p, struct dr_err *err)
+{
+    enum dr_code rc = run_threads(p, err);
+    if (rc == DR_OK && p->fatal.code != DR_OK) {
+        rc = p->fatal.code;
+        *err = p->fatal;
+    }
+    rc = flush(p, rc, err);
+    (void)record_manifests(p);
+    while (rc == DR_OK && run_cleanups(p)) {
+    }
+    return rc;
+}
+
+/* What cannot be handed over in order is taken over when the lease ends. */
+static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    enum dr_code rc = dr_member_start(p, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = run_threads(p, err);
+    if (rc == DR_OK && p->fatal.code != DR_OK) {
+        rc = p->fatal.code;
+        *err = p->fatal;
+    }
+    if (dr_member_may_work(p, atomic_load(&p->control->term))) {
+        (void)flush(p, DR_OK, &(struct dr_err){0});
+        dr_control_refresh(p->control);
+        dr_claims_release(p, op, dr_control_list(p->control, op), false);
+        if (!p->config->is_forever) {
+            dr_claims_take_chores(p);
+        }
+        finish_shared(p);
+    }
+    dr_member_stop(p);
+    return rc;
+}
+
+static void init_pool(struct pool *p, const struct dr_pool_config *c)
+{
     p->config = c;
     dr_pool_metrics_init(&p->metrics, c->metrics);
     p->threads = c->threads > 0 ? c->threads : THREADS_DEFAULT;
@@ -327,32 +447,11 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
     dr_bell_init(&p->more_work);
     dr_bell_init(&p->no_work);
     dr_bell_init(&p->workers_gone);
-    enum dr_code rc = dr_control_create(c->queue, c->log, c->until_op, &p->control, err);
-    if (rc == DR_OK) {
-        rc = run_threads(p, err);
-    }
-    if (rc == DR_OK && p->fatal.code != DR_OK) {
-        rc = p->fatal.code;
-        *err = p->fatal;
-    }
-    struct dr_err late = {0};
-    enum dr_code flushed = dr_queue_flush(c->queue, &late);
-    if (flushed != DR_OK) {
-        /* A posted write that failed temporarily was repeated by the step's next holder, so only
-         * the operation's current state counts. */
-        dr_log_err(c->log, DR_LOG_WARN, "a posted write failed", &late);
-    }
-    if (rc == DR_OK && flushed != DR_OK && dr_code_retry(flushed) != DR_RETRY_LATER &&
-        flushed != DR_LOST) {
-        rc = flushed;
-        *err = late;
-    }
-    (void)record_manifests(p);
-    while (rc == DR_OK && run_cleanups(p)) {
-    }
-    if (rc == DR_OK && c->ask_stop != NULL && atomic_load(c->ask_stop)) {
-        rc = dr_fail(err, DR_STOPPED, "stopped on request");
-    }
+    dr_bell_init(&p->chores);
+}
+
+static void destroy_pool(struct pool *p)
+{
     dr_control_destroy(p->control);
     for (uint32_t i = 0; i < p->threads; i++) {
         (void)pthread_mutex_destroy(&p->worker[i].mutex);
@@ -361,6 +460,24 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
     dr_bell_fini(&p->more_work);
     dr_bell_fini(&p->no_work);
     dr_bell_fini(&p->workers_gone);
+    dr_bell_fini(&p->chores);
     dr_free(p);
+}
+
+enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
+{
+    struct pool *p = dr_calloc(1, sizeof *p);
+    if (p == NULL) {
+        return dr_fail_nomem(err);
+    }
+    init_pool(p, c);
+    enum dr_code rc = dr_control_create(c->queue, c->log, c->until_op, &p->control, err);
+    if (rc == DR_OK) {
+        rc = p->control->is_shared ? run_among_daemons(p, err) : run_alone(p, err);
+    }
+    if (rc == DR_OK && c->ask_stop != NULL && atomic_load(c->ask_stop)) {
+        rc = dr_fail(err, DR_STOPPED, "stopped on request");
+    }
+    destroy_pool(p);
     return rc;
 }

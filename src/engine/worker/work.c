@@ -11,9 +11,11 @@
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
 #include "engine/worker/worker_private.h"
+#include "store/sqldb_fence.h"
 
 enum {
     IDLE_WAIT_MS = 50,
+    SHARED_IDLE_WAIT_MS = 10000, /* the keeper and the heartbeat ring when there is work */
     RATE_SLICES_S = 4,
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
@@ -108,6 +110,20 @@ static bool is_wished(const struct op_control *o, const struct dr_lease *l)
     return l->is_undo ? o->wish == DR_WISH_ROLLBACK : o->wish == DR_WISH_RUN;
 }
 
+/* By this machine's clock alone, so that a worker that was frozen or cut off finds out at once. */
+static enum dr_code check_lease(void *arg, struct dr_err *err)
+{
+    struct worker *w = arg;
+    (void)pthread_mutex_lock(&w->mutex);
+    const bool is_lost = w->is_lost;
+    const int64_t step_id = w->held.step_id;
+    (void)pthread_mutex_unlock(&w->mutex);
+    return is_lost || dr_mono_now() >= (dr_mono_ms)atomic_load(&w->until) ||
+                   !dr_member_may_work(w->pool, w->term)
+               ? dr_fail(err, DR_LOST, "the lease of step %" PRId64 " ran out", step_id)
+               : DR_OK;
+}
+
 /* Between archiving and erasing: is the lease ours, and has no rollback been requested? A pause
  * or graceful stop lets this batch finish. */
 static enum dr_code still_mine(void *arg, struct dr_err *err)
@@ -115,11 +131,8 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
     const struct ask *a = arg;
     struct worker *w = a->worker;
     struct op_control o;
-    (void)pthread_mutex_lock(&w->mutex);
-    bool is_lost = w->is_lost;
-    (void)pthread_mutex_unlock(&w->mutex);
-    if (is_lost || dr_mono_now() >= (dr_mono_ms)atomic_load(&w->until)) {
-        return dr_fail(err, DR_LOST, "the lease of step %" PRId64 " ran out", a->lease->step_id);
+    if (check_lease(w, err) != DR_OK) {
+        return DR_LOST;
     }
     if (!a->lease->is_undo && dr_control_get(w->pool->control, a->lease->op_id, &o) &&
         o.wish == DR_WISH_ROLLBACK) {
@@ -171,6 +184,7 @@ static bool is_disturbed(void *arg)
     const struct ask *f = arg;
     struct op_control o;
     return dr_pool_is_over(f->worker->pool) ||
+           !dr_member_may_work(f->worker->pool, f->worker->term) ||
            !dr_control_get(f->worker->pool->control, f->lease->op_id, &o) ||
            !is_wished(&o, f->lease);
 }
@@ -185,7 +199,8 @@ static bool is_outranked(struct worker *w, const struct dr_lease *l)
     const bool is_pool_full = atomic_load(&w->pool->busy) == w->pool->threads;
     bool is_so = false;
     if ((l->kind != DR_STEP_ERASE && l->kind != DR_STEP_VERIFY) || w->pool->control->only_op != 0 ||
-        dr_mono_now() < w->rank_until) {
+        dr_mono_now() < w->rank_until ||
+        (w->pool->control->is_shared && !dr_claims_have_rivals(w->pool))) {
         return false;
     }
     dr_pool_note(
@@ -264,6 +279,9 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
 {
     if (dr_pool_is_over(w->pool)) {
         return dr_fail(err, DR_STOPPED, "drover is ending");
+    }
+    if (w->pool->control->is_shared && check_lease(w, err) != DR_OK) {
+        return DR_LOST;
     }
     if (!dr_control_get(w->pool->control, l->op_id, o)) {
         enum dr_code rc = dr_control_load(w->pool->control, l->op_id, err);
@@ -390,7 +408,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     *is_done = report.is_done;
     l->tries = 0;
     if (!*is_done) {
-        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, false, err);
+        /* The next owner can keep to max_items only if no more than one batch is unsaved. */
+        const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
+        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
         dr_fault_mark("worker.saved");
         rest_after(w, l, &o, ms);
     }
@@ -406,6 +426,12 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     struct op_control o;
     bool is_done = false;
     enum dr_code rc = open_store(w, l, &s, err);
+    if (w->pool->control->is_shared &&
+        (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT)) {
+        /* Another daemon may have the login or the module. */
+        dr_control_decline(w->pool->control, l->op_id, err->msg);
+        return DR_STOPPED;
+    }
     if (rc == DR_OK) {
         rc = ask_brakes(w, s, l, &o, err);
     }
@@ -422,6 +448,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
                               .layout = s->layout,
                               .batch = w->batch,
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),
+                              .queue = w->pool->config->queue,
                               .archive = dr_custody_step_place(w->pool->config->queue, l),
                               .undo = undo,
                               .request = request_of,
@@ -464,12 +491,20 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     enum dr_code rc = l->is_undo ? dr_queue_undo_facts(q, l->op_id, &facts, err) : DR_OK;
     struct dr_undo undo;
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
+    undo.shared = dr_queue_is_shared(q) ? q : NULL;
     undo.restore.fit = facts.fit;
     if (l->is_undo) {
         w->request_op = 0; /* a rollback may have given the job a new URL */
     }
     if (rc == DR_OK) {
+        /* An operation without one store stays with its data folder, so nobody takes it over. */
+        const struct dr_sqldb_fence fence = {
+            .check = check_lease, .arg = w, .idle_s = DR_DAEMON_IDLE_S};
+        const bool is_fenced =
+            w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
+        dr_sqldb_set_fence(is_fenced ? &fence : NULL);
         rc = run_step(w, l, &undo, err);
+        dr_sqldb_set_fence(NULL);
     }
     dr_undo_fini(&undo);
     json_decref(facts.fit);
@@ -510,10 +545,10 @@ static void log_end(struct worker *w, const struct dr_lease *l, const struct dr_
 }
 
 /* Has it failed for longer than its operation allows? */
-static bool has_given_up(const struct dr_lease *l)
+static bool has_given_up(const struct dr_queue *q, const struct dr_lease *l)
 {
     return l->give_up_s > 0 && l->failing_since > 0 &&
-           dr_wall_now() - l->failing_since >= (dr_wall_ms)l->give_up_s * 1000;
+           dr_queue_now(q) - l->failing_since >= (dr_wall_ms)l->give_up_s * 1000;
 }
 
 static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code code,
@@ -549,12 +584,12 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         f.error = NULL;
         return f;
     }
-    if (!f.is_braked && f.outcome != DR_OUT_QUARANTINE && has_given_up(l)) {
+    if (!f.is_braked && f.outcome != DR_OUT_QUARANTINE && has_given_up(w->pool->config->queue, l)) {
         f.outcome = DR_OUT_QUARANTINE;
         return f;
     }
     *delay_ms = plan.delay_ms;
-    f.next_attempt_at = dr_wall_now() + (dr_wall_ms)plan.delay_ms;
+    f.next_attempt_at = dr_queue_now(w->pool->config->queue) + (dr_wall_ms)plan.delay_ms;
     if (plan.is_lane_wide) {
         dr_control_lane_brake(w->pool->control, l, plan.delay_ms, err->msg, true);
     }
@@ -621,15 +656,37 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     if (rc == DR_OK) {
         rc = run_with_options(w, l, &err);
     }
+    if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
+        rc = check_lease(w, &err); /* the step is not to blame for what followed from that */
+    }
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
     let_go(w);
     dr_lease_fini(l);
 }
 
+static enum dr_code lease_step(struct worker *w, const struct dr_lease_rules *rules, bool was_busy,
+                               struct dr_lease *lease, uint32_t *count_out)
+{
+    struct pool *p = w->pool;
+    struct dr_err err = {0};
+    const uint32_t term = atomic_load(&p->control->term);
+    if (term != w->term) { /* after lost commits, a number can mean another operation */
+        w->request_op = 0;
+        w->term = term;
+    }
+    enum dr_code rc = p->control->is_shared
+                          ? dr_claims_lease(p, rules, was_busy, lease, count_out, &err)
+                          : dr_queue_lease(p->config->queue, rules, lease, 1, count_out, &err);
+    if (rc != DR_OK || !p->control->is_shared) { /* shared state may not have been asked */
+        dr_pool_note(p, rc, &err);
+    }
+    return rc;
+}
+
 void *dr_worker_main(void *arg)
 {
     struct worker *w = arg;
-    struct dr_err err = {0};
+    const uint64_t idle_ms = w->pool->control->is_shared ? SHARED_IDLE_WAIT_MS : IDLE_WAIT_MS;
     struct dr_lease_rules rules = {.worker = w->name,
                                    .lease_ms = w->pool->lease_ms,
                                    .per_node_default = 1,
@@ -639,8 +696,7 @@ void *dr_worker_main(void *arg)
     while (!dr_pool_is_over(w->pool)) {
         struct dr_lease lease = {0};
         uint32_t count = 0;
-        enum dr_code rc = dr_queue_lease(w->pool->config->queue, &rules, &lease, 1, &count, &err);
-        dr_pool_note(w->pool, rc, &err);
+        enum dr_code rc = lease_step(w, &rules, was_busy, &lease, &count);
         if (count > 0) {
             (void)atomic_fetch_add(&w->pool->busy, 1);
             dr_bell_ring(&w->pool->more_work);
@@ -650,7 +706,7 @@ void *dr_worker_main(void *arg)
             if (was_busy && atomic_load(&w->pool->busy) == 0) {
                 dr_bell_ring(&w->pool->no_work);
             }
-            (void)dr_bell_wait(&w->pool->more_work, rc == DR_OK ? IDLE_WAIT_MS : 4 * IDLE_WAIT_MS);
+            (void)dr_bell_wait(&w->pool->more_work, rc == DR_OK ? idle_ms : 4 * IDLE_WAIT_MS);
         }
         was_busy = count > 0;
     }

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/bell.h"
+#include "engine/queue/daemons.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
 #include "engine/worker/worker.h"
@@ -18,6 +19,10 @@ enum {
     WORKER_THREADS_MAX = 64,
     WORKER_STORES_MAX = 8,
 };
+
+#define LOST_WISH                                                                                  \
+    "the state's database has lost a request to pause, stop or roll back this operation; ask "     \
+    "again, or resume it"
 
 /* --- pace: pure ----------------------------------------------------------------------------------
  */
@@ -107,6 +112,16 @@ struct op_control {
     enum dr_cause guard_cause;          /* DR_CAUSE_NONE: no guard has paused it */
     char held_reason[DR_REASON_BYTES];  /* a command said "not now": why, until held_until */
     dr_mono_ms held_until;
+    char inability[DR_REASON_BYTES]; /* with claim.is_declined */
+    struct op_claim {                /* on shared state */
+        uint32_t term; /* of the pool when it was admitted; 0: not yet, or being released */
+        int32_t priority;
+        dr_wall_ms wanted_since;
+        dr_mono_ms busy_at; /* when it last had a leased step, or a reason to wait */
+        bool is_resting, is_waiting, is_declined;
+        bool has_pending; /* a step may be ready to be leased */
+        bool has_leased;
+    } claim;
 };
 
 struct lane_control { /* a node that gets no work for a while */
@@ -127,6 +142,8 @@ struct dr_control {
     struct dr_queue *queue;
     struct dr_log *log;
     int64_t only_op; /* work on this one alone; 0: on all */
+    bool is_shared;
+    atomic_uint term; /* from 1; rises whenever the daemon's lease is lost */
     pthread_mutex_t mutex;
     unsigned op_count, lane_count;
     struct op_control op[CONTROL_OPS_MAX];
@@ -139,8 +156,21 @@ struct dr_control {
 DR_MUST enum dr_code dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
                                        struct dr_control **out, struct dr_err *err);
 void dr_control_destroy(struct dr_control *c);
-/* Read an operation's wish and tuning; loads what is new. */
+/* Reads an operation's wish and tuning. On shared state only dr_control_add makes it known. */
 DR_MUST enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err);
+DR_MUST enum dr_code dr_control_add(struct dr_control *c, int64_t op_id, struct dr_err *err);
+/* Sets claim.term, and the limit of drift unless that is 0. */
+void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, uint64_t drift_limit);
+/* No further step starts, and the keeper leaves the operation to other daemons. */
+void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
+void dr_control_forget(struct dr_control *c, int64_t op_id);
+struct op_summary {
+    int64_t op_id;
+    bool has_ended;
+    struct op_claim claim;
+};
+/* Returns the number of known operations. */
+unsigned dr_control_list(struct dr_control *c, struct op_summary out[CONTROL_OPS_MAX]);
 /* Refresh all that are under way; note why they wait. */
 void dr_control_refresh(struct dr_control *c);
 bool dr_control_get(struct dr_control *c, int64_t op_id, struct op_control *out);
@@ -191,6 +221,7 @@ struct worker {
     struct dr_lease held; /* ids and token only */
     atomic_int_fast64_t until;
     /* the thread's own */
+    uint32_t term; /* of the control when the step was leased */
     struct dr_batch *batch;
     struct dr_pace pace;
     int64_t pace_op; /* the operation that `pace` was measured on */
@@ -222,7 +253,22 @@ void dr_pool_count_batch(const struct pool_metrics *p, const struct dr_lease *l,
                          uint64_t count, double ms);
 void dr_pool_count_end(const struct pool_metrics *p, enum dr_outcome outcome);
 
+/* The pool as one of the daemons of shared state. */
+struct pool_member {
+    atomic_int_fast64_t until;         /* no work after this moment (mono ms) */
+    atomic_int_fast64_t offered_since; /* operations have lacked an owner since then, or 0 */
+    atomic_bool has_offer;             /* a claim is worth trying */
+    pthread_mutex_t claiming;          /* held while an operation is admitted or released */
+    pthread_t thread;
+    struct dr_bell heartbeat;
+    struct dr_heartbeat_reply reply; /* the last one; under the pool's mutex */
+    bool is_reply_new;
+    uint32_t checked_term; /* the cleaner's: when it last looked for lost wishes */
+    dr_mono_ms recover_at; /* and when it may try again */
+};
+
 struct pool {
+    struct pool_member member;
     struct pool_metrics metrics;
     const struct dr_pool_config *config;
     struct dr_control *control;
@@ -234,6 +280,7 @@ struct pool {
     struct dr_bell more_work;          /* a step was leased, so others may be runnable */
     struct dr_bell no_work;            /* the last busy worker found nothing to lease */
     struct dr_bell workers_gone;       /* leases are renewed until this is closed */
+    struct dr_bell chores;             /* an operation has ended; closed with workers_gone */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */
@@ -244,7 +291,32 @@ void *dr_worker_main(void *arg); /* arg: struct worker */
 void dr_worker_fini(struct worker *w);
 /* Whether this thread has to end. Can be passed to dr_wait_ms. */
 bool dr_pool_is_over(void *arg); /* arg: struct pool */
-/* Gets the result of every queue call. A permanent or lasting failure ends the pool. */
+/* Gets the result of every queue call. A permanent or lasting failure of a data folder ends the
+ * pool. Shared state is waited for. */
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
+
+/* --- shared state: the daemon's lease (member.c) and its operations (claims.c) --- */
+
+DR_MUST enum dr_code dr_member_start(struct pool *p, struct dr_err *err);
+void dr_member_stop(struct pool *p);
+/* Whether the lease that the daemon had in `term` still holds. Always true for a data folder. */
+bool dr_member_may_work(struct pool *p, uint32_t term);
+/* For the cleaner. After a failover, the leader brings back what the state has lost. */
+void dr_member_recover(struct pool *p);
+
+/* As dr_queue_lease for one step. Claims an operation if none of the daemon's own has one. */
+DR_MUST enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,
+                                     bool was_busy, struct dr_lease *lease, uint32_t *count_out,
+                                     struct dr_err *err);
+/* For the keeper: acts on the last heartbeat, and releases what is not being worked on. */
+void dr_claims_tend(struct pool *p);
+/* Claims operations that have ended and wait for their clean-up or manifest. */
+void dr_claims_take_chores(struct pool *p);
+/* Whether one of the daemon's operations may have to make way for another. */
+bool dr_claims_have_rivals(struct pool *p);
+/* Releases those of the listed operations that have ended, or those that have not. */
+void dr_claims_release(struct pool *p, const struct op_summary *op, unsigned count, bool has_ended);
+/* Fails with the reason if this process lacks something that the operation needs. */
+DR_MUST enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err);
 
 #endif

@@ -157,7 +157,7 @@ static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err 
         is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
     enum dr_code rc = entry == NULL
                           ? dr_fail_nomem(err)
-                          : dr_certificate_amend(x->env->data_dir, source, entry, is_copy, err);
+                          : dr_certificate_amend(x->env->queue, source, entry, is_copy, err);
     json_decref(entry);
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
                    x->op_id, is_copy ? "copies" : "restores", restore_string(x->command, "rows"));
@@ -273,6 +273,7 @@ static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struc
                              .layout = x->env->layout,
                              .batch = x->env->batch,
                              .data_dir = x->env->data_dir,
+                             .queue = x->env->queue,
                              .archive = dr_custody_place(x->context->queue, &x->selection.source),
                              .undo = x->env->undo,
                              .request = give_request,

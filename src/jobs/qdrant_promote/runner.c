@@ -424,6 +424,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
 }
 
 const struct dr_runner promote_runner = {
+    .needs_folder = true,
     .name = PROMOTE_RUNNER,
     .open = open_runner,
     .survey = survey,

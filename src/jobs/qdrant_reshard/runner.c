@@ -420,6 +420,7 @@ static void close_runner(void *impl)
 }
 
 const struct dr_runner reshard_runner = {
+    .needs_folder = true,
     .name = RESHARD_RUNNER,
     .open = open_runner,
     .close = close_runner,

@@ -9,10 +9,8 @@
 
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
-#include "base/file.h"
-#include "engine/undo/conflicts.h"
+#include "engine/queue/documents.h"
 
 /* Rows that differ only in a column that has been dropped are identical now. */
 static uint64_t *hash_rows(struct fam_restorer *x, const struct fam_section *s)
@@ -96,11 +94,9 @@ static bool survey_frame(struct fam_run *r, const struct fam_entry *e)
     return true;
 }
 
-static const char *path_of(struct fam_run *r)
+static const char *document_of(struct fam_run *r)
 {
-    char folder[PATH_MAX];
-    return fam_text(&r->db, "%stwins.json",
-                    dr_conflicts_folder(r->env->data_dir, r->lease->op_id, folder));
+    return fam_text(&r->db, DR_DOCUMENTS_OF_OP "twins.json", (long long)r->lease->op_id);
 }
 
 /* The counts are kept by hashes of rows, so an encrypted operation seals them. */
@@ -135,8 +131,8 @@ static void open_left(struct fam_run *r, json_t **saved)
 static bool load_left(struct fam_run *r)
 {
     json_t *saved = NULL;
-    if (fam_ok(&r->db) && access(path_of(r), F_OK) == 0) {
-        r->db.rc = dr_json_load(path_of(r), &saved, &r->db.err);
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
     }
     if (saved != NULL && r->lease->key.is_set) {
         open_left(r, &saved);
@@ -158,7 +154,7 @@ static void save_left(struct fam_run *r)
     saved = seal_left(&r->lease->key, saved);
     char *text = saved == NULL ? NULL : dr_json_text(saved);
     if (fam_have(&r->db, text != NULL) && fam_ok(&r->db)) {
-        r->db.rc = dr_file_replace(path_of(r), text, strlen(text), &r->db.err);
+        r->db.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
     }
     dr_free(text);
     json_decref(saved);

@@ -481,7 +481,7 @@ void fam_undo_open(struct fam_run *r)
     r->restorer.list = list_row;
     r->restorer.arg = r;
     if (fam_ok(db) && is_writing(r) && !is_restore) {
-        db->rc = dr_certificate_withdraw(r->env->data_dir, r->lease->op_id, &db->err);
+        db->rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
     }
     bool has_end = fam_journal_inspect(r);
     if (is_comparing && !is_restore) {

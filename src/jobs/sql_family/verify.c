@@ -111,7 +111,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     }
     dr_json_put(&facts, "tables", tables_json(r));
     if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db) && !r->model->is_whole) {
-        r->db.rc = dr_certificate_write(r->env->data_dir, r->lease->op_id, facts, &r->db.err);
+        r->db.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
     json_decref(facts);
     dr_fault_mark("family.certified");
@@ -132,7 +132,7 @@ static bool is_certified(struct fam_run *r)
         return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
                fam_result(&r->db, NULL) != DR_OK;
     }
-    r->db.rc = dr_certificate_read(r->env->data_dir, r->lease->op_id, &facts, &r->db.err);
+    r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
     bool is_there = fam_flag(facts, "verified");
     json_decref(facts);
     return is_there;

@@ -288,6 +288,8 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 }
 
 const struct dr_runner dr_table_runner = {
+    .needs_folder = true,
+    .needs_catalog = true,
     .name = "fleet",
     .open = open_fleet,
     .close = close_fleet,

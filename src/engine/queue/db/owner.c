@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 
 #define OPERATION ", operation "
@@ -40,28 +41,37 @@ static enum dr_code run_take_over(struct dr_queue *q, DR_UNUSED struct queue_job
     return rc;
 }
 
-enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
+enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
 {
-    char host[DR_NAME_BYTES];
+    char host[DR_NAME_BYTES / 2];
     char content[256];
     char holder[256];
     if (q->owner_fd >= 0) {
         return DR_OK;
     }
-    if (gethostname(host, sizeof host) != 0) {
-        dr_copy_text(host, sizeof host, "?");
-    }
-    host[sizeof host - 1] = '\0';
+    dr_q_host_name(host);
     (void)snprintf(content, sizeof content, "pid %ld on %s", (long)getpid(), host);
-    enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
-    if (rc == DR_BUSY) {
-        return dr_fail(err, DR_BUSY,
-                       "%s: in use by another drover (%s); control it with status, pause or stop, "
-                       "or choose another folder",
-                       q->dir, holder[0] != '\0' ? holder : "unknown");
+    enum dr_code rc = dr_queue_is_shared(q) ? dr_dir_make(q->dir, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
     }
     if (rc != DR_OK) {
         q->owner_fd = -1;
+    }
+    return rc != DR_BUSY ? rc
+                         : dr_fail(err, DR_BUSY,
+                                   "%s: in use by another drover (%s); control it with status, "
+                                   "pause or stop, or choose another folder",
+                                   q->dir, holder[0] != '\0' ? holder : "unknown");
+}
+
+enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
+{
+    if (q->owner_fd >= 0 || dr_queue_is_shared(q)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_lock_folder(q, err);
+    if (rc != DR_OK) {
         return rc;
     }
     rc = dr_q_commit(q, run_take_over, NULL, err);
@@ -72,7 +82,7 @@ enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
     return rc;
 }
 
-bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes)
+static bool is_folder_locked(const struct dr_queue *q, char *holder, size_t holder_bytes)
 {
     if (q->owner_fd >= 0) {
         dr_copy_text(holder, holder_bytes, "this process");
@@ -81,14 +91,27 @@ bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_byt
     return dr_file_is_locked(q->lock_path, holder, holder_bytes);
 }
 
+bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes)
+{
+    return dr_queue_is_shared(q) ? dr_q_has_daemon(q->r.queue, holder, holder_bytes)
+                                 : is_folder_locked(q, holder, holder_bytes);
+}
+
 void dr_queue_announce_op(struct dr_queue *q, int64_t op_id)
 {
-    (void)dprintf(q->owner_fd, OPERATION "%lld", (long long)op_id);
+    if (q->owner_fd >= 0) {
+        (void)dprintf(q->owner_fd, OPERATION "%lld", (long long)op_id);
+    }
 }
 
 void dr_queue_announce_daemon(struct dr_queue *q, const char *url)
 {
-    (void)dprintf(q->owner_fd, "%s%s", url != NULL ? DAEMON_AT : DAEMON, url != NULL ? url : "");
+    q->member.rank = url != NULL ? QUEUE_RANK_SERVE : QUEUE_RANK_WORK;
+    dr_copy_text(q->member.url, sizeof q->member.url, url != NULL ? url : "");
+    if (q->owner_fd >= 0) {
+        (void)dprintf(q->owner_fd, "%s%s", url != NULL ? DAEMON_AT : DAEMON,
+                      url != NULL ? url : "");
+    }
 }
 
 /* What follows `key` in the field; NULL if the field has another key. */
@@ -100,7 +123,7 @@ static const char *value_of(const char *field, const char *key)
 void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
 {
     *out = (struct dr_owner){0};
-    if (!dr_queue_is_owned(q, out->holder, sizeof out->holder)) {
+    if (!is_folder_locked(q, out->holder, sizeof out->holder)) {
         return;
     }
     const char *field = strchr(out->holder, ',');

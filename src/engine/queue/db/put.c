@@ -124,6 +124,9 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
                       p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
                       p->store == NULL ? "" : p->store->hosts);
     }
+    if (rc == DR_OK) {
+        rc = dr_q_note_home(q, op_id, err);
+    }
     return rc == DR_OK ? dr_q_note_id(q, "operations", op_id, err) : rc;
 }
 

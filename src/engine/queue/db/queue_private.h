@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 
+#include "engine/queue/db/member_private.h"
 #include "engine/queue/db/statement_private.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
@@ -57,6 +58,7 @@ struct dr_queue {
     /* It works on the operations of this owner: 0 in a data folder; shared: -1 until it has joined.
      */
     _Atomic int64_t owner;
+    struct queue_member member;
     int owner_fd; /* -1: not the owner */
     struct queue_conn w;
     struct queue_conn r;

@@ -71,12 +71,13 @@ enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_clea
     static const char sql[] =
         "SELECT c.id, c.op_id, c.step_id, c.node, c.store_url, c.command, c.is_done, c.tries,"
         " c.last_error FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
-        " (?1=0 OR o.ended_at>0) ORDER BY c.tries, c.id LIMIT ?2";
+        " (?1=0 OR o.ended_at>0) AND (?3<0 OR o.owner=?3) ORDER BY c.tries, c.id LIMIT ?2";
     struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "ii", (int64_t)only_due, (int64_t)max);
+    enum dr_code rc =
+        dr_q_bind(&q->r, &st, err, sql, "iii", (int64_t)only_due, (int64_t)max, q->owner);
     while (rc == DR_OK && *count_out < max) {
         rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
@@ -150,6 +151,9 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     if (rc == DR_OK) {
         rc = dr_q_drop_slices(q, w->op_id, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_q_drop_lists(q, w->op_id, err);
+    }
     return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, "archive expired", err) : rc;
 }
 
@@ -196,6 +200,9 @@ static enum dr_code forget_operation(struct dr_queue *q, struct retain_work *w, 
     enum dr_code rc = dr_q_run(&q->w, err, note, "i", op_id);
     for (size_t i = 0; rc == DR_OK && i < sizeof rest / sizeof rest[0]; i++) {
         rc = dr_q_run(&q->w, err, rest[i], "i", op_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_drop_lists(q, op_id, err);
     }
     w->ops = 1;
     return rc == DR_OK ? dr_q_audit(q, op_id, "retention", "removed from the queue", err) : rc;

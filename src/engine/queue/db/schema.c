@@ -78,6 +78,7 @@ void dr_queue_close(struct dr_queue *q)
     if (q == NULL) {
         return;
     }
+    dr_q_member_fini(q);
     dr_q_stop(q);
     dr_q_conn_close(&q->r);
     dr_q_conn_close(&q->w);

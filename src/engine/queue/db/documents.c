@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps documents as files of the data folder, or as rows of shared state. */
+#include "engine/queue/documents.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "engine/queue/db/queue_private.h"
+
+enum { COPY_BYTES_MAX = 1024 * 1024 * 1024 };
+
+struct document {
+    const char *name;
+    const char *text; /* NULL: remove it */
+};
+
+static const char *path_of(const char *dir, const char *name, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/%s", dir, name);
+    return path;
+}
+
+static const char *folder_of(const char *dir, const char *name, char path[PATH_MAX])
+{
+    *strrchr(path_of(dir, name, path), '/') = '\0';
+    return path;
+}
+
+static void take_text(struct queue_statement *st, void *arg)
+{
+    dr_str_add(arg, dr_q_text(st, 0));
+}
+
+enum dr_code dr_document_load(const char *data_dir, const char *name, json_t **out,
+                              struct dr_err *err)
+{
+    char path[PATH_MAX];
+    *out = NULL;
+    return access(path_of(data_dir, name, path), F_OK) != 0 && errno == ENOENT
+               ? DR_OK
+               : dr_json_load(path, out, err);
+}
+
+enum dr_code dr_queue_load_document(struct dr_queue *q, const char *name, json_t **out,
+                                    struct dr_err *err)
+{
+    static const char sql[] = "SELECT content FROM documents WHERE name=?";
+    struct dr_str text = {0};
+    if (!dr_queue_is_shared(q)) {
+        return dr_document_load(q->dir, name, out, err);
+    }
+    *out = NULL;
+    enum dr_code rc = dr_q_each(&q->r, take_text, &text, err, sql, "s", name);
+    if (rc == DR_OK && text.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && text.len > 0) {
+        rc = dr_json_parse_upto(name, text.data, text.len, text.len, out, err);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+static enum dr_code run_write(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char save[] = "INSERT INTO documents VALUES(?, ?) ON CONFLICT(name) DO UPDATE SET"
+                               " content=excluded.content";
+    const struct document *d = job->arg;
+    job->is_quiet = true;
+    return d->text != NULL
+               ? dr_q_run(&q->w, err, save, "ss", d->name, d->text)
+               : dr_q_run(&q->w, err, "DELETE FROM documents WHERE name=?", "s", d->name);
+}
+
+enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const char *text,
+                                    struct dr_err *err)
+{
+    char path[PATH_MAX];
+    if (dr_queue_is_shared(q)) {
+        return dr_q_commit(q, run_write, &(struct document){name, text}, err);
+    }
+    const bool has_folder = strchr(name, '/') != NULL;
+    enum dr_code rc = has_folder ? dr_dir_make(folder_of(q->dir, name, path), err) : DR_OK;
+    if (rc == DR_OK && has_folder) {
+        rc = dr_dir_sync(q->dir, err);
+    }
+    return rc == DR_OK ? dr_file_replace(path_of(q->dir, name, path), text, strlen(text), err) : rc;
+}
+
+enum dr_code dr_queue_remove_document(struct dr_queue *q, const char *name, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    if (dr_queue_is_shared(q)) {
+        return dr_q_commit(q, run_write, &(struct document){name, NULL}, err);
+    }
+    if (unlink(path_of(q->dir, name, path)) != 0 && errno != ENOENT) {
+        return dr_fail_errno(err, errno, "remove", path);
+    }
+    return access(folder_of(q->dir, name, path), F_OK) == 0 ? dr_dir_sync(path, err) : DR_OK;
+}
+
+/* ---- conflicts ---- */
+
+struct conflicts_work {
+    int64_t op_id;
+    const char *lines;
+    int64_t round, step_id, from_batch;
+};
+
+static int64_t number_of(const json_t *line, const char *key)
+{
+    return json_integer_value(json_object_get(line, key));
+}
+
+static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *text, size_t bytes,
+                                 struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO conflicts(op_id, round, step_id, batch, line) SELECT id, ?, ?, ?, ?"
+        " FROM operations WHERE id=? AND owner=greatest(?, 0)";
+    json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
+    if (line == NULL) {
+        return DR_OK; /* a file can have blank or torn lines */
+    }
+    enum dr_code rc =
+        dr_q_run(&q->w, err, sql, "iiibii", number_of(line, "round"), number_of(line, "step"),
+                 number_of(line, "batch"), text, bytes, op_id, atomic_load(&q->owner));
+    json_decref(line);
+    return rc;
+}
+
+static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct conflicts_work *w = job->arg;
+    enum dr_code rc = DR_OK;
+    const char *end = NULL;
+    for (const char *at = w->lines; rc == DR_OK && (end = strchr(at, '\n')) != NULL; at = end + 1) {
+        rc = add_conflict(q, w->op_id, at, (size_t)(end - at), err);
+    }
+    return rc;
+}
+
+enum dr_code dr_queue_add_conflicts(struct dr_queue *q, int64_t op_id, const char *lines,
+                                    struct dr_err *err)
+{
+    return dr_q_commit(q, run_add, &(struct conflicts_work){.op_id = op_id, .lines = lines}, err);
+}
+
+static enum dr_code run_drop(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "DELETE FROM conflicts WHERE op_id=?1 AND (round<>?2 OR (step_id=?3 AND batch>=?4)) AND"
+        " (SELECT owner FROM operations WHERE id=?1)=greatest(?5, 0)";
+    const struct conflicts_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "iiiii", w->op_id, w->round, w->step_id, w->from_batch,
+                    atomic_load(&q->owner));
+}
+
+enum dr_code dr_queue_drop_conflicts(struct dr_queue *q, int64_t op_id, uint32_t round,
+                                     int64_t step_id, uint64_t from_batch, struct dr_err *err)
+{
+    struct conflicts_work w = {
+        .op_id = op_id, .round = round, .step_id = step_id, .from_batch = (int64_t)from_batch};
+    return dr_q_commit(q, run_drop, &w, err);
+}
+
+struct page {
+    int64_t position;
+    struct dr_str *lines;
+};
+
+static void take_conflict(struct queue_statement *st, void *arg)
+{
+    struct page *page = arg;
+    page->position = dr_q_number(st, 0);
+    dr_str_addf(page->lines, "%s\n", dr_q_text(st, 1));
+}
+
+enum dr_code dr_queue_conflicts(struct dr_queue *q, int64_t op_id, int64_t *position,
+                                struct dr_str *out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT id, convert_from(line, 'UTF8') FROM conflicts WHERE op_id=?"
+                              " AND id>? ORDER BY id LIMIT 1000";
+    struct page page = {.position = *position, .lines = out};
+    enum dr_code rc = dr_q_each(&q->r, take_conflict, &page, err, sql, "ii", op_id, *position);
+    *position = page.position;
+    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_q_drop_lists(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    char pattern[DR_NAME_BYTES];
+    if (!dr_queue_is_shared(q)) {
+        return DR_OK;
+    }
+    (void)snprintf(pattern, sizeof pattern, DR_DOCUMENTS_OF_OP "%%", (long long)op_id);
+    enum dr_code rc = dr_q_run(&q->w, err, "DELETE FROM conflicts WHERE op_id=?", "i", op_id);
+    return rc == DR_OK
+               ? dr_q_run(&q->w, err, "DELETE FROM documents WHERE name LIKE ?", "s", pattern)
+               : rc;
+}
+
+/* ---- from a data folder ---- */
+
+/* With an `op_id`, the file is its list of conflicts. */
+static enum dr_code copy_file(const char *data_dir, const char *name, int64_t op_id,
+                              struct dr_queue *to, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    char *text = NULL;
+    size_t bytes = 0;
+    if (access(path_of(data_dir, name, path), F_OK) != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_file_load(path, COPY_BYTES_MAX, &text, &bytes, err);
+    if (rc == DR_OK && op_id != 0) { /* no round has that number, so a second copy starts anew */
+        rc = dr_queue_drop_conflicts(to, op_id, UINT32_MAX, 0, 0, err);
+    }
+    if (rc == DR_OK) {
+        rc = op_id != 0 ? dr_queue_add_conflicts(to, op_id, text, err)
+                        : dr_queue_save_document(to, name, text, err);
+    }
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code copy_entry(const char *data_dir, const char *folder, const char *entry,
+                               struct dr_queue *to, struct dr_err *err)
+{
+    char name[2 * NAME_MAX];
+    int64_t op_id = 0;
+    if (fnmatch("op-*.json", entry, 0) == 0) {
+        (void)snprintf(name, sizeof name, "%s/%s", folder, entry);
+        return copy_file(data_dir, name, 0, to, err);
+    }
+    if (strncmp(entry, "op-", 3) != 0 || !dr_parse_i64(entry + 3, &op_id)) {
+        return DR_OK;
+    }
+    (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "twins.json", (long long)op_id);
+    enum dr_code rc = copy_file(data_dir, name, 0, to, err);
+    (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "conflicts.jsonl", (long long)op_id);
+    return rc == DR_OK ? copy_file(data_dir, name, op_id, to, err) : rc;
+}
+
+static enum dr_code copy_folder(const char *data_dir, const char *folder, struct dr_queue *to,
+                                struct dr_err *err)
+{
+    char path[PATH_MAX];
+    enum dr_code rc = DR_OK;
+    DIR *dir = opendir(path_of(data_dir, folder, path));
+    if (dir == NULL) {
+        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
+    }
+    for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != NULL;) {
+        rc = copy_entry(data_dir, folder, entry->d_name, to, err);
+    }
+    (void)closedir(dir);
+    return rc;
+}
+
+enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, struct dr_err *err)
+{
+    enum dr_code rc = copy_file(data_dir, DR_DOCUMENT_ALERTS, 0, to, err);
+    if (rc == DR_OK) {
+        rc = copy_file(data_dir, DR_DOCUMENT_NOTIFICATIONS, 0, to, err);
+    }
+    if (rc == DR_OK) {
+        rc = copy_folder(data_dir, "certificates", to, err);
+    }
+    return rc == DR_OK ? copy_folder(data_dir, "archive", to, err) : rc;
+}

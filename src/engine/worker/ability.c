@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Says whether this process has what an operation of shared state needs. Connects to no store. Any
+ * thread. */
+#include <string.h>
+
+#include "engine/custody/secrecy.h"
+#include "engine/kind.h"
+#include "engine/worker/worker_private.h"
+
+static bool is_file_url(const char *url)
+{
+    return url != NULL && strncmp(url, "sqlite:", strlen("sqlite:")) == 0;
+}
+
+/* On another machine, the same path is another file. */
+static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
+                                const struct dr_kind *kind, const json_t *job, struct dr_err *err)
+{
+    struct dr_home home;
+    const bool needs_folder = kind->runner != NULL && kind->runner->needs_folder;
+    if (!needs_folder && !is_file_url(op->store_url) &&
+        !is_file_url(json_string_value(json_object_get(job, "dest"))) &&
+        !json_is_string(json_object_get(job, "log_deleted"))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_home(q, op->id, &home, err);
+    if (rc != DR_OK || (needs_folder ? home.is_this_folder : home.is_this_host)) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED, "it needs %s where it was planned, %s",
+                   needs_folder ? "the data folder" : "files of the host", home.name);
+}
+
+static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json_t *job,
+                              struct dr_err *err)
+{
+    struct dr_queue *q = p->config->queue;
+    const struct dr_context *context = p->config->context;
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
+    if (kind == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the kind %s", op->kind);
+    }
+    enum dr_code rc = check_place(q, op, kind, job, err);
+    if (rc == DR_OK && kind->runner != NULL && kind->runner->needs_catalog &&
+        (context == NULL || context->catalog == NULL)) {
+        rc = dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
+    }
+    return rc == DR_OK && op->ended_at == 0 ? dr_secrecy_check(q, op, err) : rc;
+}
+
+enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)
+{
+    struct dr_op op;
+    char *text = NULL;
+    json_t *job = NULL;
+    enum dr_code rc = dr_queue_op(p->config->queue, op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_texts(p->config->queue, op_id, &text, NULL, NULL, err);
+    }
+    if (rc == DR_OK && text != NULL && text[0] != '\0') {
+        rc = dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_job(p, &op, job, err);
+    }
+    json_decref(job);
+    dr_free(text);
+    return rc;
+}

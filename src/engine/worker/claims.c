@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which operations of shared state this daemon works on. Workers claim, the keeper releases.
+ *
+ *   claimed in the queue -> admitted: checked, its guards loaded -> steps are leased -> released
+ *
+ * A daemon claims only with a free thread, which spreads the work. */
+#include "base/fault.h"
+#include "engine/worker/worker_private.h"
+
+enum {
+    UNFAIR_MS = 2000, /* an offer that nobody has taken for so long is anybody's */
+    UNUSED_MS = 1500, /* then an operation that gets no thread or node here is released */
+    DOUBTS_MAX = 64,
+    CHORES_MAX = 16,
+};
+
+static bool is_held(struct pool *p, int64_t op_id)
+{
+    bool is_so = false;
+    for (uint32_t i = 0; i < p->threads; i++) {
+        struct worker *w = &p->worker[i];
+        (void)pthread_mutex_lock(&w->mutex);
+        is_so |= w->holds && w->held.op_id == op_id;
+        (void)pthread_mutex_unlock(&w->mutex);
+    }
+    return is_so;
+}
+
+static void log_inability(struct pool *p, int64_t op_id, const char *why)
+{
+    dr_log(p->config->log, DR_LOG_WARN, "operation left to other daemons", "op=%lld why=%s",
+           (long long)op_id, why);
+}
+
+/* ---- admitting; under the mutex `claiming` ---- */
+
+/* The last owner may have erased one more batch of each step than it saved. */
+static enum dr_code reserve_doubts(struct pool *p, const struct op_control *o, struct dr_err *err)
+{
+    uint32_t count = 0;
+    struct dr_step *step = dr_malloc(DOUBTS_MAX * sizeof *step);
+    enum dr_code rc = step == NULL ? dr_fail_nomem(err)
+                                   : dr_queue_steps(p->config->queue, o->op_id, DR_S_UNKNOWN, 0,
+                                                    step, DOUBTS_MAX, &count, err);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        const struct dr_lease lease = {.op_id = o->op_id, .step_id = step[i].id};
+        if (step[i].kind == DR_STEP_ERASE) {
+            dr_control_unseen(p->control, &lease, o->tuning.batch_items_max);
+        }
+    }
+    dr_free(step);
+    return rc;
+}
+
+static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, struct dr_err *err)
+{
+    struct op_control o = {0};
+    enum dr_code rc = dr_control_add(p->control, op_id, err);
+    if (rc == DR_OK && !dr_control_get(p->control, op_id, &o)) {
+        rc = dr_fail(err, DR_BUSY, "too many operations at once");
+    }
+    if (rc == DR_OK && o.max_items > 0) {
+        rc = reserve_doubts(p, &o, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_keep_drift_limit(p->config->queue, op_id, &o.drift_limit, err);
+    }
+    if (rc != DR_OK) {
+        dr_control_forget(p->control, op_id);
+        return rc;
+    }
+    dr_control_set_claim(p->control, op_id, term, o.drift_limit);
+    dr_bell_ring(o.has_ended ? &p->chores : &p->more_work);
+    return DR_OK;
+}
+
+/* After a temporary failure the next heartbeat lists the operation, and this is tried again. */
+static void admit(struct pool *p, int64_t op_id, uint32_t term)
+{
+    struct dr_log *log = p->config->log;
+    struct dr_err why = {0};
+    struct dr_err err = {0};
+    if (is_held(p, op_id)) {
+        return; /* by a worker from before the lease was lost */
+    }
+    dr_control_forget(p->control, op_id);
+    enum dr_code rc = dr_claims_check_ability(p, op_id, &why);
+    if (rc == DR_OK) {
+        rc = load_guards(p, op_id, term, &why);
+    }
+    if (rc == DR_OK) {
+        dr_log(log, DR_LOG_INFO, "operation claimed", "op=%lld", (long long)op_id);
+        dr_fault_mark("daemon.claimed");
+    } else if (rc != DR_LOST && dr_code_retry(rc) == DR_RETRY_NEVER) {
+        log_inability(p, op_id, why.msg);
+        dr_pool_note(p, dr_queue_release(p->config->queue, op_id, why.msg, &err), &err);
+    } else if (rc != DR_LOST) {
+        dr_log(log, DR_LOG_WARN, "operation cannot begin yet", "op=%lld why=%s", (long long)op_id,
+               why.msg);
+    }
+}
+
+static bool claim(struct pool *p, enum dr_claim what)
+{
+    struct dr_err err = {0};
+    int64_t op_id = 0;
+    const uint32_t term = atomic_load(&p->control->term);
+    if (dr_member_may_work(p, term)) {
+        dr_pool_note(p, dr_queue_claim(p->config->queue, what, &op_id, &err), &err);
+    }
+    if (op_id != 0) {
+        admit(p, op_id, term);
+    }
+    return op_id != 0;
+}
+
+static bool is_offer_old(struct pool *p)
+{
+    const dr_mono_ms since = (dr_mono_ms)atomic_load(&p->member.offered_since);
+    return since != 0 && dr_mono_now() - since >= UNFAIR_MS;
+}
+
+/* ---- workers ---- */
+
+static bool has_pending(struct pool *p)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    bool has = false;
+    for (unsigned i = dr_control_list(p->control, op); i-- > 0;) {
+        has |= op[i].claim.has_pending && !op[i].claim.is_resting;
+    }
+    return has;
+}
+
+enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules, bool was_busy,
+                             struct dr_lease *lease, uint32_t *count_out, struct dr_err *err)
+{
+    struct pool_member *m = &p->member;
+    struct dr_queue *q = p->config->queue;
+    enum dr_code rc = DR_OK;
+    *count_out = 0;
+    if (!dr_member_may_work(p, atomic_load(&p->control->term))) {
+        return DR_OK;
+    }
+    if (was_busy || has_pending(p)) {
+        rc = dr_queue_lease(q, rules, lease, 1, count_out, err);
+    }
+    if (rc != DR_OK || *count_out > 0 || !(was_busy || atomic_load(&m->has_offer))) {
+        return rc;
+    }
+    /* The lease follows under the mutex, or the next claim would count on the same free node. */
+    (void)pthread_mutex_lock(&m->claiming);
+    const bool has_claimed = claim(p, is_offer_old(p) ? DR_CLAIM_ANY : DR_CLAIM_FAIR);
+    atomic_store(&m->has_offer, has_claimed && p->control->only_op == 0);
+    if (has_claimed) {
+        rc = dr_queue_lease(q, rules, lease, 1, count_out, err);
+    }
+    (void)pthread_mutex_unlock(&m->claiming);
+    return rc;
+}
+
+bool dr_claims_have_rivals(struct pool *p)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    const unsigned count = dr_control_list(p->control, op);
+    bool has = false;
+    for (unsigned i = 0; count > 1 && i < count; i++) {
+        const struct op_claim *c = &op[i].claim;
+        has |= !c->is_resting && (!c->has_leased || c->priority != op[0].claim.priority);
+    }
+    return has;
+}
+
+/* ---- releasing; under the mutex `claiming` ---- */
+
+static void release(struct pool *p, int64_t op_id)
+{
+    struct dr_err err = {0};
+    struct op_control o;
+    if (!dr_control_get(p->control, op_id, &o) || is_held(p, op_id)) {
+        return;
+    }
+    if (o.claim.is_declined) {
+        log_inability(p, op_id, o.inability);
+    }
+    dr_control_set_claim(p->control, op_id, 0, 0); /* no step starts from here on */
+    enum dr_code rc = o.claim.term == atomic_load(&p->control->term)
+                          ? dr_queue_release(p->config->queue, op_id,
+                                             o.claim.is_declined ? o.inability : NULL, &err)
+                          : DR_OK;
+    if (rc == DR_BUSY) {
+        dr_control_set_claim(p->control, op_id, o.claim.term, 0);
+        return;
+    }
+    dr_pool_note(p, rc, &err);
+    dr_control_forget(p->control, op_id);
+}
+
+void dr_claims_release(struct pool *p, const struct op_summary *op, unsigned count, bool has_ended)
+{
+    (void)pthread_mutex_lock(&p->member.claiming);
+    for (unsigned i = 0; i < count; i++) {
+        if (op[i].has_ended == has_ended) {
+            release(p, op[i].op_id);
+        }
+    }
+    (void)pthread_mutex_unlock(&p->member.claiming);
+}
+
+static void release_unused(struct pool *p, uint32_t term)
+{
+    struct op_summary op[CONTROL_OPS_MAX];
+    for (unsigned i = dr_control_list(p->control, op); i-- > 0;) {
+        const struct op_claim *c = &op[i].claim;
+        if (c->term == term && op[i].has_ended) {
+            dr_bell_ring(&p->chores);
+        } else if (c->term != term || c->is_resting || c->is_declined ||
+                   dr_mono_now() - c->busy_at >= UNUSED_MS) {
+            release(p, op[i].op_id);
+        }
+    }
+}
+
+/* ---- the keeper ---- */
+
+void dr_claims_take_chores(struct pool *p)
+{
+    (void)pthread_mutex_lock(&p->member.claiming);
+    for (unsigned i = 0; i < CHORES_MAX && claim(p, DR_CLAIM_CHORE); i++) {
+    }
+    (void)pthread_mutex_unlock(&p->member.claiming);
+}
+
+static void follow_reply(struct pool *p, const struct dr_heartbeat_reply *reply, uint32_t term)
+{
+    struct op_control o;
+    for (uint32_t i = 0; i < reply->op_count; i++) {
+        if (!dr_control_get(p->control, reply->op[i], &o)) {
+            admit(p, reply->op[i], term);
+        }
+    }
+    if (reply->has_chore) {
+        (void)claim(p, DR_CLAIM_CHORE);
+    }
+    if (reply->has_rival && (reply->is_rival_blocked || is_offer_old(p))) {
+        (void)claim(p, DR_CLAIM_URGENT);
+    }
+}
+
+void dr_claims_tend(struct pool *p)
+{
+    struct pool_member *m = &p->member;
+    struct dr_err err = {0};
+    const uint32_t term = atomic_load(&p->control->term);
+    (void)pthread_mutex_lock(&p->mutex);
+    const struct dr_heartbeat_reply reply = m->reply;
+    const bool is_new = m->is_reply_new;
+    m->is_reply_new = false;
+    (void)pthread_mutex_unlock(&p->mutex);
+    if (is_new && reply.is_tending_due) {
+        dr_pool_note(p, dr_queue_tend(p->config->queue, &err), &err);
+    }
+    if (!dr_member_may_work(p, term) || pthread_mutex_trylock(&m->claiming) != 0) {
+        return;
+    }
+    release_unused(p, term);
+    if (is_new && !dr_pool_is_over(p)) {
+        follow_reply(p, &reply, term);
+    }
+    (void)pthread_mutex_unlock(&m->claiming);
+}

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* After a restart or failover of shared state, compares it with the bucket. Runs on the leader's
+ * clean-up thread. Lost progress needs nothing here: a step finds its frames when it begins. */
+#include <string.h>
+
+#include "archive/manifest.h"
+#include "engine/custody/import.h"
+#include "engine/worker/worker_private.h"
+
+enum { PAGE_OPS = 64, RECOVER_AGAIN_MS = 10000 };
+
+/* An operation that was stopped or rolled back must not go on because the state has forgotten it.
+ */
+static enum dr_code keep_halted(struct pool *p, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_queue *q = p->config->queue;
+    struct dr_manifest manifest = {0};
+    if (op->wish != DR_WISH_RUN || op->ended_at != 0 || op->archive_until == 0) {
+        return DR_OK;
+    }
+    const struct dr_archive_place place = dr_custody_place(q, op);
+    enum dr_code rc = dr_manifest_load(&place, &manifest, err);
+    const char *status = json_string_value(json_object_get(manifest.facts, "status"));
+    const bool was_halted =
+        rc == DR_OK && status != NULL && strcmp(status, dr_op_status_name(DR_O_DONE)) != 0 &&
+        json_integer_value(json_object_get(manifest.facts, "ended_ms")) > op->wanted_since;
+    dr_manifest_fini(&manifest);
+    if (was_halted) {
+        dr_log(p->config->log, DR_LOG_WARN, "operation paused", "op=%lld why=%s", (long long)op->id,
+               LOST_WISH);
+        rc = dr_queue_wish(q, op->id, DR_WISH_PAUSE, DR_BY_GUARD, LOST_WISH, err);
+    }
+    return dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc;
+}
+
+static enum dr_code find_lost_wishes(struct pool *p, struct dr_err *err)
+{
+    uint32_t count = PAGE_OPS;
+    int64_t before = 0;
+    struct dr_op *op = dr_malloc(PAGE_OPS * sizeof *op);
+    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : DR_OK;
+    while (rc == DR_OK && count == PAGE_OPS) {
+        rc = dr_queue_ops(p->config->queue, before, op, PAGE_OPS, &count, err);
+        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+            before = op[i].id;
+            rc = keep_halted(p, &op[i], err);
+        }
+    }
+    dr_free(op);
+    return rc;
+}
+
+static enum dr_code adopt(struct pool *p, struct dr_err *err)
+{
+    return dr_queue_note_adopted(p->config->queue, err);
+}
+
+void dr_member_recover(struct pool *p)
+{
+    struct pool_member *m = &p->member;
+    struct dr_err err = {0};
+    enum dr_code rc = DR_OK;
+    const uint32_t term = atomic_load(&p->control->term);
+    (void)pthread_mutex_lock(&p->mutex);
+    const bool is_due = m->reply.is_adoption_due;
+    const bool is_on_hold = m->reply.is_on_hold;
+    (void)pthread_mutex_unlock(&p->mutex);
+    if (!is_due || dr_mono_now() < m->recover_at || dr_queue_begin_leading(p->config->queue) == 0) {
+        return;
+    }
+    if (m->checked_term != term) { /* at once, while nothing can be claimed */
+        rc = find_lost_wishes(p, &err);
+        m->checked_term = rc == DR_OK ? term : 0;
+    }
+    if (rc == DR_OK && !is_on_hold) { /* when no old owner can write to the bucket any more */
+        rc = adopt(p, &err);
+    }
+    dr_queue_end_leading(p->config->queue);
+    m->recover_at = is_on_hold ? 0 : dr_mono_now() + RECOVER_AGAIN_MS;
+    if (rc != DR_OK) {
+        dr_log_err(p->config->log, DR_LOG_WARN, "the state cannot be compared with the bucket yet",
+                   &err);
+    }
+}
