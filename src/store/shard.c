@@ -151,6 +151,17 @@ enum dr_code dr_shard_fence(struct dr_store *s, const struct dr_shard_id *id, bo
     return wrap_shard(s, id, is_on ? "fence" : "unfence", rc, err);
 }
 
+enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id,
+                                struct dr_err *err)
+{
+    enum dr_code rc = dr_shard_check_id(s, id, err);
+    if (rc != DR_OK || s->ops->shard->arm_fence == NULL) {
+        return rc;
+    }
+    return wrap_shard(s, id, "prepare the fence of", s->ops->shard->arm_fence(s->impl, id, err),
+                      err);
+}
+
 enum dr_code dr_shard_hold(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                            struct dr_err *err)
 {

@@ -143,6 +143,9 @@ struct dr_shard_ops {
      * (NULL: it has no rows). NULL values are left out. "BEGIN", "COMMIT" and "ROLLBACK" work
      * everywhere. */
     enum dr_code (*sql)(void *impl, const char *statement, json_t *texts, struct dr_err *err);
+    /* Optional. Does the slow part of setting a fence beforehand, and lets writers through. */
+    enum dr_code (*arm_fence)(void *impl, const struct dr_shard_id *s, struct dr_err *err);
+    const struct dr_shard_layout_ops *layout; /* store/shard_layout.h */
 };
 
 /* The same through a handle: checks names, counts and times. DR_UNSUPPORTED where the adapter has
@@ -162,6 +165,8 @@ DR_MUST enum dr_code dr_shard_capture(struct dr_store *s, const struct dr_shard_
                                       struct dr_err *err);
 DR_MUST enum dr_code dr_shard_fence(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                                     uint32_t wait_ms, struct dr_err *err);
+DR_MUST enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id,
+                                        struct dr_err *err);
 DR_MUST enum dr_code dr_shard_hold(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                                    struct dr_err *err);
 DR_MUST enum dr_code dr_shard_copy(struct dr_store *source, struct dr_store *const *target,

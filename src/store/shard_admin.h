@@ -40,6 +40,13 @@ DR_MUST enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_sha
 /* The columns with the shard's name for {shard}, and in front of each name that must be unique in
  * the schema. Release it with dr_free; NULL when memory is short. */
 char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns);
+/* The same for a table called `name`, which also replaces the shard's name in those of indexes,
+ * constraints and sequences. */
+DR_MUST enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id *id,
+                                            const char *name, json_t **out, struct dr_err *err);
+/* The names that two such tables in one schema could not share, and that lack the shard's name. */
+DR_MUST enum dr_code dr_shard_fixed_names(struct dr_store *s, const struct dr_shard_id *id,
+                                          json_t **out, struct dr_err *err);
 /* What belongs to the shard and is not in its definition, such as "view v". */
 DR_MUST enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id,
                                           json_t **out, struct dr_err *err);

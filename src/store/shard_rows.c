@@ -61,8 +61,8 @@ static bool are_logged(const struct dr_shard_rows *source, const struct dr_shard
 /* The source is read first and the log last: the write of a row that was seen has committed its
  * entry by then, and nobody else takes entries. */
 enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
-                                    uint32_t target_count, struct dr_arena *a, bool *out,
-                                    struct dr_err *err)
+                                    uint32_t target_count, uint64_t rows_max, struct dr_arena *a,
+                                    bool *out, struct dr_err *err)
 {
     struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2] = {{0}};
     uint32_t log = target_count + 1;
@@ -71,7 +71,7 @@ enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
     for (uint32_t i = 0; *out && i <= log; i++) {
         rows[i].arena = a;
         rc = read_side(arg, i, &rows[i], err);
-        *out = rc == DR_OK && (i == log || rows[i].count <= DR_SHARD_ROWS_MAX);
+        *out = rc == DR_OK && (i == log || rows[i].count <= rows_max);
         if (rows[i].count > 0) {
             qsort(rows[i].row, rows[i].count, sizeof *rows[i].row, compare_keys);
         }

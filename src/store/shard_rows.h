@@ -35,10 +35,10 @@ DR_MUST enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key,
 typedef enum dr_code dr_shard_rows_reader(void *arg, uint32_t side, struct dr_shard_rows *out,
                                           struct dr_err *err);
 /* Finds out whether the targets are only late: the key of every row that differs is in the log.
- * False as well when a copy has more than DR_SHARD_ROWS_MAX rows in the range. */
+ * False as well when a copy has more than `rows_max` rows in the range. */
 DR_MUST enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
-                                            uint32_t target_count, struct dr_arena *a, bool *out,
-                                            struct dr_err *err);
+                                            uint32_t target_count, uint64_t rows_max,
+                                            struct dr_arena *a, bool *out, struct dr_err *err);
 
 /* Writes out->range from the printed keys of its ends, and releases them. Empty: an open end. */
 void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_shard_compared *out);

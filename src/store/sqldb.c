@@ -580,7 +580,7 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
 {
     void *impl[DR_SQLDB_PIPE_MAX];
     *out = (struct dr_sqldb_piped){0};
-    assert(target_count > 0 && target_count <= DR_SQLDB_PIPE_MAX);
+    assert((target_count > 0) == (pipe->lines == NULL) && target_count <= DR_SQLDB_PIPE_MAX);
     enum dr_code rc = ensure_ready(source, err);
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         assert(target[i]->driver == source->driver && target[i] != source);

@@ -125,6 +125,7 @@ struct dr_sqldb_input {
      * is made. */
     void (*add_next)(void *arg, struct dr_str *out);
     void *arg;
+    uint64_t warnings_max; /* MariaDB: so many are expected */
 };
 /* Runs COPY ... FROM STDIN or LOAD DATA LOCAL on the input, inside a transaction.
  * MariaDB: DR_UNSUPPORTED if the server allows no LOCAL, and a warning is DR_CONFLICT with a
@@ -144,12 +145,19 @@ struct dr_sqldb_pipe {
     const char *columns; /* of the targets, in that order: "a", "b" */
     bool is_binary;      /* PostgreSQL: every type's binary form means the same on both sides */
     uint64_t bytes_max;  /* above this it sets is_over and stops; roll back then */
+    /* Instead of targets: gets the rows as text for dr_sqldb_feed, a line each. */
+    struct dr_str *lines;
 };
 struct dr_sqldb_piped {
     uint64_t rows, bytes;
+    uint64_t empty_enums; /* MariaDB: the error value of an ENUM, which is stored with a warning */
     bool is_over;
 };
 enum { DR_SQLDB_PIPE_MAX = 16 };
+/* MariaDB: before a statement that writes an ENUM's error value. */
+#define DR_SQLDB_LAX                                                                               \
+    "/*M! SET STATEMENT sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES' FOR "   \
+    "*/ "
 /* `into` are the quoted tables of the targets, each in a transaction of its own. MariaDB: rows
  * replace those that have one of their unique keys. After a failure roll all transactions back. */
 DR_MUST enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *target,

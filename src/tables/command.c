@@ -24,6 +24,8 @@ enum {
     HAS_URL = 512,        /* "url", "command" */
     HAS_STATEMENT = 1024, /* "statement", "fence_ms" */
     HAS_LOCK = 2048,      /* "fence_ms", optional */
+    HAS_LAYOUTS = 4096,   /* "from", "to": layouts */
+    HAS_NUMBER = 8192,    /* "number" */
 };
 
 static const struct {
@@ -52,6 +54,11 @@ static const struct {
     [DR_TC_UNFRONT] = {"unfront", HAS_SHARD},
     [DR_TC_PUBLISH] = {"publish", HAS_SHARD},
     [DR_TC_ADOPT] = {"adopt", HAS_SHARD},
+    [DR_TC_SPREAD] = {"spread", HAS_SHARD | HAS_LAYOUTS | HAS_NUMBER},
+    [DR_TC_SPREAD_LOG] = {"spread-log", HAS_SHARD | HAS_LAYOUTS},
+    [DR_TC_SPREAD_VERIFY] = {"spread-verify", HAS_SHARD | HAS_LAYOUTS},
+    [DR_TC_SWITCH] = {"switch", HAS_SHARD | HAS_LAYOUTS | HAS_LOCK},
+    [DR_TC_SWITCH_BACK] = {"switch-back", HAS_SHARD | HAS_LAYOUTS | HAS_LOCK},
 };
 
 const char *dr_table_verb_name(enum dr_table_verb verb)
@@ -94,6 +101,21 @@ static void put(json_t **j, const char *key, json_t *value)
     if (json_object_set_new(*j, key, value) != 0) {
         json_decref(*j);
         *j = NULL;
+    }
+}
+
+static void put_layouts(json_t **j, unsigned has, const struct dr_table_command *c)
+{
+    if ((has & HAS_LAYOUTS) != 0) {
+        put(j, "from", json_incref(c->from_layout));
+        put(j, "to", json_incref(c->to_layout));
+    }
+    if ((has & HAS_NUMBER) != 0) {
+        put(j, "number", json_integer((json_int_t)c->number));
+    }
+    if ((has & HAS_COLUMNS) != 0 && c->like != NULL) {
+        put(j, "like", json_string(c->like));
+        put(j, "from", json_string(c->source));
     }
 }
 
@@ -153,6 +175,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     if ((has & HAS_EMPTY) != 0 && c->is_only_empty) {
         put(&j, "only_empty", json_true());
     }
+    put_layouts(&j, has, c);
     return j;
 }
 
@@ -237,6 +260,46 @@ static void read_dead(struct dr_jr *r, struct dr_table_command *c)
             r->rc = dr_fail(r->err, DR_INPUT, "command.dead: \"%s\" is not a node that leaves",
                             c->dead.name[i]);
         }
+    }
+}
+
+static bool is_layout(const json_t *layout)
+{
+    const uint32_t count = dr_layout_count(layout);
+    bool is_good =
+        count > 0 && count <= (json_object_get(layout, "table") == NULL ? DR_TABLE_SHARDS_MAX : 1);
+    for (uint32_t s = 0; is_good && s < count; s++) {
+        const json_t *holders = dr_layout_holders(layout, s);
+        is_good = json_array_size(holders) > 0 && json_array_size(holders) <= DR_TABLE_NAMES_MAX;
+        for (size_t i = 0; is_good && i < json_array_size(holders); i++) {
+            const char *name = json_string_value(json_array_get(holders, i));
+            is_good = name != NULL && is_node_name(name);
+        }
+    }
+    return is_good;
+}
+
+static json_t *read_layout(struct dr_jr *r, const struct dr_table_command *c, const char *key)
+{
+    const json_t *layout = NULL;
+    if (dr_jr_object(r, key, true, &layout) && !is_layout(layout)) {
+        r->rc = dr_fail(r->err, DR_INPUT, "command.%s: expected a layout", key);
+    }
+    return json_object_get(c->root, key);
+}
+
+static void read_layouts(struct dr_jr *r, unsigned has, struct dr_table_command *c)
+{
+    if ((has & HAS_LAYOUTS) != 0) {
+        c->from_layout = read_layout(r, c, "from");
+        c->to_layout = read_layout(r, c, "to");
+    }
+    if ((has & HAS_NUMBER) != 0 && r->rc == DR_OK) {
+        (void)dr_jr_u64(r, "number", true, 0, dr_layout_count(c->from_layout) - 1, &c->number);
+    }
+    if ((has & HAS_COLUMNS) != 0 && dr_jr_string(r, "like", false, &c->like) &&
+        dr_jr_string(r, "from", true, &c->source)) {
+        check_node(r, "from", c->source);
     }
 }
 
@@ -340,6 +403,7 @@ enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *
     }
     if (r.rc == DR_OK) {
         read_fields(&r, verbs[out->verb].has, out);
+        read_layouts(&r, verbs[out->verb].has, out);
     }
     if (r.rc == DR_OK && out->verb == DR_TC_CATALOG) {
         check_entry(&r, out);

@@ -37,6 +37,11 @@ enum dr_table_verb {
     DR_TC_UNFRONT,
     DR_TC_PUBLISH,
     DR_TC_ADOPT,
+    DR_TC_SPREAD,
+    DR_TC_SPREAD_LOG,
+    DR_TC_SPREAD_VERIFY,
+    DR_TC_SWITCH,
+    DR_TC_SWITCH_BACK,
     DR_TC_COUNT
 };
 
@@ -51,7 +56,7 @@ struct dr_table_command {
     struct dr_shard_id shard;
     json_t *entry;
     const char *columns, *extra;
-    const char *source; /* copy, follow, verify */
+    const char *source; /* copy, follow, verify; ensure with `like` */
     struct dr_table_names from, to, drop;
     struct dr_table_names dead; /* of `from`: known to be gone when the step was planned */
     const char *uncapture;      /* NULL: none */
@@ -62,6 +67,8 @@ struct dr_table_command {
     int64_t until;   /* hold-until: the earliest end */
     uint64_t hold_s; /* and its length from when it is reached; 0 in older queues */
     bool is_only_empty;
+    const char *like; /* ensure: the shard on `source` whose definition it gets, or NULL */
+    json_t *from_layout, *to_layout; /* see record.h; for a switch with "rf" */
 };
 
 /* Writes the fields that the verb uses. NULL when memory is short. */

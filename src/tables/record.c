@@ -2,6 +2,7 @@
 /* Reads the JSON records of tables and the URLs of their nodes. Pure. */
 #include "tables/record.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -67,6 +68,26 @@ bool dr_record_flag(const json_t *object, const char *key)
 bool dr_record_is_down(const json_t *table, const char *node)
 {
     return dr_record_flag(dr_record_find(json_object_get(table, "nodes"), "name", node), "down");
+}
+
+uint32_t dr_layout_count(const json_t *layout)
+{
+    return (uint32_t)json_array_size(json_object_get(layout, "holders"));
+}
+
+const json_t *dr_layout_holders(const json_t *layout, uint32_t shard)
+{
+    return json_array_get(json_object_get(layout, "holders"), shard);
+}
+
+void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES])
+{
+    if (json_object_get(layout, "table") != NULL) {
+        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s", dr_record_text(layout, "table"));
+    } else {
+        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s_s%u", dr_record_text(layout, "stem"),
+                       shard);
+    }
 }
 
 int64_t dr_record_hold(const json_t *options, const char *operation)

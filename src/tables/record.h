@@ -20,6 +20,14 @@ bool dr_record_is_holder(const json_t *table, const char *shard, const char *nod
 bool dr_record_flag(const json_t *object, const char *key);
 bool dr_record_is_down(const json_t *table, const char *node);
 
+/* A layout lists tables and the nodes that have them. It is either
+ *     {"stem": "users_g1", "holders": [["a"], ["b"]]}   for users_g1_s0, users_g1_s1 and so on, or
+ *     {"table": "users", "holders": [["a"]]}            for one table of this name. */
+enum { DR_LAYOUT_NAME_BYTES = 80 };
+uint32_t dr_layout_count(const json_t *layout);
+const json_t *dr_layout_holders(const json_t *layout, uint32_t shard);
+void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES]);
+
 enum { DR_HOLD_NONE = -1, DR_HOLD_OVER = 0 };
 /* When the hold of this operation ends, in ms since 1970, from a record's "options". */
 int64_t dr_record_hold(const json_t *options, const char *operation);

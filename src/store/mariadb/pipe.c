@@ -79,6 +79,10 @@ static MYSQL_ROW read_row(struct feed *f, const unsigned long **bytes)
     if (row != NULL) {
         *bytes = mysql_fetch_lengths(f->result);
         f->out->rows++;
+        for (unsigned i = 0; i < f->columns; i++) {
+            f->out->empty_enums +=
+                (*bytes)[i] == 0 && row[i] != NULL && (f->field[i].flags & ENUM_FLAG) != 0;
+        }
         return row;
     }
     f->is_end = true;
@@ -177,11 +181,11 @@ static enum dr_code note_warning(void *arg, const struct dr_value *value, uint32
 }
 
 /* A warning means that something else was stored than what was sent. */
-static enum dr_code check_warnings(struct md_conn *c, struct dr_err *err)
+static enum dr_code check_warnings(struct md_conn *c, uint64_t expected, struct dr_err *err)
 {
     struct dr_str text;
     uint64_t affected = 0;
-    if (mysql_warning_count(c->mysql) == 0) {
+    if (mysql_warning_count(c->mysql) <= expected) {
         return DR_OK;
     }
     dr_str_init(&text);
@@ -216,7 +220,7 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     if (f->rc != DR_OK) {
         return f->rc;
     }
-    return rc == DR_OK ? check_warnings(c, err) : rc;
+    return rc == DR_OK ? check_warnings(c, f->out->empty_enums, err) : rc;
 }
 
 enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
@@ -238,7 +242,7 @@ enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *i
     if (c->is_local_off) {
         return dr_fail(err, DR_UNSUPPORTED, "%s does not allow LOAD DATA LOCAL", c->shown);
     }
-    if (rc == DR_OK && mysql_warning_count(c->mysql) > 0) {
+    if (rc == DR_OK && mysql_warning_count(c->mysql) > input->warnings_max) {
         c->refusal = (struct dr_sqldb_refusal){.kind = DR_REFUSAL_VALUE};
         return dr_fail(err, DR_CONFLICT, "%s: LOAD DATA skipped or changed a row", c->shown);
     }
@@ -290,11 +294,13 @@ static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         uint64_t affected = 0;
-        char *sql = dr_asprintf("REPLACE INTO %s (%s) VALUES %s", into[i], columns, values);
+        char *sql =
+            dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
+                        f->out->empty_enums > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
         rc = sql == NULL ? dr_fail_nomem(err)
                          : md_run_text(target[i], sql, &affected, NULL, NULL, err);
         if (rc == DR_OK) {
-            rc = check_warnings(target[i], err);
+            rc = check_warnings(target[i], f->out->empty_enums, err);
         }
         dr_free(sql);
     }
@@ -401,7 +407,15 @@ enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
     }
     f.field = mysql_fetch_fields(f.result);
     f.columns = mysql_num_fields(f.result);
-    rc = pass_rows(&f, to, into, target_count, pipe->columns, err);
+    if (pipe->lines != NULL) {
+        f.text = *pipe->lines;
+        fill(&f, SIZE_MAX);
+        *pipe->lines = f.text;
+        dr_str_init(&f.text);
+        rc = f.rc;
+    } else {
+        rc = pass_rows(&f, to, into, target_count, pipe->columns, err);
+    }
     mysql_free_result(f.result); /* reads what is left */
 out:
     if (!f.source->is_lost) {

@@ -86,6 +86,7 @@ static enum dr_code next_row(struct pg_conn *c, char **row, int *bytes, struct d
 
 struct stream {
     struct pg_conn *source;
+    struct dr_str *lines;
     struct pg_conn *target[DR_SQLDB_PIPE_MAX];
     uint32_t target_count;
     uint32_t begun_count; /* targets that are in the middle of a COPY */
@@ -95,6 +96,10 @@ struct stream {
 
 static enum dr_code send_row(struct stream *s, const char *row, int bytes, struct dr_err *err)
 {
+    if (s->lines != NULL) {
+        dr_str_addn(s->lines, row, (size_t)bytes);
+        return s->lines->is_short ? dr_fail_nomem(err) : DR_OK;
+    }
     for (uint32_t i = 0; i < s->target_count; i++) {
         if (PQputCopyData(s->target[i]->pq, row, bytes) != 1) {
             return pg_fail_conn(s->target[i], err);
@@ -171,7 +176,7 @@ enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
                      uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                      struct dr_sqldb_piped *out, struct dr_err *err)
 {
-    struct stream s = {.source = source, .target_count = target_count};
+    struct stream s = {.source = source, .lines = pipe->lines, .target_count = target_count};
     struct dr_str text;
     const char *format = pipe->is_binary ? " (FORMAT binary)" : "";
     enum dr_code rc = DR_OK;

@@ -84,12 +84,11 @@ static enum dr_code take_bound(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
-enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *const *after,
-                           uint64_t rows_max, char **text_out, bool *found_out, struct dr_err *err)
+enum dr_code shard_narrow_range(struct sa_store *s, const struct sh_table *t, uint64_t rows_max,
+                                struct sh_range *range, struct dr_err *err)
 {
     struct dr_str sql;
-    struct bound b = {.t = t, .text = text_out};
-    enum dr_code rc = DR_OK;
+    struct bound b = {.t = t, .text = range->upto};
     assert(rows_max > 0);
     dr_str_init(&sql);
     /* Without an alias, "a"::text would be named "a", and ORDER BY would sort the text. */
@@ -99,10 +98,7 @@ enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *c
     }
     dr_str_addf(&sql, " FROM %s%s%s", s->is_pg ? "ONLY " : "", t->quoted,
                 s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
-    if (after != NULL) {
-        dr_str_add(&sql, " WHERE ");
-        rc = sh_add_bound(&sql, s, t, true, after, err);
-    }
+    enum dr_code rc = sh_add_range(&sql, s, t, range, err);
     dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
                 (unsigned long long)(rows_max - 1));
     if (rc == DR_OK && sql.is_short) {
@@ -111,7 +107,7 @@ enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *c
     if (rc == DR_OK) {
         rc = sh_rows(s->db, take_bound, &b, err, "%s", sql.data);
     }
-    *found_out = b.is_found;
+    range->has_upto = range->has_upto || b.is_found;
     dr_str_fini(&sql);
     return rc;
 }
@@ -217,7 +213,7 @@ uint64_t sh_plan_rows(struct sa_store *s, const struct dr_shard_id *id,
     return rows == 0 ? 1 : rows;
 }
 
-static void note_pace(struct sa_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms)
+void shard_note_pace(struct sa_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms)
 {
     if (piped->rows > 0) {
         s->pace.row_bytes = piped->bytes / piped->rows + 1;
@@ -237,8 +233,8 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
         *piped = (struct dr_sqldb_piped){0};
         rc = round == 0 ? DR_OK : sh_move_again(b->m, err);
         if (rc == DR_OK) {
-            rc = sh_find_bound(b->m->source, &b->m->table, b->at.has_after ? b->at.after : NULL,
-                               rows, b->at.upto, &b->at.has_upto, err);
+            b->at.has_upto = false;
+            rc = shard_narrow_range(b->m->source, &b->m->table, rows, &b->at, err);
         }
         if (rc == DR_OK) {
             rc = make_range(b, err);
@@ -290,7 +286,7 @@ enum dr_code sh_copy(void *source, void *const *target, uint32_t target_count,
         rc = sh_cursor_write(&m.table, b.at.upto, cursor, err);
     }
     if (rc == DR_OK) {
-        note_pace(s, &piped, dr_mono_now() - begun);
+        shard_note_pace(s, &piped, dr_mono_now() - begun);
         *rows_out = piped.rows;
         *bytes_out = piped.bytes;
         *is_end_out = is_end;

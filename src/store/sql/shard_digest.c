@@ -13,9 +13,8 @@
 
 enum { PIECE_ROWS = 500000, ARENA_BYTES = 16 * 1024 };
 
-struct sum {
-    uint64_t rows;
-    uint64_t hash;
+struct summing {
+    struct dr_shard_sum *sum;
     bool is_pg;
 };
 
@@ -40,14 +39,15 @@ uint64_t sh_hash_of(const struct dr_value *v)
 static enum dr_code take_sum(void *arg, const struct dr_value *v, uint32_t count,
                              struct dr_err *err)
 {
-    struct sum *s = arg;
+    const struct summing *x = arg;
+    struct dr_shard_sum *s = x->sum;
     (void)err;
     if (count != 2) {
         return DR_OK;
     }
     uint64_t hash = sh_hash_of(&v[1]);
     s->rows += (uint64_t)sa_int(&v[0]);
-    s->hash = s->is_pg ? s->hash + hash : s->hash ^ hash;
+    s->hash = x->is_pg ? s->hash + hash : s->hash ^ hash;
     return DR_OK;
 }
 
@@ -78,15 +78,16 @@ static void add_hashes(struct dr_str *to, const struct sa_store *s, const struct
                 t->quoted);
 }
 
-static enum dr_code sum_range(struct sa_store *s, const struct sh_table *t, bool is_hashed,
-                              const struct sh_range *range, struct sum *sum, struct dr_err *err)
+enum dr_code shard_sum_range(struct sa_store *s, const struct sh_table *t, bool is_hashed,
+                             const struct sh_range *range, struct dr_shard_sum *sum,
+                             struct dr_err *err)
 {
     struct dr_str sql;
     dr_str_init(&sql);
     add_hashes(&sql, s, t, is_hashed);
     enum dr_code rc = sh_add_range(&sql, s, t, range, err);
     if (rc == DR_OK) {
-        rc = sh_rows(s->db, take_sum, sum, err, "%s", sql.data);
+        rc = sh_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
     }
     dr_str_fini(&sql);
     return rc;
@@ -98,7 +99,7 @@ enum dr_code sh_digest(void *impl, const struct dr_shard_id *id, struct dr_shard
     struct sa_store *s = impl;
     struct sh_thing shard;
     struct sh_table t;
-    struct sum sum = {.is_pg = s->is_pg};
+    struct dr_shard_sum sum = {0};
     struct sh_range piece = {.has_upto = true};
     struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -109,10 +110,10 @@ enum dr_code sh_digest(void *impl, const struct dr_shard_id *id, struct dr_shard
         rc = sh_table_load(s, id->name, a, &t, err);
     }
     while (rc == DR_OK && piece.has_upto) {
-        rc = sh_find_bound(s, &t, piece.has_after ? piece.after : NULL, PIECE_ROWS, piece.upto,
-                           &piece.has_upto, err);
+        piece.has_upto = false;
+        rc = shard_narrow_range(s, &t, PIECE_ROWS, &piece, err);
         if (rc == DR_OK) {
-            rc = sum_range(s, &t, false, &piece, &sum, err);
+            rc = shard_sum_range(s, &t, false, &piece, &sum, err);
         }
         memcpy(piece.after, piece.upto, sizeof piece.after);
         piece.has_after = piece.has_upto;
@@ -137,7 +138,7 @@ struct side {
     struct dr_arena *arena;
     struct sh_thing shard;
     struct sh_table table;
-    struct sum sum;
+    struct dr_shard_sum sum;
     bool is_hashed; /* on all sides, or none: servers of different age hash differently */
     bool is_over;   /* more than rows_max */
     bool has_thread;
@@ -176,7 +177,6 @@ static enum dr_code count_range(struct side *x)
 
 static enum dr_code load_side(struct side *x)
 {
-    x->sum.is_pg = x->s->is_pg;
     x->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = x->arena == NULL ? dr_fail_nomem(&x->err) : DR_OK;
     if (rc == DR_OK) {
@@ -187,7 +187,7 @@ static enum dr_code load_side(struct side *x)
 
 static enum dr_code sum_side(struct side *x)
 {
-    return sum_range(x->s, &x->table, x->is_hashed, x->at, &x->sum, &x->err);
+    return shard_sum_range(x->s, &x->table, x->is_hashed, x->at, &x->sum, &x->err);
 }
 
 static void *target_main(void *arg)
@@ -268,8 +268,7 @@ static enum dr_code sum_next(struct comparing *c, const struct dr_budget *budget
         rc = sh_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err);
     }
     if (rc == DR_OK) {
-        rc = sh_find_bound(x->s, &x->table, at->has_after ? at->after : NULL, rows_max, at->upto,
-                           &at->has_upto, &x->err);
+        rc = shard_narrow_range(x->s, &x->table, rows_max, at, &x->err);
     }
     for (uint32_t i = 0; i < c->target_count; i++) {
         c->target[i].rows_max = rows_max;

@@ -8,32 +8,19 @@
 
 enum { ROUNDS_MAX = 40, LEFT_EXACT_MAX = 100000, ENTRIES_MAX = 50000 };
 
-struct taking {
-    struct sh_move *m;
-    const char *log;
-    uint64_t entries;
-    bool is_truncated;
-    struct dr_str ids; /* MariaDB */
-    uint64_t bytes_max;
-    struct dr_sqldb_piped piped;
-};
-
 /* ---- what differs: how entries are taken ---- */
 
 /* PostgreSQL moves the entries to a temporary table, in a transaction that commits after the
  * targets. Entries have no ids, because a sequence would change the writers' lastval(). */
-static enum dr_code take_postgres(struct taking *x, uint64_t entries_max, struct dr_err *err)
+static enum dr_code take_postgres(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
     struct dr_sqldb *db = x->m->source->db;
     const char *name = x->m->id->name;
     int64_t truncates = 0;
-    enum dr_code rc = dr_sqldb_begin(db, err);
-    if (rc == DR_OK) {
-        rc = sh_exec(db, NULL, err,
-                     "CREATE TEMPORARY TABLE \"" SH_TAKEN "%s\" ON COMMIT DROP AS SELECT "
-                     "drover_kind, %s FROM %s LIMIT 0",
-                     name, x->m->table.keys, x->log);
-    }
+    enum dr_code rc = sh_exec(db, NULL, err,
+                              "CREATE TEMPORARY TABLE \"" SH_TAKEN "%s\" ON COMMIT DROP AS SELECT "
+                              "drover_kind, %s FROM %s LIMIT 0",
+                              name, x->m->table.keys, x->log);
     if (rc == DR_OK) {
         rc = sh_exec(db, &x->entries, err,
                      "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
@@ -55,7 +42,7 @@ static enum dr_code take_postgres(struct taking *x, uint64_t entries_max, struct
 
 static enum dr_code take_id(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
-    struct taking *x = arg;
+    struct shard_entries *x = arg;
     if (count != 1) {
         return DR_OK;
     }
@@ -69,7 +56,7 @@ static enum dr_code take_id(void *arg, const struct dr_value *v, uint32_t count,
     return x->ids.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code take_mariadb(struct taking *x, uint64_t entries_max, struct dr_err *err)
+static enum dr_code take_mariadb(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
     dr_str_clear(&x->ids);
     x->entries = 0;
@@ -78,9 +65,35 @@ static enum dr_code take_mariadb(struct taking *x, uint64_t entries_max, struct 
                    (unsigned long long)entries_max);
 }
 
+enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
+{
+    return x->m->source->is_pg ? take_postgres(x, entries_max, err)
+                               : take_mariadb(x, entries_max, err);
+}
+
+enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *err)
+{
+    if (x->m->source->is_pg || x->entries == 0) {
+        return DR_OK;
+    }
+    return sh_exec(x->m->source->db, NULL, err,
+                   "DELETE l FROM %s AS l FORCE INDEX (PRIMARY) WHERE l.drover_id IN (%s)", x->log,
+                   dr_str_text(&x->ids));
+}
+
+enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err)
+{
+    int64_t left = 0;
+    enum dr_code rc =
+        sh_number(x->m->source->db, &left, err,
+                  "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log, LEFT_EXACT_MAX);
+    *out = (uint64_t)left;
+    return rc;
+}
+
 /* Appends "(distinct keys) k". Aliases keep these columns apart from the table's, where an equal
  * key may be spelled differently. */
-static void add_taken_keys(struct dr_str *to, const struct taking *x, bool is_renamed)
+void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bool is_renamed)
 {
     const struct sh_table *t = &x->m->table;
     dr_str_add(to, "(SELECT DISTINCT ");
@@ -96,6 +109,17 @@ static void add_taken_keys(struct dr_str *to, const struct taking *x, bool is_re
     } else {
         dr_str_addf(to, " FROM %s FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)) k", x->log,
                     dr_str_text(&x->ids));
+    }
+}
+
+void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
+{
+    const struct sh_move *m = x->m;
+    shard_entries_add_keys(to, x, true);
+    dr_str_addf(to, " %s %s%s ON ", m->source->is_pg ? "JOIN ONLY" : "STRAIGHT_JOIN",
+                m->table.quoted, m->source->is_pg ? " AS t" : " AS t FORCE INDEX (PRIMARY)");
+    for (uint32_t i = 0; i < m->table.key_count; i++) {
+        dr_str_addf(to, "%st.%s = k.drover_k%u", i > 0 ? " AND " : "", m->table.key[i]->quoted, i);
     }
 }
 
@@ -122,7 +146,7 @@ static enum dr_code make_keys_table(struct sh_move *m, struct sa_store *to, stru
     return rc;
 }
 
-static enum dr_code send_keys(struct taking *x, struct dr_err *err)
+static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 {
     struct sh_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
@@ -140,7 +164,7 @@ static enum dr_code send_keys(struct taking *x, struct dr_err *err)
         dr_str_addf(&select, "%s%s", i > 0 ? ", " : "", m->table.key[i]->select);
     }
     dr_str_add(&select, " FROM ");
-    add_taken_keys(&select, x, false);
+    shard_entries_add_keys(&select, x, false);
     if (rc == DR_OK && select.is_short) {
         rc = dr_fail_nomem(err);
     }
@@ -153,7 +177,7 @@ static enum dr_code send_keys(struct taking *x, struct dr_err *err)
 
 /* Deletes the target's rows with these keys. MariaDB is forced to use the index, because a scan
  * would wait for unrelated locks. */
-static enum dr_code clear_target(struct taking *x, struct sa_store *to, struct dr_err *err)
+static enum dr_code clear_target(struct shard_entries *x, struct sa_store *to, struct dr_err *err)
 {
     struct sh_move *m = x->m;
     struct dr_str join;
@@ -181,7 +205,7 @@ static enum dr_code clear_target(struct taking *x, struct sa_store *to, struct d
     return rc;
 }
 
-static enum dr_code send_rows(struct taking *x, struct dr_err *err)
+static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 {
     struct sh_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
@@ -195,13 +219,7 @@ static enum dr_code send_rows(struct taking *x, struct dr_err *err)
     }
     dr_str_init(&select);
     dr_str_addf(&select, "SELECT %s FROM ", m->table.select);
-    add_taken_keys(&select, x, true);
-    dr_str_addf(&select, " %s %s%s ON ", m->source->is_pg ? "JOIN ONLY" : "STRAIGHT_JOIN",
-                m->table.quoted, m->source->is_pg ? " AS t" : " AS t FORCE INDEX (PRIMARY)");
-    for (uint32_t i = 0; i < m->table.key_count; i++) {
-        dr_str_addf(&select, "%st.%s = k.drover_k%u", i > 0 ? " AND " : "", m->table.key[i]->quoted,
-                    i);
-    }
+    shard_entries_add_rows(&select, x);
     if (rc == DR_OK && select.is_short) {
         rc = dr_fail_nomem(err);
     }
@@ -218,11 +236,13 @@ static enum dr_code send_rows(struct taking *x, struct dr_err *err)
 
 /* ---- one round ---- */
 
-static enum dr_code take_and_send(struct taking *x, uint64_t entries_max, struct dr_err *err)
+static enum dr_code take_and_send(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
     x->piped = (struct dr_sqldb_piped){0};
-    enum dr_code rc = x->m->source->is_pg ? take_postgres(x, entries_max, err)
-                                          : take_mariadb(x, entries_max, err);
+    enum dr_code rc = x->m->source->is_pg ? dr_sqldb_begin(x->m->source->db, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = shard_entries_take(x, entries_max, err);
+    }
     if (rc != DR_OK || x->entries == 0 || x->m->target_count == 0) {
         return rc;
     }
@@ -231,7 +251,7 @@ static enum dr_code take_and_send(struct taking *x, uint64_t entries_max, struct
 }
 
 /* Commits. Sequences are advanced before that, and MariaDB's counters afterwards. */
-static enum dr_code finish(struct taking *x, bool is_drained, struct dr_err *err)
+static enum dr_code finish(struct shard_entries *x, bool is_drained, struct dr_err *err)
 {
     struct sh_move *m = x->m;
     struct dr_sqldb *db = m->source->db;
@@ -244,15 +264,13 @@ static enum dr_code finish(struct taking *x, bool is_drained, struct dr_err *err
         return rc == DR_OK ? dr_sqldb_commit(db, err) : rc;
     }
     rc = sh_move_commit(m, err);
-    if (rc == DR_OK && x->entries > 0) {
-        rc = sh_exec(db, NULL, err,
-                     "DELETE l FROM %s AS l FORCE INDEX (PRIMARY) WHERE l.drover_id IN (%s)",
-                     x->log, dr_str_text(&x->ids));
+    if (rc == DR_OK) {
+        rc = shard_entries_forget(x, err);
     }
     return rc == DR_OK && is_drained ? sh_sync_numbers(m, err) : rc;
 }
 
-static enum dr_code follow_batch(struct taking *x, const struct dr_budget *budget,
+static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget *budget,
                                  struct dr_err *err)
 {
     uint64_t entries_max = budget->items_max < ENTRIES_MAX ? budget->items_max : ENTRIES_MAX;
@@ -278,8 +296,7 @@ enum dr_code sh_follow(void *source, void *const *target, uint32_t target_count,
     struct sa_store *s = source;
     struct sh_move m;
     struct sh_thing log;
-    struct taking x = {.m = &m};
-    int64_t left = 0;
+    struct shard_entries x = {.m = &m};
     dr_str_init(&x.ids);
     enum dr_code rc = sh_move_begin(&m, source, target, target_count, id, false, err);
     if (rc == DR_OK) {
@@ -290,12 +307,10 @@ enum dr_code sh_follow(void *source, void *const *target, uint32_t target_count,
         rc = follow_batch(&x, budget, err);
     }
     if (rc == DR_OK) {
-        rc = sh_number(s->db, &left, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
-                       x.log, LEFT_EXACT_MAX);
+        rc = shard_entries_left(&x, left_out, err);
     }
     if (rc == DR_OK) {
         *applied_out = x.entries;
-        *left_out = (uint64_t)left;
     }
     dr_str_fini(&x.ids);
     sh_move_end(&m);

@@ -12,6 +12,9 @@ struct taker {
     struct dr_shard_rows *rows;
     uint32_t key_count;
     struct dr_str key;
+};
+
+struct sides {
     const struct sh_look_at *node; /* the source, then the targets */
     uint32_t node_count;
     const struct dr_shard_id *id;
@@ -49,53 +52,31 @@ static void add_key_texts(struct dr_str *to, const struct sh_table *t)
     }
 }
 
-static enum dr_code take_all(struct sa_store *s, struct dr_str *sql, struct taker *x,
-                             struct dr_err *err)
+enum dr_code shard_list_range(struct sa_store *s, const struct sh_table *t, const char *log,
+                              const struct sh_range *range, uint64_t rows_max,
+                              struct dr_shard_rows *out, struct dr_err *err)
 {
-    return sql->is_short ? dr_fail_nomem(err)
-                         : sh_rows(s->db, take_row, x, err, "%s", dr_str_text(sql));
-}
-
-static enum dr_code read_rows(struct sa_store *s, const struct sh_table *t,
-                              const struct sh_range *r, struct taker *x, struct dr_err *err)
-{
-    struct dr_str sql;
-    dr_str_init(&sql);
-    dr_str_add(&sql, "SELECT ");
+    struct taker x = {.rows = out, .key_count = t->key_count};
+    struct dr_str sql = {0};
+    dr_str_add(&sql, log == NULL ? "SELECT " : "SELECT DISTINCT ");
     add_key_texts(&sql, t);
-    sh_add_row_hash(&sql, s, t);
-    dr_str_addf(&sql, s->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)", t->quoted);
-    enum dr_code rc = sh_add_range(&sql, s, t, r, err);
-    dr_str_addf(&sql, " LIMIT %d", DR_SHARD_ROWS_MAX + 1);
-    if (rc == DR_OK) {
-        rc = take_all(s, &sql, x, err);
+    if (log == NULL) {
+        sh_add_row_hash(&sql, s, t);
+        dr_str_addf(&sql, s->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)",
+                    t->quoted);
+    } else {
+        dr_str_addf(&sql, "0 FROM %s", log);
     }
-    dr_str_fini(&sql);
-    return rc;
-}
-
-static enum dr_code read_log(struct sa_store *s, const struct dr_shard_id *id,
-                             const struct sh_table *t, const struct sh_range *r, struct taker *x,
-                             struct dr_err *err)
-{
-    struct dr_str sql;
-    struct sh_thing log;
-    enum dr_code rc = sh_look(s, id, SH_LOGGED, false, t->arena, &log, err);
-    if (rc != DR_OK || !log.exists || !log.is_ours) {
-        return rc;
-    }
-    dr_str_init(&sql);
-    dr_str_add(&sql, "SELECT DISTINCT ");
-    add_key_texts(&sql, t);
-    dr_str_addf(&sql, "0 FROM %s", log.quoted);
-    rc = sh_add_range(&sql, s, t, r, err);
-    if (s->is_pg && (r->has_after || r->has_upto)) {
+    enum dr_code rc = sh_add_range(&sql, s, t, range, err);
+    if (log != NULL && s->is_pg && (range->has_after || range->has_upto)) {
         dr_str_add(&sql, " OR drover_kind = 't'");
     }
-    dr_str_addf(&sql, " LIMIT %d", LOG_ENTRIES_MAX);
     if (rc == DR_OK) {
-        rc = take_all(s, &sql, x, err);
+        rc = sql.is_short
+                 ? dr_fail_nomem(err)
+                 : sh_rows(s->db, take_row, &x, err, "%s LIMIT %" PRIu64, sql.data, rows_max);
     }
+    dr_str_fini(&x.key);
     dr_str_fini(&sql);
     return rc;
 }
@@ -103,21 +84,23 @@ static enum dr_code read_log(struct sa_store *s, const struct dr_shard_id *id,
 static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,
                               struct dr_err *err)
 {
-    struct taker *x = arg;
-    x->rows = out;
-    return side < x->node_count ? read_rows(x->node[side].s, x->node[side].t, x->range, x, err)
-                                : read_log(x->node[0].s, x->id, x->node[0].t, x->range, x, err);
+    const struct sides *x = arg;
+    const struct sh_look_at *n = &x->node[side < x->node_count ? side : 0];
+    struct sh_thing log;
+    if (side < x->node_count) {
+        return shard_list_range(n->s, n->t, NULL, x->range, DR_SHARD_ROWS_MAX + 1, out, err);
+    }
+    enum dr_code rc = sh_look(n->s, x->id, SH_LOGGED, false, n->t->arena, &log, err);
+    return rc == DR_OK && log.exists && log.is_ours
+               ? shard_list_range(n->s, n->t, log.quoted, x->range, LOG_ENTRIES_MAX, out, err)
+               : rc;
 }
 
 enum dr_code sh_is_logged(const struct sh_look_at *node, uint32_t count,
                           const struct dr_shard_id *id, const struct sh_range *range, bool *out,
                           struct dr_err *err)
 {
-    const struct sh_table *t = node[0].t;
-    struct taker x = {
-        .key_count = t->key_count, .node = node, .node_count = count, .id = id, .range = range};
-    dr_str_init(&x.key);
-    enum dr_code rc = dr_shard_rows_are_late(read_side, &x, count - 1, t->arena, out, err);
-    dr_str_fini(&x.key);
-    return rc;
+    struct sides x = {.node = node, .node_count = count, .id = id, .range = range};
+    return dr_shard_rows_are_late(read_side, &x, count - 1, DR_SHARD_ROWS_MAX, node[0].t->arena,
+                                  out, err);
 }

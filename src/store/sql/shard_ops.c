@@ -287,6 +287,15 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
     return rc;
 }
 
+static enum dr_code drop_log(struct sa_store *s, const struct dr_shard_id *id,
+                             const struct sh_thing *log, struct dr_err *err)
+{
+    enum dr_code rc =
+        s->is_pg ? DR_OK
+                 : sh_exec(s->db, NULL, err, "DROP TABLE IF EXISTS \"" SH_ROUTER "%s\"", id->name);
+    return rc == DR_OK ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted) : rc;
+}
+
 /* Triggers first: a writer whose trigger finds no log would fail. */
 static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id,
                                 struct dr_arena *a, struct dr_err *err)
@@ -315,7 +324,7 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
         }
     }
     if (rc == DR_OK && log.exists) {
-        rc = sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted);
+        rc = drop_log(s, id, &log, err);
     }
     return rc == DR_OK ? sh_record_drop(s, id, SH_LOGGED, err) : rc;
 }
@@ -466,7 +475,7 @@ static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id
     }
     rc = t.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
     if (rc == DR_OK && log.exists) {
-        rc = sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted);
+        rc = drop_log(s, id, &log, err);
     }
     if (rc == DR_OK && s->is_pg) {
         rc = sh_functions_drop(s, id, err);
@@ -581,6 +590,7 @@ out:
         .ensure = sh_ensure, .drop = sh_drop, .capture = sh_capture, .fence = sh_fence,            \
         .hold = sh_hold, .copy = sh_copy, .follow = sh_follow, .digest = sh_digest,                \
         .compare = sh_compare, .facts = sh_facts, .records = sh_records, .sql = sh_sql,            \
+        .arm_fence = shard_arm_fence, .layout = &shard_layout_ops,                                 \
     }
 
 const struct dr_shard_ops sh_ops_mariadb = OPS;

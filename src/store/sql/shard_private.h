@@ -3,7 +3,7 @@
 #ifndef DR_STORE_SQL_SHARD_PRIVATE_H
 #define DR_STORE_SQL_SHARD_PRIVATE_H
 
-#include "store/shard.h"
+#include "store/shard_layout.h"
 #include "store/sql/sql_private.h"
 
 /* Names of what belongs to a shard: with DR_SHARD_NAME_BYTES_MAX they fit both servers. */
@@ -11,9 +11,10 @@
 #define SH_FENCES "drover_fences"
 #define SH_LOG "drover_log_"
 #define SH_HELD "drover_held_"
-#define SH_KEYS "drover_keys_"   /* temporary */
-#define SH_ROWS "drover_rows_"   /* temporary */
-#define SH_TAKEN "drover_taken_" /* temporary */
+#define SH_ROUTER "drover_route_" /* shard_route.c; it goes with the log */
+#define SH_KEYS "drover_keys_"    /* temporary */
+#define SH_ROWS "drover_rows_"    /* temporary */
+#define SH_TAKEN "drover_taken_"  /* temporary */
 #define SH_STAMP DR_SHARD_STAMP
 #define SH_REFUSAL "drover: shard moved, ask the catalog"
 
@@ -125,6 +126,9 @@ void sh_add_join(struct dr_str *to, const struct sh_table *t, const char *left, 
 void sh_add_definitions(struct dr_str *to, const struct sh_table *t);
 /* "prefix"."a", "prefix"."b" */
 void sh_add_keys(struct dr_str *to, const struct sh_table *t, const char *prefix);
+/* The value of a key's column from its key_text, which is checked. */
+enum dr_code shard_add_literal(struct dr_str *to, const struct sa_store *s,
+                               const struct sh_column *c, const char *text, struct dr_err *err);
 /* "(keys) > (texts)" or "<= "; texts are checked. */
 enum dr_code sh_add_bound(struct dr_str *to, const struct sa_store *s, const struct sh_table *t,
                           bool is_above, char *const *text, struct dr_err *err);
@@ -158,6 +162,7 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
                                      struct dr_err *err);
 enum dr_code sh_fence_mariadb(struct sa_store *s, const struct dr_shard_id *id, bool is_on,
                               uint32_t wait_ms, struct dr_err *err);
+enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr_err *err);
 /* MariaDB: whether the fence's triggers are there but let writers through. */
 enum dr_code sh_fence_is_lifted(struct sa_store *s, const char *table, bool *out,
                                 struct dr_err *err);
@@ -194,7 +199,27 @@ enum dr_code sh_stage_make(struct sh_move *m, struct sa_store *to, struct dr_err
 enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_keys,
                             struct dr_err *err);
 
+/* ---- shard_follow.c: the entries of a log that are being applied ---- */
+struct shard_entries {
+    struct sh_move *m;
+    const char *log;
+    uint64_t entries;
+    bool is_truncated;
+    struct dr_str ids; /* MariaDB */
+    uint64_t bytes_max;
+    struct dr_sqldb_piped piped;
+};
+/* PostgreSQL: inside a transaction of the source, whose commit forgets the entries. */
+enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err);
+/* What follows FROM in a query for their keys, and in one for the rows that have these keys. */
+void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bool is_renamed);
+void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x);
+/* MariaDB: after the targets have committed. */
+enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *err);
+enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err);
+
 /* ---- the operations ---- */
+extern const struct dr_shard_layout_ops shard_layout_ops;
 /* Two tables with the same functions: stores are of one kind when they share the table. */
 extern const struct dr_shard_ops sh_ops_mariadb, sh_ops_postgres;
 enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
@@ -230,6 +255,18 @@ enum dr_code sh_is_logged(const struct sh_look_at *node, uint32_t count,
                           const struct dr_shard_id *id, const struct sh_range *range, bool *out,
                           struct dr_err *err);
 
+/* The members of shard_layout_ops. */
+enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
+enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err);
+/* What they share with the comparison of a move. */
+enum dr_code shard_sum_range(struct sa_store *s, const struct sh_table *t, bool is_hashed,
+                             const struct sh_range *range, struct dr_shard_sum *sum,
+                             struct dr_err *err);
+/* `log`: the quoted name of the log to list instead of the table, or NULL. */
+enum dr_code shard_list_range(struct sa_store *s, const struct sh_table *t, const char *log,
+                              const struct sh_range *range, uint64_t rows_max,
+                              struct dr_shard_rows *out, struct dr_err *err);
+
 enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
                       struct dr_err *err);
 /* Text of the cursor's keys, and back. *found_out false: the start. */
@@ -240,9 +277,9 @@ enum dr_code sh_cursor_write(const struct sh_table *t, char *const *text, struct
 /* How many rows a batch should have: within the budget, by the pace of the batches before. */
 uint64_t sh_plan_rows(struct sa_store *s, const struct dr_shard_id *id,
                       const struct dr_budget *budget);
-/* The key of the rows_max-th row behind `after` (NULL: of all); *found_out false: there are fewer.
- */
-enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *const *after,
-                           uint64_t rows_max, char **text_out, bool *found_out, struct dr_err *err);
+void shard_note_pace(struct sa_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms);
+/* Ends the range at its rows_max-th row, if it has so many. */
+enum dr_code shard_narrow_range(struct sa_store *s, const struct sh_table *t, uint64_t rows_max,
+                                struct sh_range *range, struct dr_err *err);
 
 #endif

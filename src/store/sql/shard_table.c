@@ -119,8 +119,8 @@ void sh_add_keys(struct dr_str *to, const struct sh_table *t, const char *prefix
 }
 
 /* A cursor's text goes into a statement, so it is validated or escaped first. */
-static enum dr_code add_key_literal(struct dr_str *to, const struct sa_store *s,
-                                    const struct sh_column *c, const char *text, struct dr_err *err)
+enum dr_code shard_add_literal(struct dr_str *to, const struct sa_store *s,
+                               const struct sh_column *c, const char *text, struct dr_err *err)
 {
     static const char *const allowed[] = {
         [SH_PLAIN] = "0123456789+-.eE", [SH_HEX] = "0123456789ABCDEF"};
@@ -155,12 +155,12 @@ static enum dr_code add_nested(struct dr_str *to, const struct sa_store *s,
         dr_str_addf(to, "%s(", i > 0 ? " OR " : "");
         for (uint32_t k = 0; rc == DR_OK && k < i; k++) {
             dr_str_addf(to, "%s = ", t->key[k]->quoted);
-            rc = add_key_literal(to, s, t->key[k], text[k], err);
+            rc = shard_add_literal(to, s, t->key[k], text[k], err);
             dr_str_add(to, " AND ");
         }
         dr_str_addf(to, "%s %s ", t->key[i]->quoted, is_above ? ">" : is_last ? "<=" : "<");
         if (rc == DR_OK) {
-            rc = add_key_literal(to, s, t->key[i], text[i], err);
+            rc = shard_add_literal(to, s, t->key[i], text[i], err);
         }
         dr_str_addc(to, ')');
     }
@@ -178,7 +178,7 @@ enum dr_code sh_add_bound(struct dr_str *to, const struct sa_store *s, const str
     dr_str_addf(to, "(%s) %s (", t->keys, is_above ? ">" : "<=");
     for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
         dr_str_add(to, i > 0 ? ", " : "");
-        rc = add_key_literal(to, s, t->key[i], text[i], err);
+        rc = shard_add_literal(to, s, t->key[i], text[i], err);
     }
     dr_str_addc(to, ')');
     return rc;

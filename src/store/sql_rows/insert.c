@@ -121,7 +121,7 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
         dr_str_addf(&sql, "LOAD DATA LOCAL INFILE 'drover' INTO TABLE %s CHARACTER SET binary (%s)",
                     t->table->quoted, t->names);
     }
-    const struct dr_sqldb_input input = {add_lines, &items};
+    const struct dr_sqldb_input input = {.add_next = add_lines, .arg = &items};
     r->refusal.kind = DR_REFUSAL_NONE;
     if (sql_rows_have(r, !sql.is_short) && sql_rows_ok(r)) {
         r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &input, &affected, &r->err);

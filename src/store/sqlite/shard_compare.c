@@ -267,7 +267,7 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
     return rc;
 }
 
-static struct dr_str print_key(const void *data, size_t bytes)
+struct dr_str sqlite_print_key(const void *data, size_t bytes)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
     uint32_t count = 0;
@@ -431,13 +431,14 @@ enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_coun
         rc = compare_target(&c, target[i], &is_same, err);
     }
     if (rc == DR_OK && !is_same && c.rows <= DR_SHARD_ROWS_MAX) {
-        rc = dr_shard_rows_are_late(read_side, &c, target_count, c.from.a, &is_logged, err);
+        rc = dr_shard_rows_are_late(read_side, &c, target_count, DR_SHARD_ROWS_MAX, c.from.a,
+                                    &is_logged, err);
     }
     if (rc == DR_OK) {
         *out = (struct dr_shard_compared){
             .rows = c.rows, .is_different = !is_same, .is_logged = is_logged, .is_end = c.is_end};
-        struct dr_str after = print_key(cursor->data, cursor->len);
-        struct dr_str upto = print_key(c.last.data, c.is_end ? 0 : c.last.len);
+        struct dr_str after = sqlite_print_key(cursor->data, cursor->len);
+        struct dr_str upto = sqlite_print_key(c.last.data, c.is_end ? 0 : c.last.len);
         dr_shard_name_range(&after, &upto, out);
         if ((is_same || is_logged) && c.last.len > 0) {
             memcpy(cursor->data, c.last.data, c.last.len);

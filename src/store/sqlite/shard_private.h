@@ -10,7 +10,7 @@
 #ifndef DR_STORE_SQLITE_SHARD_PRIVATE_H
 #define DR_STORE_SQLITE_SHARD_PRIVATE_H
 
-#include "store/shard.h"
+#include "store/shard_layout.h"
 #include "store/sqlite/sqlite_private.h"
 
 #define SQS_LOG "drover_log_"
@@ -102,7 +102,21 @@ enum dr_code sqs_read_values(struct sq_node *n, sqlite3_stmt *st, int first, uin
 /* DR_REFUSED: a key that has NULL in it. */
 enum dr_code sqs_check_key(const struct sq_node *n, const struct dr_shard_id *id,
                            const struct dr_value *key, uint32_t count, struct dr_err *err);
+/* ---- shard_span.c, shard_spread.c ---- */
+extern const struct dr_shard_layout_ops sqlite_layout_ops;
+/* Prepares "SELECT fields FROM table" for the keys in the span, in their order, followed by `tail`.
+ * Give it back with sq_done(). */
+enum dr_code sqlite_span_select(struct sq_node *n, const struct sqs_shape *shape,
+                                const struct dr_shard_span *span, const char *fields,
+                                const char *tail, sqlite3_stmt **out, struct dr_err *err);
+/* Lowers span->upto to the key of the rows_max-th row, if there are so many. */
+enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqs_shape *shape,
+                                struct dr_shard_span *span, uint64_t rows_max, struct dr_err *err);
+enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
+enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err);
 /* ---- shard_compare.c ---- */
+/* An encoded key for people; release it. */
+struct dr_str sqlite_print_key(const void *data, size_t bytes);
 enum dr_code sqs_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
                         struct dr_err *err);
 enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_count,

@@ -187,6 +187,7 @@ static const struct dr_shard_ops shard_ops = {
     .facts = sqs_facts,
     .records = sqs_records,
     .sql = sqs_sql,
+    .layout = &sqlite_layout_ops,
 };
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)

@@ -405,8 +405,10 @@ static enum dr_code apply_begin(struct dr_apply *a)
     if (t == NULL) {
         return DR_OK;
     }
-    if (strcmp(what, "rebalance") != 0 && strcmp(what, "exec") != 0) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.what: expected \"rebalance\" or \"exec\"");
+    if (strcmp(what, "rebalance") != 0 && strcmp(what, "exec") != 0 &&
+        strcmp(what, "reshard") != 0) {
+        return dr_apply_refuse(a, DR_INPUT,
+                               "entry.what: expected \"rebalance\", \"reshard\" or \"exec\"");
     }
     if (t->info.state != DR_TABLE_READY) {
         return t->info.state == DR_TABLE_CHANGING && is_same_change(&t->info, add, remove)
@@ -427,9 +429,8 @@ static enum dr_code apply_begin(struct dr_apply *a)
     return rc == DR_OK ? ta_finish(a, &d) : rc;
 }
 
-/* Names -> numbers; false: refused. */
-static bool read_holders(struct dr_apply *a, const struct dr_table_info *info, const char *field,
-                         const json_t *names, uint32_t *holder)
+bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
+                              const char *field, const json_t *names, uint32_t *holder)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
@@ -475,8 +476,8 @@ static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *
     if (*from_out == NULL || *to_out == NULL) {
         return dr_fail_nomem(a->err);
     }
-    if (read_holders(a, info, "from", from, *from_out)) {
-        (void)read_holders(a, info, "to", to, *to_out);
+    if (table_apply_read_holders(a, info, "from", from, *from_out)) {
+        (void)table_apply_read_holders(a, info, "to", to, *to_out);
     }
     return DR_OK;
 }
@@ -663,6 +664,7 @@ static const struct dr_apply_named operations[] = {
     {"table_drop", apply_drop},
     {"table_end", apply_end},
     {"table_hold", ta_apply_hold},
+    {"table_layout", table_apply_layout},
     {"table_ready", apply_ready},
     {"table_release", apply_release},
     {"table_remove", apply_remove},

@@ -18,6 +18,12 @@ bool ta_is_owner(const struct dr_table_info *info, const struct ta_head *h);
 const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h);
 enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d);
 uint32_t ta_find_node(const struct dr_table_info *info, const char *name);
+/* Converts the names of nodes to their numbers. False: refused. */
+bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
+                              const char *field, const json_t *names, uint32_t *holder);
+
+/* apply_layout.c */
+enum dr_code table_apply_layout(struct dr_apply *a);
 
 /* apply_admin.c */
 enum dr_code ta_apply_down(struct dr_apply *a);

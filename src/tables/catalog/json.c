@@ -74,10 +74,12 @@ static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
 static json_t *show_shards(const struct dr_table_info *t)
 {
     json_t *list = json_array();
+    char stem[DR_TABLE_STEM_BYTES];
+    dr_table_stem(t->name, t->generation, stem);
     for (uint32_t i = 0; list != NULL && i < t->shard_count; i++) {
-        char name[DR_TABLE_NAME_BYTES_MAX + 16];
+        char name[sizeof stem + 16];
         json_t *holders = json_array();
-        (void)snprintf(name, sizeof name, "%s_s%u", t->name, i);
+        (void)snprintf(name, sizeof name, "%s_s%u", stem, i);
         for (uint32_t k = 0; holders != NULL && k < t->shard[i].holder_count; k++) {
             dr_json_push(&holders, json_string(t->node[t->shard[i].holder[k]].name));
         }
@@ -146,6 +148,9 @@ static void encode_table(struct dr_str *s, const struct dr_table *table)
         DR_TABLE_ROUTING, "rf", (json_int_t)t->rf, "shards", encode_shards(t), "state",
         dr_table_state_name(t->state), "uuid", t->uuid, "version", (json_int_t)t->version, "what",
         t->what);
+    if (t->generation > 0) { /* version 0.2 refuses the field, and would misname the shards */
+        dr_json_put(&j, "generation", json_integer(t->generation));
+    }
     dr_snapshot_add(s, j);
 }
 
@@ -219,12 +224,14 @@ static enum dr_code decode_head(struct dr_table_draft *d, const json_t *object,
     const char *state = "";
     const char *uuid = "";
     uint64_t rf = 0;
+    uint64_t generation = 0;
     dr_jr_init(&j, object, "table", err);
     (void)dr_jr_u64(&j, "changed_at", true, 0, (uint64_t)INT64_MAX, &d->info.changed_at_index);
     (void)dr_jr_string(&j, "columns", true, &d->info.columns);
     (void)dr_jr_string(&j, "creator", true, &d->creator);
     (void)dr_jr_string(&j, "engine", true, &d->info.engine);
     (void)dr_jr_string(&j, "extra", true, &d->info.extra);
+    (void)dr_jr_u64(&j, "generation", false, 1, DR_TABLE_GENERATION_MAX, &generation);
     (void)dr_jr_string(&j, "name", true, &d->info.name);
     (void)dr_jr_array(&j, "nodes", true, DR_TABLE_NODES_MAX, nodes);
     (void)dr_jr_string(&j, "operation", true, &d->info.operation);
@@ -246,6 +253,7 @@ static enum dr_code decode_head(struct dr_table_draft *d, const json_t *object,
     }
     dr_copy_text(d->info.uuid, sizeof d->info.uuid, uuid);
     d->info.rf = (uint32_t)rf;
+    d->info.generation = (uint32_t)generation;
     d->info.shard_count = (uint32_t)json_array_size(*shards);
     return check_options(d->options, err);
 }

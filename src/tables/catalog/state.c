@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Immutable tables, sets of them, and drafts with the rules that every table must satisfy. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,6 +44,13 @@ bool dr_table_has_front(const struct dr_table_info *t)
         }
     }
     return false;
+}
+
+void dr_table_stem(const char *table, uint32_t generation, char out[DR_TABLE_STEM_BYTES])
+{
+    const char suffix[] = {'_', 'g', (char)('0' + generation), '\0'};
+    (void)snprintf(out, DR_TABLE_STEM_BYTES, "%.*s%s", DR_TABLE_NAME_BYTES_MAX, table,
+                   generation == 0 ? "" : suffix);
 }
 
 /* --- counting --- */
@@ -355,7 +363,8 @@ static enum dr_code check_state(const struct dr_table_draft *d, struct dr_err *e
     bool is_held = d->info.state != DR_TABLE_READY;
     bool is_good =
         (strcmp(d->info.what, whats[d->info.state]) == 0 ||
-         (d->info.state == DR_TABLE_CHANGING && strcmp(d->info.what, "exec") == 0)) &&
+         (d->info.state == DR_TABLE_CHANGING &&
+          (strcmp(d->info.what, "exec") == 0 || strcmp(d->info.what, "reshard") == 0))) &&
         (is_held ? dr_uuid_text_is_good(d->info.operation) : d->info.operation[0] == '\0');
     for (uint32_t i = 0; is_good && i < d->info.node_count; i++) {
         const struct dr_table_node *n = &d->node[i];

@@ -27,7 +27,9 @@
  *  table_down    {"node"}, in any state and by any operation; table_up {"node"}, when ready
  *  table_failover {"node","url"}, in any state and by any operation
  *  table_hold    {"from","until"}: compare-and-set of the end of the operation's hold (record.h)
- * A node may have "front":true, and "what" may be "exec".
+ *  table_layout  {"from","to","rf","holders":[[names] per shard]}: compare-and-set of all shards;
+ *                "from" and "to" are stems (below), and equal ones change nothing
+ * A node may have "front":true, and "what" may be "exec" or "reshard".
  *
  * Any thread. */
 #ifndef DR_TABLES_CATALOG_TABLE_H
@@ -39,7 +41,9 @@ enum {
     DR_TABLES_MAX = 10000,
     DR_TABLE_SHARDS_MAX = 3000,
     DR_TABLE_NODES_MAX = 256,
-    DR_TABLE_NAME_BYTES_MAX = 40,  /* the shard's name adds "_s2999" */
+    DR_TABLE_NAME_BYTES_MAX = 40, /* the shard's name adds "_s2999" */
+    DR_TABLE_GENERATION_MAX = 9,
+    DR_TABLE_STEM_BYTES = DR_TABLE_NAME_BYTES_MAX + sizeof "_g9",
     DR_TABLE_NODE_BYTES_MAX = 120, /* of a node's name */
     DR_TABLE_COLUMNS_BYTES_MAX = 64 * 1024,
 };
@@ -78,7 +82,11 @@ struct dr_table_info {
     uint32_t shard_count;
     const struct dr_table_shard *shard;
     uint64_t changed_at_index;
+    uint32_t generation; /* of the shards' names: 0, and 1 to 9 in turn after each reshard */
 };
+
+/* What comes before "_s0" in the shards' names: "users", or "users_g1" in generation 1. */
+void dr_table_stem(const char *table, uint32_t generation, char out[DR_TABLE_STEM_BYTES]);
 
 bool dr_table_has_front(const struct dr_table_info *t);
 

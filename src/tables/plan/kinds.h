@@ -21,13 +21,14 @@ enum dr_table_what {
     DR_TABLE_ADOPT,
     DR_TABLE_NODE_DOWN,
     DR_TABLE_NODE_UP,
-    DR_TABLE_NODE_FAILOVER
+    DR_TABLE_NODE_FAILOVER,
+    DR_TABLE_RESHARD,
 };
 struct dr_table_job {
     enum dr_table_what what;
     const char *table;
     const char *columns, *extra;
-    uint32_t shards, rf;
+    uint32_t shards, rf; /* reshard: 0 for what stays */
     uint32_t node_count; /* create: nodes; rebalance: those to add */
     struct dr_table_job_node *node;
     uint32_t remove_count;

@@ -54,6 +54,17 @@ static const struct dr_option rebalance_options[] = {
     {0},
 };
 
+static const struct dr_option reshard_options[] = {
+    {"shards", "N", "the new number of shards, 1 to 3000", DR_OPT_U64, .key = "shards"},
+    {"rf", "N", "the new number of copies of each shard", DR_OPT_U64, .key = "rf"},
+    {"hold", "AGE", "keep the old shards this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
+    {"fence-ms", "MS", "the longest that writes to the table may wait (default 2000)", DR_OPT_MS,
+     .key = "fence_ms"},
+    OPT_TABLE_JOB("give_up_s"),
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
 static const struct dr_option drop_options[] = {
     {"hold", "AGE", "wait this long before dropping it (default 1d)", DR_OPT_DURATION,
      .key = "hold_s"},
@@ -148,6 +159,18 @@ const struct dr_form dr_table_rebalance_form = {
     .finish = convert_nodes,
 };
 
+const struct dr_form dr_table_reshard_form = {
+    .command = "table reshard",
+    .summary = "change the number of shards or of their copies",
+    .help = "Copies all rows to new shards while the table is in use, switches to them within "
+            "--fence-ms, and drops the old ones after --hold. Until then the operation can be "
+            "paused, stopped and rolled back, and the nodes need space for both. Needs --shards, "
+            "--rf or both.",
+    .options = reshard_options,
+    .name_key = "table",
+    .is_detached = true,
+};
+
 const struct dr_form dr_table_drop_form = {
     .command = "table drop",
     .summary = "drop a sharded table after holding it",
@@ -170,7 +193,7 @@ const struct dr_form dr_table_exec_form = {
 const struct dr_form dr_table_hold_form = {
     .command = "table hold",
     .summary = "end a hold early, or prolong it",
-    .help = "For the rebalance, drop or exec that holds this table. When its hold ends, that "
+    .help = "For the operation that holds this table. When its hold ends, that "
             "operation can no longer be rolled back.",
     .options = hold_options,
     .name_key = "table",

@@ -257,11 +257,16 @@ static void describe_nodes(const struct tp_planner *p, struct dr_str *out)
     }
 }
 
+static bool is_move(const struct tp_planner *p)
+{
+    return p->record != NULL && p->new_names == NULL;
+}
+
 /* What the source of a move has around the shard that the new copy will lack, or NULL. */
 static json_t *left_behind(struct tp_planner *p, uint32_t shard)
 {
-    uint32_t source =
-        p->record != NULL && tp_is_moved(p, shard) ? tp_first_alive(p, shard) : UINT32_MAX;
+    const bool is_left = shard < p->from.shard_count && (!is_move(p) || tp_is_moved(p, shard));
+    uint32_t source = is_left ? tp_first_alive(p, shard) : UINT32_MAX;
     return source == UINT32_MAX ? NULL : json_object_get(tp_seen(p, shard, source), "attached");
 }
 
@@ -272,16 +277,20 @@ static void describe(struct tp_planner *p)
     dr_str_init(&out);
     dr_str_addf(&out, "\n%s tables, %" PRIu32 " shards, rf %" PRIu32 "\n", p->engine,
                 p->to.shard_count, p->rf);
+    if (p->new_names != NULL) {
+        dr_str_addf(&out, "%s replace the %" PRIu32 " current shards\n", p->new_names,
+                    p->from.shard_count);
+    }
     describe_nodes(p, &out);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        if (p->record != NULL && !tp_is_moved(p, s)) {
+        if (is_move(p) && !tp_is_moved(p, s)) {
             continue;
         }
         if (++shown > ABOUT_HOLDERS_MAX) {
             continue;
         }
         dr_str_addf(&out, "shard %" PRIu32 ": ", s);
-        if (p->record != NULL) {
+        if (is_move(p)) {
             add_holders(p, &p->from, s, &out);
             dr_str_add(&out, " -> ");
         }
@@ -291,14 +300,15 @@ static void describe(struct tp_planner *p)
     if (shown > ABOUT_HOLDERS_MAX) {
         dr_str_addf(&out, "... and %" PRIu32 " more shards\n", shown - ABOUT_HOLDERS_MAX);
     }
-    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
         const json_t *left = left_behind(p, s);
         for (size_t i = 0; i < json_array_size(left); i++) {
             dr_str_addf(&out, "not moved with %s: %s\n", tp_shard_name(p, s),
                         json_string_value(json_array_get(left, i)));
         }
     }
-    if (p->record != NULL && shown == 0 && p->job->what == DR_TABLE_REBALANCE) {
+    if (p->record != NULL && shown == 0 &&
+        (p->job->what == DR_TABLE_REBALANCE || p->job->what == DR_TABLE_RESHARD)) {
         dr_str_add(&out, "every shard stays where it is\n");
     }
     p->plan->about = dr_plan_take_text(p->plan, &out);
@@ -308,7 +318,7 @@ static enum dr_code make_facts(struct tp_planner *p, struct dr_err *err)
 {
     json_t *shards = json_array();
     for (uint32_t s = 0; shards != NULL && s < p->to.shard_count; s++) {
-        json_t *from = p->record != NULL ? tp_holders_json(p, &p->from, s) : json_array();
+        json_t *from = is_move(p) ? tp_holders_json(p, &p->from, s) : json_array();
         if (json_array_append_new(shards, json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from",
                                                     from, "to", tp_holders_json(p, &p->to, s),
                                                     "not_moved", left_behind(p, s))) != 0) {
@@ -316,7 +326,7 @@ static enum dr_code make_facts(struct tp_planner *p, struct dr_err *err)
             shards = NULL;
         }
     }
-    uint64_t moves = p->record != NULL ? dr_place_moves(&p->from, &p->to) : 0;
+    uint64_t moves = is_move(p) ? dr_place_moves(&p->from, &p->to) : 0;
     p->plan->facts = json_pack("{s:s,s:i,s:I,s:o}", "engine", p->engine, "rf", (int)p->rf,
                                "copies_moved", (json_int_t)moves, "shards", shards);
     return p->plan->facts == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -397,9 +407,13 @@ static enum dr_code plan_drop(struct tp_planner *p, struct dr_err *err)
 enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
 {
     static enum dr_code (*const planners[])(struct tp_planner *, struct dr_err *) = {
-        [DR_TABLE_CREATE] = plan_create, [DR_TABLE_REBALANCE] = plan_rebalance,
-        [DR_TABLE_DROP] = plan_drop,     [DR_TABLE_EXEC] = tp_plan_exec,
-        [DR_TABLE_HOLD] = tp_plan_hold,  [DR_TABLE_ADOPT] = tp_plan_adopt,
+        [DR_TABLE_CREATE] = plan_create,
+        [DR_TABLE_REBALANCE] = plan_rebalance,
+        [DR_TABLE_DROP] = plan_drop,
+        [DR_TABLE_EXEC] = tp_plan_exec,
+        [DR_TABLE_HOLD] = tp_plan_hold,
+        [DR_TABLE_ADOPT] = tp_plan_adopt,
+        [DR_TABLE_RESHARD] = table_plan_reshard,
     };
     const struct dr_table_job *job = plan->request->details;
     if (job->named != NULL) {

@@ -38,7 +38,8 @@ struct tp_planner {
     struct tp_node *node;
     struct dr_layout_plan from; /* no shards for a table that does not exist yet */
     struct dr_layout_plan to;
-    const json_t *record; /* the catalog's; NULL: there is none */
+    const json_t *record;  /* the catalog's; NULL: there is none */
+    const char *new_names; /* of the shards, for people, if `to` replaces all of `from`; or NULL */
 };
 
 /* How the shards of one family of engines are made, moved and dropped. */
@@ -65,6 +66,18 @@ enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err);
 enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err);
+
+/* --- layout.c --- */
+/* The layout (record.h) of these holders. The caller releases it. */
+json_t *table_plan_layout(struct tp_planner *p, const char *stem, const struct dr_layout_plan *l);
+enum { TABLE_TRANSFER_STAGES = 4 };
+/* Adds the steps that give `to` the rows of `from` and start the logs of both, in
+ * TABLE_TRANSFER_STAGES stages. `rows` has an estimate for each shard of `from`. */
+void table_plan_transfer(struct tp_planner *p, uint32_t stage, json_t *from, json_t *to,
+                         const uint64_t *rows);
+
+/* --- reshard.c --- */
+enum dr_code table_plan_reshard(struct tp_planner *p, struct dr_err *err);
 
 /* --- steps.c --- */
 
@@ -95,9 +108,11 @@ uint32_t tp_first_alive(const struct tp_planner *p, uint32_t shard);
 
 /* Texts that live as long as the plan; never NULL. */
 #define tp_text(p, ...) dr_plan_text((p)->plan, __VA_ARGS__)
-const char *tp_shard_name(struct tp_planner *p, uint32_t shard); /* "users_s3" */
+const char *tp_shard_name(struct tp_planner *p, uint32_t shard); /* "users_s3", as in the record */
 /* Encodes a command; fills in the shard's identity where the verb needs it. */
 const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_command c);
+/* The same for a table of any name. */
+const char *table_plan_named(struct tp_planner *p, const char *name, struct dr_table_command c);
 #define tp_command(p, shard, ...) tp_encode(p, shard, (struct dr_table_command){__VA_ARGS__})
 /* The command that proposes the catalog entry `op` with these further fields, which it releases. */
 const char *tp_entry(struct tp_planner *p, const char *op, json_t *fields);

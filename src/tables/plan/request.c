@@ -278,7 +278,8 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     }
     r->database = t->table;
     r->collections = (struct dr_names){1, &t->table};
-    r->has_hold = what == DR_TABLE_REBALANCE || what == DR_TABLE_DROP || what == DR_TABLE_EXEC;
+    r->has_hold = what == DR_TABLE_REBALANCE || what == DR_TABLE_RESHARD || what == DR_TABLE_DROP ||
+                  what == DR_TABLE_EXEC;
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
     return jr->rc;
@@ -297,14 +298,38 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     return read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
 }
 
-static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+/* The times of a job that copies rows and switches to them. */
+static void read_switch_times(struct dr_jr *jr, struct dr_request *r)
 {
     struct dr_table_job *t = r->details;
-    jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
     r->hold_s = t->hold_s;
     read_span(jr, "fence_ms", 1, DR_TABLE_FENCE_MS_MIN, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
+}
+
+static enum dr_code parse_reshard(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    uint64_t shards = 0;
+    uint64_t rf = 0;
+    jr->rc = parse_table(jr, r, DR_TABLE_RESHARD, err);
+    read_switch_times(jr, r);
+    (void)dr_jr_u64(jr, "shards", false, 1, SHARDS_MAX, &shards);
+    (void)dr_jr_u64(jr, "rf", false, 1, RF_MAX, &rf);
+    t->shards = (uint32_t)shards;
+    t->rf = (uint32_t)rf;
+    if (jr->rc == DR_OK && shards == 0 && rf == 0) {
+        return dr_fail(err, DR_INPUT, "%s.shards: give the number of shards, of copies, or both",
+                       jr->path);
+    }
+    return jr->rc;
+}
+
+static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
+    read_switch_times(jr, r);
     enum dr_code rc =
         read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
     return rc == DR_OK ? read_remove(jr, r, err) : rc;
@@ -451,7 +476,7 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
 /* Their command lines, in options.c. */
 extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form,
     dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
-    dr_table_up_form, dr_table_failover_form;
+    dr_table_up_form, dr_table_failover_form, dr_table_reshard_form;
 
 /* A confirmation shows the plan's own lines instead. */
 static const struct dr_kind_key selecting[] = {
@@ -483,6 +508,14 @@ static const struct dr_kind rebalance = {
     .summary = "Move shards while the table is in use, to add or remove nodes",
     .form = &dr_table_rebalance_form,
     .parse = parse_rebalance,
+    TABLE_KIND,
+};
+
+static const struct dr_kind reshard = {
+    .name = "table.reshard",
+    .summary = "Change the number of shards or copies while the table is in use",
+    .form = &dr_table_reshard_form,
+    .parse = parse_reshard,
     TABLE_KIND,
 };
 
@@ -542,5 +575,5 @@ static const struct dr_kind failover = {
     TABLE_KIND,
 };
 
-const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, &exec,     &hold,
-                                                 &adopt,  &down,      &up,   &failover, NULL};
+const struct dr_kind *const dr_tables_kinds[] = {
+    &create, &rebalance, &reshard, &drop, &exec, &hold, &adopt, &down, &up, &failover, NULL};

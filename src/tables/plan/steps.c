@@ -72,6 +72,10 @@ json_t *tp_holders_json(const struct tp_planner *p, const struct dr_layout_plan 
 
 const char *tp_shard_name(struct tp_planner *p, uint32_t shard)
 {
+    const json_t *known = json_array_get(json_object_get(p->record, "shards"), shard);
+    if (json_object_get(known, "table") != NULL) {
+        return dr_record_text(known, "table");
+    }
     return shard == TP_WHOLE ? p->table : tp_text(p, "%s_s%" PRIu32, p->table, shard);
 }
 
@@ -80,14 +84,17 @@ const json_t *tp_seen(struct tp_planner *p, uint32_t shard, uint32_t node)
     return dr_record_find(p->node[node].shards, "name", tp_shard_name(p, shard));
 }
 
+const char *table_plan_named(struct tp_planner *p, const char *name, struct dr_table_command c)
+{
+    c.shard = (struct dr_shard_id){
+        .name = name, .table = p->table, .owner = p->uuid, .operation = p->operation};
+    return dr_plan_json_text(p->plan, dr_table_command_encode(&c));
+}
+
 const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_command c)
 {
     c.number = shard;
-    c.shard = (struct dr_shard_id){.name = tp_shard_name(p, shard),
-                                   .table = p->table,
-                                   .owner = p->uuid,
-                                   .operation = p->operation};
-    return dr_plan_json_text(p->plan, dr_table_command_encode(&c));
+    return table_plan_named(p, tp_shard_name(p, shard), c);
 }
 
 const char *tp_entry(struct tp_planner *p, const char *op, json_t *fields)
@@ -155,9 +162,10 @@ static json_t *reserve_fields(struct tp_planner *p)
 
 static json_t *begin_fields(struct tp_planner *p)
 {
-    json_t *fields =
-        json_pack("{s:s,s:[],s:[]}", "what", p->job->what == DR_TABLE_EXEC ? "exec" : "rebalance",
-                  "add", "remove");
+    const char *what = p->job->what == DR_TABLE_EXEC        ? "exec"
+                       : p->job->what == DR_TABLE_REBALANCE ? "rebalance"
+                                                            : "reshard";
+    json_t *fields = json_pack("{s:s,s:[],s:[]}", "what", what, "add", "remove");
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (p->node[n].is_new) {
             append(p, json_object_get(fields, "add"), node_json(&p->node[n]));
@@ -180,6 +188,8 @@ static const struct frame {
                        "forget the table", NULL},
     [DR_TABLE_EXEC] = {"table_begin", "table_cancel", "begin the change", "table_end",
                        "end the change", begin_fields},
+    [DR_TABLE_RESHARD] = {"table_begin", "table_cancel", "begin the reshard", "table_end",
+                          "end the reshard", begin_fields},
 };
 
 void tp_add_first(struct tp_planner *p)

@@ -48,6 +48,11 @@ static enum dr_code check_thing(const struct dr_table_command *c,
     case DR_TC_PUBLISH:
     case DR_TC_ADOPT:
     case DR_TC_GIVE_UP:
+    case DR_TC_SPREAD:
+    case DR_TC_SPREAD_LOG:
+    case DR_TC_SPREAD_VERIFY:
+    case DR_TC_SWITCH:
+    case DR_TC_SWITCH_BACK:
     case DR_TC_COUNT:
         return DR_OK;
     }
@@ -123,6 +128,11 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
     case DR_TC_PUBLISH:
     case DR_TC_ADOPT:
     case DR_TC_GIVE_UP:
+    case DR_TC_SPREAD:
+    case DR_TC_SPREAD_LOG:
+    case DR_TC_SPREAD_VERIFY:
+    case DR_TC_SWITCH:
+    case DR_TC_SWITCH_BACK:
         return DR_OK;
     case DR_TC_ENSURE:
     case DR_TC_DROP:

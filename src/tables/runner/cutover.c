@@ -13,15 +13,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/backoff.h"
 #include "base/fault.h"
 #include "tables/runner/fleet_private.h"
 
 enum {
     BATCH_ROWS = 1000,
     BATCH_BYTES = 64 << 20,
-    AGREE_MS = 5000,
-    AGREE_PAUSE_MS = 50,
     UNFENCE_WAIT_MS = 10000,
     LOCK_MS_MIN = 50,
     ALL_MAX = 2 * DR_TABLE_NAMES_MAX,
@@ -118,15 +115,7 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
                      dr_table_names_json(from), "to", dr_table_names_json(to));
 }
 
-/* After such a refusal, every earlier proposal has been decided too. */
-static bool is_decided(enum dr_code rc)
-{
-    return rc == DR_CONFLICT || rc == DR_REFUSED || rc == DR_NOT_FOUND;
-}
-
-/* Finds the shard's holders for certain. An earlier try may have proposed the switch and crashed.
- * An entry that changes nothing is ordered after that proposal, and only then may a fence be
- * removed. */
+/* Finds the shard's holders for certain. Only then may a fence be removed. */
 static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command *c,
                                enum place *out, struct dr_err *err)
 {
@@ -134,46 +123,24 @@ static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command
     if (rc != DR_OK || *out == PLACE_TO) {
         return rc;
     }
-    json_t *entry = make_entry(c, &c->from, &c->from);
-    rc = entry == NULL ? dr_fail_nomem(err) : f->catalog->change(f->catalog->arg, entry, err);
-    json_decref(entry);
-    return rc == DR_OK || is_decided(rc) ? read_place(f, c, out, err) : rc;
+    rc = table_settle_proposals(f, make_entry(c, &c->from, &c->from), err);
+    return rc == DR_OK ? read_place(f, c, out, err) : rc;
 }
 
-/* Proposes the switch. *is_open_out means that its outcome is unknown. The fences must then stay,
- * or nodes that are about to lose the shard could acknowledge writes. */
+static bool has_turned(void *arg)
+{
+    const struct turn *t = arg;
+    enum place place = PLACE_FROM;
+    return read_place(t->f, t->c, &place, NULL) == DR_OK &&
+           place == (t->is_back ? PLACE_FROM : PLACE_TO);
+}
+
 static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
 {
     const struct dr_table_command *c = t->c;
     struct dr_table_names living = living_of(c);
     json_t *entry = t->is_back ? make_entry(c, &c->to, &living) : make_entry(c, &c->from, &c->to);
-    enum place wanted = t->is_back ? PLACE_FROM : PLACE_TO;
-    enum place place = wanted;
-    enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : DR_UNKNOWN;
-    dr_mono_ms until = dr_mono_now() + AGREE_MS;
-    *is_open_out = false;
-    while (rc == DR_UNKNOWN) {
-        rc = t->f->catalog->change(t->f->catalog->arg, entry, err);
-        if (rc == DR_OK || is_decided(rc) ||
-            (dr_code_retry(rc) == DR_RETRY_NEVER && !*is_open_out)) {
-            *is_open_out = false;
-            break;
-        }
-        *is_open_out = true;
-        if (read_place(t->f, c, &place, NULL) == DR_OK && place == wanted) {
-            rc = DR_OK;
-        } else if (dr_mono_now() >= until) {
-            rc = dr_fail(err, DR_BUSY,
-                         "the catalog has not said whether shard %s is switched; its writes wait "
-                         "until it does",
-                         c->shard.name);
-        } else {
-            rc = DR_UNKNOWN;
-            (void)dr_wait_ms(AGREE_PAUSE_MS, NULL, NULL);
-        }
-    }
-    json_decref(entry);
-    return rc;
+    return table_agree(t->f, entry, has_turned, t, is_open_out, err);
 }
 
 /* ---- nodes ---- */

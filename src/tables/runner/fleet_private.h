@@ -90,6 +90,53 @@ enum dr_code fl_fronts_survey(const json_t *request, json_t *survey, struct dr_e
 enum dr_code fl_catch_up(struct fl_fleet *f, const struct dr_shard_id *id, const char *source_node,
                          const struct dr_table_names *idle, struct dr_err *err);
 
+/* ---- layout.c: `from` and `to` are layouts (record.h), and id->name is not used ---- */
+/* One batch of the copy steps spread, spread-log and spread-verify. */
+enum dr_code table_layout_batch(struct fl_fleet *f, const struct dr_table_command *c,
+                                const struct dr_budget *budget, struct dr_cursor *cursor,
+                                struct dr_step_report *out, struct dr_err *err);
+/* Applies the logs of `from` until little is left. DR_BUSY if a minute is not enough. */
+enum dr_code table_layout_catch_up(struct fl_fleet *f, const struct dr_shard_id *id,
+                                   const json_t *from, const json_t *to, struct dr_err *err);
+/* While nobody writes: applies the logs to their end, and compares the first rows, which detects a
+ * TRUNCATE that left no entry. DR_BUSY at `until`. */
+enum dr_code table_layout_drain(struct fl_fleet *f, const struct dr_shard_id *id,
+                                const json_t *from, const json_t *to, dr_mono_ms until,
+                                struct dr_err *err);
+/* Logs are on the first copy of each shard; the other actions apply to all copies. */
+enum table_layout_action {
+    TABLE_LAYOUT_FENCE,
+    TABLE_LAYOUT_UNFENCE,
+    TABLE_LAYOUT_CAPTURE,
+    TABLE_LAYOUT_UNCAPTURE,
+    TABLE_LAYOUT_HOLD,
+    TABLE_LAYOUT_UNHOLD,
+    TABLE_LAYOUT_ANALYZE,
+    TABLE_LAYOUT_ARM, /* makes a later TABLE_LAYOUT_FENCE quick */
+};
+/* Leaves out nodes that are down. DR_BUSY at `until`, unless that is 0. TABLE_LAYOUT_UNFENCE goes
+ * on after a failure. */
+enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
+                               const json_t *layout, enum table_layout_action action,
+                               dr_mono_ms until, struct dr_err *err);
+/* The first node of the layout that the record has as down, or NULL. */
+const char *table_layout_down_node(const json_t *record, const json_t *layout);
+
+/* ---- switch.c ---- */
+/* The commands switch and switch-back. */
+enum dr_code table_switch_layout(struct fl_fleet *f, const struct dr_table_command *c,
+                                 struct dr_err *err);
+
+/* ---- agree.c ---- */
+/* Proposes an entry until its outcome is known, for at most five seconds. *is_open_out means that
+ * it may still take effect. Fences must then stay, or copies that are about to leave the map could
+ * acknowledge writes. Takes the entry, which may be NULL. */
+enum dr_code table_agree(struct fl_fleet *f, json_t *entry, bool (*has_happened)(void *arg),
+                         void *arg, bool *is_open_out, struct dr_err *err);
+/* Proposes an entry that changes nothing, and takes it. The log orders it after any proposal of a
+ * try that crashed, so the record that is read next is certain. */
+enum dr_code table_settle_proposals(struct fl_fleet *f, json_t *entry, struct dr_err *err);
+
 /* ---- down.c ---- */
 /* Whether the command names a node that is down, or is affected by one. Reads the record anew. */
 bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const char *node);

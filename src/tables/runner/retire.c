@@ -71,6 +71,26 @@ static enum dr_code check_retire(const json_t *record, const struct dr_table_com
     return DR_OK;
 }
 
+/* The shard of an earlier layout has no holders. Each one of the current layout must have its
+ * table instead, which the steps that close their logs have checked. */
+static bool is_superseded(const json_t *record, const struct dr_table_command *c)
+{
+    return dr_record_shard(record, c->shard.name) == NULL;
+}
+
+/* The tables of the earlier layout may then be all that is left of its rows. */
+static bool has_lost_shard(const json_t *record)
+{
+    const json_t *shards = json_object_get(record, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *holders = json_object_get(json_array_get(shards, i), "holders");
+        if (dr_record_is_down(record, json_string_value(json_array_get(holders, 0)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Removes the move's logs, and checks that a holder has the shard, so that the last copy is never
  * dropped. */
 static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
@@ -102,7 +122,8 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
         }
         is_safe = is_safe || (facts.exists && facts.is_owned);
     }
-    return is_safe || is_dropping(record, c) || c->drop.count == 0
+    return is_safe || is_dropping(record, c) || is_superseded(record, c) ||
+                   (c->drop.count == 0 && !is_of(record, "what", "reshard"))
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "shard %s: no holder has its table; what was to be dropped may be the "
@@ -160,7 +181,8 @@ enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, str
     if (rc == DR_OK && !is_dropping(record, c)) {
         rc = close_logs(f, record, c, err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < c->drop.count; i++) {
+    const bool is_kept = is_superseded(record, c) && has_lost_shard(record);
+    for (uint32_t i = 0; rc == DR_OK && !is_kept && i < c->drop.count; i++) {
         rc = retire_copy(f, c, record, c->drop.name[i], err);
     }
     json_decref(record);

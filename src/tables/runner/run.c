@@ -44,6 +44,19 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
     return c->is_only_empty ? drop_empty(s, c, err) : dr_shard_drop(s, &c->shard, false, err);
 }
 
+/* A shard of a new layout gets the definition of an old one. */
+static enum dr_code read_model(struct fl_fleet *f, const struct dr_table_command *c, json_t **out,
+                               struct dr_err *err)
+{
+    struct dr_store *source = NULL;
+    struct dr_shard_id model = c->shard;
+    model.name = c->like;
+    enum dr_code rc = fl_open_node(f, c->shard.table, c->source, &source, err);
+    return rc == DR_OK ? fl_note(f, c->source,
+                                 dr_shard_definition_as(source, &model, c->shard.name, out, err))
+                       : rc;
+}
+
 /* A further copy of a shard gets the definition that its first living holder has now. */
 static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *node,
                            const struct dr_table_command *c, struct dr_err *err)
@@ -53,7 +66,7 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
     const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
     bool is_move = strcmp(dr_record_text(record, "state"), "changing") == 0 &&
                    !dr_record_is_holder(record, c->shard.name, node);
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = c->like == NULL ? DR_OK : read_model(f, c, &definition, err);
     for (size_t i = 0; is_move && definition == NULL && i < json_array_size(holders); i++) {
         struct dr_store *source = NULL;
         const char *holder = json_string_value(json_array_get(holders, i));
@@ -211,6 +224,9 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
         return fl_cutover(f, c, err);
     case DR_TC_CUTBACK:
         return fl_cutback(f, c, node, err);
+    case DR_TC_SWITCH:
+    case DR_TC_SWITCH_BACK:
+        return table_switch_layout(f, c, err);
     case DR_TC_HOLD_UNTIL:
         return hold_until(f, c, err);
     case DR_TC_RETIRE:
@@ -222,6 +238,9 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_COPY:
     case DR_TC_FOLLOW:
     case DR_TC_VERIFY:
+    case DR_TC_SPREAD:
+    case DR_TC_SPREAD_LOG:
+    case DR_TC_SPREAD_VERIFY:
         return dr_fail(err, DR_INPUT, "\"%s\" is a copy step, not a command",
                        dr_table_verb_name(c->verb));
     case DR_TC_ENSURE:
@@ -296,53 +315,64 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
 
 /* ---- copy steps ---- */
 
+/* One batch of a shard that moves. */
+static enum dr_code move_batch(struct fl_fleet *f, const struct dr_table_command *c,
+                               const struct dr_budget *budget, struct dr_cursor *cursor,
+                               struct dr_step_report *out, struct dr_err *err)
+{
+    struct dr_store *source = NULL;
+    struct dr_store *target[DR_TABLE_NAMES_MAX];
+    uint64_t left = 0;
+    enum dr_code rc =
+        fl_meets_down(f, c, c->source) ? fl_run_without_down(f, c, c->source, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = fl_open_node(f, c->shard.table, c->source, &source, err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < c->to.count; i++) {
+        rc = fl_open_node(f, c->shard.table, c->to.name[i], &target[i], err);
+    }
+    if (rc == DR_OK && c->verb == DR_TC_COPY) {
+        rc = dr_shard_copy(source, target, c->to.count, &c->shard, budget, cursor, &out->items,
+                           &out->bytes, &out->is_done, err);
+        for (uint32_t i = 0; rc == DR_OK && out->is_done && i < c->to.count; i++) {
+            rc = dr_shard_analyze(target[i], &c->shard, err);
+        }
+    } else if (rc == DR_OK && c->verb == DR_TC_VERIFY) {
+        rc = fl_verify(f, c, source, target, budget, cursor, out, err);
+    } else if (rc == DR_OK) {
+        rc = dr_shard_follow(source, target, c->to.count, &c->shard, budget, &out->items, &left,
+                             err);
+        out->is_done = rc == DR_OK && left <= c->left_max;
+    }
+    (void)fl_note(f, c->source, rc); /* whichever it was */
+    for (uint32_t i = 0; i < c->to.count; i++) {
+        (void)fl_note(f, c->to.name[i], rc);
+    }
+    return rc;
+}
+
 enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                      const struct dr_budget *budget, struct dr_cursor *cursor,
                      struct dr_step_report *out, struct dr_err *err)
 {
-    struct fl_fleet *f = impl;
     struct dr_table_command c = {0};
-    struct dr_store *source = NULL;
-    struct dr_store *target[DR_TABLE_NAMES_MAX];
-    uint64_t left = 0;
     (void)env;
     enum dr_code rc = dr_table_command_decode(lease->query, &c, err);
-    if (rc == DR_OK && c.verb != DR_TC_COPY && c.verb != DR_TC_FOLLOW && c.verb != DR_TC_VERIFY) {
+    const bool is_move = c.verb == DR_TC_COPY || c.verb == DR_TC_FOLLOW || c.verb == DR_TC_VERIFY;
+    const bool is_spread =
+        c.verb == DR_TC_SPREAD || c.verb == DR_TC_SPREAD_LOG || c.verb == DR_TC_SPREAD_VERIFY;
+    if (rc == DR_OK && !is_move && !is_spread) {
         rc = dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
     }
     if (rc == DR_OK) {
         rc = pass_verb(&c, "", err);
     }
-    if (rc == DR_OK && fl_meets_down(f, &c, c.source)) {
-        rc = fl_run_without_down(f, &c, c.source, err);
-    }
     if (rc == DR_OK) {
-        rc = fl_open_node(f, c.shard.table, c.source, &source, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < c.to.count; i++) {
-        rc = fl_open_node(f, c.shard.table, c.to.name[i], &target[i], err);
-    }
-    if (rc == DR_OK && c.verb == DR_TC_COPY) {
-        rc = dr_shard_copy(source, target, c.to.count, &c.shard, budget, cursor, &out->items,
-                           &out->bytes, &out->is_done, err);
-        for (uint32_t i = 0; rc == DR_OK && out->is_done && i < c.to.count; i++) {
-            rc = dr_shard_analyze(target[i], &c.shard, err);
-        }
-    } else if (rc == DR_OK && c.verb == DR_TC_VERIFY) {
-        rc = fl_verify(f, &c, source, target, budget, cursor, out, err);
-    } else if (rc == DR_OK) {
-        rc = dr_shard_follow(source, target, c.to.count, &c.shard, budget, &out->items, &left, err);
-        out->is_done = rc == DR_OK && left <= c.left_max;
+        rc = (is_move ? move_batch : table_layout_batch)(impl, &c, budget, cursor, out, err);
     }
     out->read += out->items;
     if (rc == DR_OK) {
         rc = lose_answer(&c, err);
-    }
-    if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN) { /* whichever it was */
-        fl_close_node(f, c.source);
-        for (uint32_t i = 0; i < c.to.count; i++) {
-            fl_close_node(f, c.to.name[i]);
-        }
     }
     dr_table_command_fini(&c);
     return rc;

@@ -63,6 +63,15 @@ static enum dr_code set(json_t *object, const char *key, json_t *value, struct d
     return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
+/* Takes the list. */
+static void put_unless_empty(json_t **object, const char *key, json_t *list)
+{
+    if (json_array_size(list) > 0) {
+        dr_json_put(object, key, json_incref(list));
+    }
+    json_decref(list);
+}
+
 static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *name, json_t *into,
                               struct dr_err *err)
 {
@@ -77,13 +86,15 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
                             facts.exists, "owned", facts.is_owned, "held", facts.is_held, "rows",
                             (json_int_t)facts.rows, "bytes", (json_int_t)facts.bytes, "captured",
                             facts.is_captured, "fenced", facts.is_fenced);
-    if (facts.exists && strcmp(p->kind, "table.rebalance") == 0) {
-        json_t *attached = NULL;
-        rc = dr_shard_attachments(s, &id, &attached, err);
-        if (json_array_size(attached) > 0) {
-            dr_json_put(&one, "attached", json_incref(attached));
-        }
-        json_decref(attached);
+    const bool is_reshard = strcmp(p->kind, "table.reshard") == 0;
+    json_t *found = NULL;
+    if (facts.exists && (is_reshard || strcmp(p->kind, "table.rebalance") == 0)) {
+        rc = dr_shard_attachments(s, &id, &found, err);
+        put_unless_empty(&one, "attached", found);
+    }
+    if (rc == DR_OK && facts.exists && is_reshard) {
+        rc = dr_shard_fixed_names(s, &id, &found, err);
+        put_unless_empty(&one, "fixed_names", found);
     }
     return json_array_append_new(into, one) == 0 ? rc : dr_fail_nomem(err);
 }
@@ -107,8 +118,9 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
             rc = add_shard(p, s, r[i].name, into, err);
         }
     }
-    json_int_t wanted =
-        p->is_create ? json_integer_value(json_object_get(p->request, "shards")) : 0;
+    json_int_t wanted = p->is_create && p->record == NULL
+                            ? json_integer_value(json_object_get(p->request, "shards"))
+                            : 0;
     for (json_int_t i = 0; rc == DR_OK && i < wanted && i < NAMES_TRIED_MAX; i++) {
         (void)snprintf(name, sizeof name, "%s_s%d", p->table, (int)i);
         rc = is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err);
@@ -355,11 +367,12 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
     p->nodes = json_array();
     p->engine = NULL;
     take_uuid(p->record != NULL ? p->record : p->request, "uuid", p->uuid);
-    enum dr_code rc = p->is_create ? DR_OK : probe_record(p, err);
-    if (rc == DR_OK) {
+    enum dr_code rc = probe_record(p, err);
+    const bool is_made = p->is_create && p->record != NULL; /* its nodes may have changed since */
+    if (rc == DR_OK && !is_made) {
         rc = probe_job(p, p->is_create ? "nodes" : "add", err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !is_made) {
         rc = probe_job(p, "fronts", err);
     }
     if (rc != DR_OK) {

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Works on whole layouts: copies rows from one to another, applies the logs, and compares both. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "store/shard_layout.h"
+#include "tables/catalog/table.h"
+#include "tables/runner/fleet_private.h"
+
+enum {
+    ARENA_BYTES = 16 * 1024,
+    BATCH_ROWS = 10000,
+    BATCH_BYTES = 64 << 20,
+    LEFT_ENOUGH = 100,
+    CATCH_UP_MS = 60000, /* after that, a pause or a stop gets its turn */
+    COMPARED_ROWS = 50000,
+    COMPARE_TRIES = 5,
+    SHRINK_BY = 8,
+    FIRST_ROWS = 32, /* of each shard: so many that an emptied shard would have had some */
+    UNFENCE_WAIT_MS = 10000,
+};
+
+/* Two layouts whose nodes are open. */
+struct transfer {
+    struct fl_fleet *f;
+    const struct dr_shard_id *id;
+    const json_t *from_json, *to_json;
+    struct dr_arena *arena;
+    struct dr_shard_layout from, to;
+};
+
+static const char *holder_at(const json_t *layout, uint32_t shard, size_t copy)
+{
+    return json_string_value(json_array_get(dr_layout_holders(layout, shard), copy));
+}
+
+const char *table_layout_down_node(const json_t *record, const json_t *layout)
+{
+    for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
+        for (size_t i = 0; holder_at(layout, s, i) != NULL; i++) {
+            if (dr_record_is_down(record, holder_at(layout, s, i))) {
+                return holder_at(layout, s, i);
+            }
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code open_layout(struct transfer *t, const json_t *record, const json_t *layout,
+                                struct dr_shard_layout *out, struct dr_err *err)
+{
+    const char *down = table_layout_down_node(record, layout);
+    if (down != NULL) {
+        return dr_fail(err, DR_REFUSED, "node %s is down; start the job again after the rollback",
+                       down);
+    }
+    out->route = strcmp(dr_record_text(record, "routing"), "front") == 0 ? NULL : dr_table_route;
+    out->shard_count = dr_layout_count(layout);
+    out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
+    enum dr_code rc = out->shard == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint32_t s = 0; rc == DR_OK && s < out->shard_count; s++) {
+        const uint32_t count = (uint32_t)json_array_size(dr_layout_holders(layout, s));
+        struct dr_shard_place *place = dr_arena_alloc(t->arena, count * sizeof *place);
+        char *name = dr_arena_alloc(t->arena, DR_LAYOUT_NAME_BYTES);
+        if (place == NULL || name == NULL) {
+            return dr_fail_nomem(err);
+        }
+        dr_layout_name(layout, s, name);
+        out->shard[s] = (struct dr_shard_copies){.count = count, .place = place};
+        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+            place[i].id = *t->id;
+            place[i].id.name = name;
+            rc = fl_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err);
+        }
+    }
+    return rc;
+}
+
+/* close_transfer must follow in any case. */
+static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
+{
+    json_t *record = NULL;
+    t->arena = dr_arena_create(ARENA_BYTES);
+    enum dr_code rc =
+        t->arena == NULL ? dr_fail_nomem(err) : fl_read_record(t->f, t->id->table, &record, err);
+    if (rc == DR_OK && (strcmp(dr_record_text(record, "uuid"), t->id->owner) != 0 ||
+                        strcmp(dr_record_text(record, "operation"), t->id->operation) != 0)) {
+        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+                     t->id->table);
+    }
+    if (rc == DR_OK) {
+        rc = open_layout(t, record, t->from_json, &t->from, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_layout(t, record, t->to_json, &t->to, err);
+    }
+    json_decref(record);
+    return rc;
+}
+
+static void note_layout(struct fl_fleet *f, const json_t *layout, enum dr_code rc)
+{
+    for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
+        for (size_t i = 0; holder_at(layout, s, i) != NULL; i++) {
+            (void)fl_note(f, holder_at(layout, s, i), rc);
+        }
+    }
+}
+
+static enum dr_code close_transfer(struct transfer *t, enum dr_code rc)
+{
+    if (rc != DR_OK) { /* whichever node it was */
+        note_layout(t->f, t->from_json, rc);
+        note_layout(t->f, t->to_json, rc);
+    }
+    dr_arena_destroy(t->arena);
+    return rc;
+}
+
+/* ---- the logs ---- */
+
+struct round {
+    uint64_t applied, left;
+    bool is_blocked; /* by a unique value; `why` has the failure */
+    struct dr_err why;
+};
+
+/* Applies one batch of each log. */
+static enum dr_code follow_round(const struct transfer *t, uint64_t entries_max, struct round *out,
+                                 struct dr_err *err)
+{
+    const struct dr_budget budget = {.items_max = entries_max, .bytes_max = BATCH_BYTES};
+    *out = (struct round){0};
+    for (uint32_t s = 0; s < t->from.shard_count; s++) {
+        struct dr_shard_spread x = {.from = &t->from, .to = &t->to, .shard = s, .budget = &budget};
+        enum dr_code rc = dr_shard_spread_log(&x, &out->why);
+        if (rc != DR_OK && rc != DR_EXISTS) {
+            return dr_fail(err, rc, "%s", out->why.msg);
+        }
+        out->is_blocked |= rc == DR_EXISTS;
+        out->applied += x.items;
+        out->left += x.left;
+    }
+    /* The row in the way may be outdated, but then its entry is in a log that has moved on. */
+    return out->is_blocked && out->applied == 0 ? dr_fail(err, DR_BUSY, "%s", out->why.msg) : DR_OK;
+}
+
+/* Under heavy writes, the logs stay as long as what arrives during one round. */
+static enum dr_code catch_up(const struct transfer *t, dr_mono_ms until, bool *is_done_out,
+                             struct dr_err *err)
+{
+    struct round round = {.left = UINT64_MAX};
+    enum dr_code rc = DR_OK;
+    do {
+        const uint64_t left_before = round.left;
+        rc = follow_round(t, BATCH_ROWS, &round, err);
+        *is_done_out =
+            rc == DR_OK && !round.is_blocked &&
+            (round.left <= LEFT_ENOUGH || (round.left >= left_before && round.left < BATCH_ROWS));
+    } while (rc == DR_OK && !*is_done_out && dr_mono_now() < until);
+    return rc;
+}
+
+enum dr_code table_layout_catch_up(struct fl_fleet *f, const struct dr_shard_id *id,
+                                   const json_t *from, const json_t *to, struct dr_err *err)
+{
+    struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
+    bool is_done = false;
+    enum dr_code rc = open_transfer(&t, err);
+    if (rc == DR_OK) {
+        rc = catch_up(&t, dr_mono_now() + CATCH_UP_MS, &is_done, err);
+    }
+    if (rc == DR_OK && !is_done) {
+        rc = dr_fail(err, DR_BUSY,
+                     "table %s: changes are still to be copied before the switch; writes go on",
+                     id->table);
+    }
+    return close_transfer(&t, rc);
+}
+
+static enum dr_code check_time(const struct dr_shard_id *id, dr_mono_ms until, struct dr_err *err)
+{
+    return until == 0 || dr_mono_now() < until
+               ? DR_OK
+               : dr_fail(err, DR_BUSY,
+                         "table %s: the switch did not fit into --fence-ms; writes go on, and it "
+                         "is tried again",
+                         id->table);
+}
+
+static enum dr_code fail_different(const struct transfer *t, const struct dr_shard_compared *seen,
+                                   struct dr_err *err)
+{
+    return dr_fail(
+        err, DR_CONFLICT,
+        "table %s: row contents differ between the old and the new tables under the keys "
+        "%s, and the logs do not explain it. A TRUNCATE or a change of columns?",
+        t->id->table, seen->range);
+}
+
+enum dr_code table_layout_drain(struct fl_fleet *f, const struct dr_shard_id *id,
+                                const json_t *from, const json_t *to, dr_mono_ms until,
+                                struct dr_err *err)
+{
+    struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
+    struct round round = {.left = 1};
+    struct dr_cursor start = {0};
+    struct dr_shard_compared seen = {0};
+    enum dr_code rc = open_transfer(&t, err);
+    while (rc == DR_OK && round.left > 0) {
+        rc = check_time(id, until, err);
+        if (rc == DR_OK) {
+            rc = follow_round(&t, BATCH_ROWS, &round, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_compare_layouts(&t.from, &t.to, FIRST_ROWS, &start, &seen, err);
+    }
+    if (rc == DR_OK && seen.is_different) {
+        rc = fail_different(&t, &seen, err);
+    }
+    return close_transfer(&t, rc == DR_OK ? check_time(id, until, err) : rc);
+}
+
+/* ---- copy steps ---- */
+
+/* Every range costs some queries for each table, and comparing holds no locks. Only a rate limit
+ * makes a range short, or a table that grows might never be compared to its end. */
+static uint64_t compared_rows(const struct dr_budget *budget)
+{
+    return budget->looked_max > 0 && budget->looked_max < COMPARED_ROWS ? budget->looked_max
+                                                                        : COMPARED_ROWS;
+}
+
+/* A log may spell a key otherwise than its row, or be too long to list. So a range that differs is
+ * compared again, shorter and after the logs have been applied. */
+static enum dr_code verify_range(const struct transfer *t, const struct dr_budget *budget,
+                                 struct dr_cursor *cursor, struct dr_step_report *out,
+                                 struct dr_err *err)
+{
+    uint64_t rows_of_shard = compared_rows(budget) / t->from.shard_count;
+    struct dr_shard_compared seen = {0};
+    for (int tries = 0; tries < COMPARE_TRIES; tries++) {
+        bool is_caught_up = false;
+        enum dr_code rc =
+            catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &is_caught_up, err);
+        if (rc == DR_OK) {
+            rc = dr_shard_compare_layouts(&t->from, &t->to, rows_of_shard + 1, cursor, &seen, err);
+        }
+        if (rc != DR_OK || !seen.is_different || seen.is_logged) {
+            out->read = seen.rows;
+            out->is_done = rc == DR_OK && seen.is_end;
+            return rc;
+        }
+        if (!is_caught_up) {
+            return DR_OK; /* the next batch goes on with the logs */
+        }
+        rows_of_shard /= SHRINK_BY;
+    }
+    return fail_different(t, &seen, err);
+}
+
+enum dr_code table_layout_batch(struct fl_fleet *f, const struct dr_table_command *c,
+                                const struct dr_budget *budget, struct dr_cursor *cursor,
+                                struct dr_step_report *out, struct dr_err *err)
+{
+    struct transfer t = {
+        .f = f, .id = &c->shard, .from_json = c->from_layout, .to_json = c->to_layout};
+    struct dr_shard_spread x = {
+        .from = &t.from, .to = &t.to, .shard = (uint32_t)c->number, .budget = budget};
+    enum dr_code rc = open_transfer(&t, err);
+    if (rc == DR_OK && c->verb == DR_TC_SPREAD) {
+        rc = dr_shard_spread(&x, cursor, err);
+        out->items = x.items;
+        out->bytes = x.bytes;
+        out->is_done = x.is_end;
+    } else if (rc == DR_OK && c->verb == DR_TC_SPREAD_LOG) {
+        rc = catch_up(&t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &out->is_done, err);
+    } else if (rc == DR_OK) {
+        rc = verify_range(&t, budget, cursor, out, err);
+    }
+    if (close_transfer(&t, rc) == DR_OK && c->verb == DR_TC_SPREAD_LOG && out->is_done) {
+        rc = table_layout_each(f, &c->shard, c->to_layout, TABLE_LAYOUT_ANALYZE, 0, err);
+    }
+    return rc;
+}
+
+/* ---- every table of a layout ---- */
+
+static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
+                        enum table_layout_action action, struct dr_err *err)
+{
+    switch (action) {
+    case TABLE_LAYOUT_FENCE:
+        return dr_shard_fence(s, id, true, id->lock_ms, err);
+    case TABLE_LAYOUT_UNFENCE:
+        return dr_shard_fence(s, id, false, UNFENCE_WAIT_MS, err);
+    case TABLE_LAYOUT_CAPTURE:
+    case TABLE_LAYOUT_UNCAPTURE:
+        return dr_shard_capture(s, id, action == TABLE_LAYOUT_CAPTURE, err);
+    case TABLE_LAYOUT_HOLD:
+    case TABLE_LAYOUT_UNHOLD:
+        return dr_shard_hold(s, id, action == TABLE_LAYOUT_HOLD, err);
+    case TABLE_LAYOUT_ARM:
+        return dr_shard_arm_fence(s, id, err);
+    case TABLE_LAYOUT_ANALYZE:
+        break;
+    }
+    return dr_shard_analyze(s, id, err);
+}
+
+static enum dr_code act_on_node(struct fl_fleet *f, struct dr_shard_id id, const char *node,
+                                enum table_layout_action action, dr_mono_ms until,
+                                struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    const dr_mono_ms left = until - dr_mono_now();
+    enum dr_code rc = check_time(&id, until, err);
+    if (until != 0 || id.lock_ms == 0) {
+        id.lock_ms = until == 0 ? DR_SHARD_FENCE_WAIT_MS : (uint32_t)left;
+    }
+    if (rc == DR_OK) {
+        rc = fl_open_node(f, id.table, node, &s, err);
+    }
+    return rc == DR_OK ? fl_note(f, node, act(s, &id, action, err)) : rc;
+}
+
+enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
+                               const json_t *layout, enum table_layout_action action,
+                               dr_mono_ms until, struct dr_err *err)
+{
+    const bool is_log = action == TABLE_LAYOUT_CAPTURE || action == TABLE_LAYOUT_UNCAPTURE;
+    const bool goes_on = action == TABLE_LAYOUT_UNFENCE;
+    char name[DR_LAYOUT_NAME_BYTES];
+    struct dr_shard_id one = *id;
+    struct dr_err later;
+    json_t *record = NULL;
+    enum dr_code rc = fl_read_record(f, id->table, &record, err);
+    one.name = name;
+    for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
+        dr_layout_name(layout, s, name);
+        for (size_t i = 0;
+             (rc == DR_OK || goes_on) && holder_at(layout, s, i) != NULL && (i == 0 || !is_log);
+             i++) {
+            const char *node = holder_at(layout, s, i);
+            enum dr_code got =
+                dr_record_is_down(record, node)
+                    ? DR_OK
+                    : act_on_node(f, one, node, action, until, rc == DR_OK ? err : &later);
+            if (rc == DR_OK) {
+                rc = got;
+            }
+        }
+    }
+    json_decref(record);
+    return rc;
+}

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Switches a table from one layout to another, and back. Both directions are the same procedure:
+ * the tables in use are fenced before their logs are applied to the end, and the other tables
+ * already keep the logs that lead back. A failure before the catalog changes lets writes go on;
+ * after that the step only goes forward. It can be repeated after a crash at any line. */
+#include <string.h>
+
+#include "base/fault.h"
+#include "tables/runner/fleet_private.h"
+
+struct turn {
+    struct fl_fleet *f;
+    const struct dr_table_command *c;
+    bool is_back;
+    json_t *from, *to; /* in the direction of this command */
+    json_t *record;
+};
+
+static bool is_in_use(const json_t *record, const json_t *layout)
+{
+    char name[DR_LAYOUT_NAME_BYTES];
+    dr_layout_name(layout, 0, name);
+    return dr_record_shard(record, name) != NULL;
+}
+
+static enum dr_code read_record(struct turn *t, struct dr_err *err)
+{
+    const struct dr_shard_id *id = &t->c->shard;
+    json_decref(t->record);
+    enum dr_code rc = fl_read_record(t->f, id->table, &t->record, err);
+    if (rc == DR_OK && (strcmp(dr_record_text(t->record, "uuid"), id->owner) != 0 ||
+                        strcmp(dr_record_text(t->record, "operation"), id->operation) != 0 ||
+                        is_in_use(t->record, t->from) == is_in_use(t->record, t->to))) {
+        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+                       id->table);
+    }
+    return rc;
+}
+
+static bool has_turned(void *arg)
+{
+    struct turn *t = arg;
+    return read_record(t, NULL) == DR_OK && is_in_use(t->record, t->to);
+}
+
+static json_t *make_entry(const struct turn *t, const json_t *from, const json_t *to)
+{
+    const struct dr_shard_id *id = &t->c->shard;
+    return json_pack("{s:i, s:s, s:s, s:s, s:s, s:s, s:s, s:O, s:O}", "v", 1, "op", "table_layout",
+                     "name", id->table, "uuid", id->owner, "operation", id->operation, "from",
+                     dr_record_text(from, "stem"), "to", dr_record_text(to, "stem"), "rf",
+                     json_object_get(to, "rf"), "holders", json_object_get(to, "holders"));
+}
+
+/* Reads the record when no proposal of an earlier try, in either direction, can still change it. */
+static enum dr_code find_place(struct turn *t, struct dr_err *err)
+{
+    enum dr_code rc = table_settle_proposals(t->f, make_entry(t, t->from, t->from), err);
+    return rc == DR_OK ? read_record(t, err) : rc;
+}
+
+static enum dr_code each(const struct turn *t, const json_t *layout,
+                         enum table_layout_action action, struct dr_err *err)
+{
+    return table_layout_each(t->f, &t->c->shard, layout, action, 0, err);
+}
+
+static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
+{
+    return rc == DR_OK ? dr_fault_pass(point, err) : rc;
+}
+
+/* Old tables are held without their logs, and stay fenced until the catalog names them. */
+static enum dr_code prepare(const struct turn *t, struct dr_err *err)
+{
+    enum dr_code rc = t->is_back ? each(t, t->to, TABLE_LAYOUT_UNHOLD, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = each(t, t->to, TABLE_LAYOUT_CAPTURE, err);
+    }
+    if (rc == DR_OK) {
+        rc = each(t, t->from, TABLE_LAYOUT_ARM, err);
+    }
+    if (rc == DR_OK) {
+        rc = table_layout_catch_up(t->f, &t->c->shard, t->from, t->to, err);
+    }
+    return pass(rc, "fleet.switch.prepared", err);
+}
+
+static enum dr_code stop_writes(const struct turn *t, struct dr_err *err)
+{
+    const struct dr_shard_id *id = &t->c->shard;
+    const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
+    enum dr_code rc = fl_fronts_lock(t->f, id, until, err);
+    if (rc == DR_OK) {
+        rc = table_layout_each(t->f, id, t->from, TABLE_LAYOUT_FENCE, until, err);
+    }
+    rc = pass(rc, "fleet.switch.fenced", err);
+    if (rc == DR_OK) {
+        rc = table_layout_drain(t->f, id, t->from, t->to, until, err);
+    }
+    return pass(rc, "fleet.switch.followed", err);
+}
+
+static enum dr_code publish(const struct turn *t, struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(t->record, "nodes");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
+            rc = fl_publish(t->f, &t->c->shard, dr_record_text(node, "name"), err);
+        }
+    }
+    return rc;
+}
+
+/* Lets writes go to the layout that the catalog names. */
+static enum dr_code open_layout(const struct turn *t, const json_t *layout, struct dr_err *err)
+{
+    enum dr_code rc =
+        pass(each(t, layout, TABLE_LAYOUT_UNFENCE, err), "fleet.switch.unfenced", err);
+    if (rc == DR_OK) {
+        rc = pass(fl_fronts_follow(t->f, t->c, err), "fleet.switch.pointed", err);
+    }
+    return rc == DR_OK ? publish(t, err) : rc;
+}
+
+/* The old tables are renamed, so that no reader gets their rows. After a switch back, the new ones
+ * are dropped by the undo of the steps that made them. */
+static enum dr_code settle(const struct turn *t, struct dr_err *err)
+{
+    enum dr_code rc = open_layout(t, t->to, err);
+    if (rc != DR_OK || t->is_back) {
+        return rc;
+    }
+    rc = pass(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err), "fleet.switch.uncaptured", err);
+    return rc == DR_OK ? each(t, t->from, TABLE_LAYOUT_HOLD, err) : rc;
+}
+
+/* Calls the switch off. If that fails, the step's retry or undo removes the fences. */
+static void let_go(const struct turn *t, struct dr_err *err)
+{
+    struct dr_err other;
+    if (each(t, t->from, TABLE_LAYOUT_UNFENCE, &other) != DR_OK) {
+        dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
+    }
+}
+
+/* A try that died may have left the tables fenced, and the fronts on the other layout. */
+static enum dr_code turn_over(struct turn *t, struct dr_err *err)
+{
+    bool is_open = false;
+    enum dr_code rc =
+        t->is_back ? open_layout(t, t->from, err) : each(t, t->from, TABLE_LAYOUT_UNFENCE, err);
+    if (rc == DR_OK) {
+        rc = prepare(t, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = stop_writes(t, err);
+    if (rc == DR_OK) {
+        rc = table_agree(t->f, make_entry(t, t->from, t->to), has_turned, t, &is_open, err);
+    }
+    if (rc != DR_OK && !is_open) {
+        let_go(t, err);
+    }
+    rc = pass(rc, "fleet.switch.switched", err);
+    return rc == DR_OK ? settle(t, err) : rc;
+}
+
+static enum dr_code run_turn(struct turn *t, struct dr_err *err)
+{
+    enum dr_code rc = find_place(t, err);
+    if (rc != DR_OK || is_in_use(t->record, t->to)) {
+        return rc == DR_OK ? settle(t, err) : rc;
+    }
+    /* As in down.c, a switch is not taken back without one of its nodes. */
+    if (t->is_back && (table_layout_down_node(t->record, t->from) != NULL ||
+                       table_layout_down_node(t->record, t->to) != NULL)) {
+        return open_layout(t, t->from, err);
+    }
+    return turn_over(t, err);
+}
+
+enum dr_code table_switch_layout(struct fl_fleet *f, const struct dr_table_command *c,
+                                 struct dr_err *err)
+{
+    const bool is_back = c->verb == DR_TC_SWITCH_BACK;
+    struct turn t = {.f = f,
+                     .c = c,
+                     .is_back = is_back,
+                     .from = is_back ? c->to_layout : c->from_layout,
+                     .to = is_back ? c->from_layout : c->to_layout};
+    enum dr_code rc = run_turn(&t, err);
+    json_decref(t.record);
+    return rc;
+}

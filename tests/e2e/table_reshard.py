@@ -1,0 +1,302 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Resharding: table_reshard.py BUILD [--long] [ENGINE [CASE]]
+
+--long kills drover at every fault point on every engine, and adds a run under pgbench."""
+import collections
+import contextlib
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from table import one_case
+from table_apps import admin_url, start_gateway
+from table_lib import REFUSED, ROLLED_BACK
+from table_live import ask
+from table_moves import must
+from table_standby import postgres_program
+from table_steps import IS_LONG, YES, kill_at, leave_held
+from shard_nodes import KINDS, Nodes
+
+BUILD, *CHOSEN = (word for word in sys.argv[1:] if word != "--long")
+SERVERS = ("mariadb", "postgres")
+BEFORE_SWITCH = ("fleet.ensure.done", "store.shard.spread.committed", "fleet.spread.done", "fleet.spread-verify.done",
+                 "fleet.switch.prepared")
+IN_SWITCH = ("fleet.switch.fenced", "fleet.switch.followed", "fleet.switch.switched", "fleet.switch.unfenced",
+             "fleet.switch.pointed")
+
+
+def reshard(*options, hold="0s"):
+    """The fence is long enough for a busy machine."""
+    return ("table", "reshard", "users", "--hold", hold, "--fence-ms", 30000, *options, *YES)
+
+
+def must_have(case, shards, rf=1):
+    record = case.drover.table("users")
+    have = (len(record["shards"]), record["rf"], {len(shard["holders"]) for shard in record["shards"]})
+    must(have == (shards, rf, {rf}), f"shards, rf and copies are {have}")
+    return record
+
+
+def kill_again_and_again(case, points, *args):
+    op = kill_at(case, points[0], *args)
+    for point in points[1:]:
+        kill_at(case, point, "run", op, *YES)
+    return op
+
+
+# --- without a front -----------------------------------------------------------------------------
+
+def up_and_down_with_kills(case):
+    many = 16 if IS_LONG else 5
+    case.create(4, 1).fill(1500).write(pause=0.01)
+    points = (*BEFORE_SWITCH, *IN_SWITCH[:3], "fleet.switch.uncaptured", "fleet.retire.drop")
+    op = kill_again_and_again(case, points if IS_LONG or case.kind == "sqlite" else points[1::3],
+                              *reshard("--shards", many))
+    must(case.settle(op) == "done", "it was not done")
+    must_have(case, many)
+    case.check_rows_while_writing()
+    case.drover.must(*reshard("--shards", 3, "--rf", 2))
+    must_have(case, 3, 2)
+    case.stop_writing()
+    case.check_all()
+    case.check_healthy()
+
+
+def a_rollback_keeps_new_rows(case):
+    case.create(2, 2).fill(300).write(pause=0.01)
+    op = leave_held(case, *reshard("--shards", 3, "--rf", 1, hold="1h"))
+    must_have(case, 3)
+    must(case.drover.json("cleanup", "--clusters")["resources_cleaned"] == 0, "the clean-up took something")
+    case.check_rows_while_writing()
+    for point in IN_SWITCH[:3] if IS_LONG else IN_SWITCH[2:3]:
+        kill_at(case, point, "rollback", op, *YES)
+    must(case.settle(op) == "rolled back", "it was not rolled back")
+    case.stop_writing()
+    must_have(case, 2, 2)
+    case.check_all()
+
+
+def a_killed_run_is_rolled_back(case):
+    case.create(3, 1).fill(100)
+    for point in (*BEFORE_SWITCH, *IN_SWITCH[:3]) if IS_LONG else ("fleet.spread.done", "fleet.switch.fenced"):
+        case.drover.must("rollback", kill_at(case, point, *reshard("--shards", 2)), *YES)
+        must_have(case, 3)
+        case.check_all()
+
+
+def the_table_stays_manageable(case):
+    index = ("CREATE INDEX {shard}_v ON {shard} (v)", "DROP INDEX {shard}_v" + " ON {shard}" * (case.kind == "mariadb"))
+    case.create(2, 1, (1, 2)).fill(50)
+    case.drover.must("table", "exec", "users", "--do", index[0], "--undo", index[1], *YES)
+    case.drover.must(*reshard("--shards", 3, "--dry-run"))
+    case.drover.must(*reshard("--shards", 3, "--rehearse"))
+    case.drover.must(*reshard("--shards", 2))
+    must(must_have(case, 2)["version"] == 3, "a reshard to the same numbers changed the map")
+    case.drover.must(*reshard("--rf", 3), wanted=REFUSED, says="--add")
+    case.drover.must(*reshard("--rf", 2))
+    case.drover.must(*case.rebalance_args(add=(3,), remove=(1,)))
+    case.drover.must("table", "exec", "users", "--do", index[1], "--undo", index[0], *YES)
+    before = must_have(case, 2, 2)
+    case.drover.must(*case.create_args(2, 1, (1, 2), "--if-not-exists"))
+    must(case.drover.table("users") == before, "create --if-not-exists changed the table")
+    case.check_all()
+    case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+    case.check_nodes()
+
+
+def nothing_is_lost_in_silence(case):
+    def must_roll_back(says):
+        case.drover.must(*reshard("--shards", 1 if "unique" in says else 3), wanted=ROLLED_BACK, says=says)
+        case.check_nodes()
+
+    node = case.nodes.all[0]
+    case.create(2, 1, (1,)).fill(50)
+    key = min(node.rows("users_s1"))
+    node.ask(f"INSERT INTO users_s0 (id, v) VALUES ({key}, 'misplaced')")
+    must_roll_back("belongs to shard 1")
+    node.ask(f"DELETE FROM users_s0 WHERE id = {key}")
+    for shard in ("users_s0", "users_s1"):
+        node.ask(f"CREATE UNIQUE INDEX {shard}_v ON {shard} (v)")
+    node.ask(f"UPDATE users_s0 SET v = 'base-{key}' WHERE id = {min(node.rows('users_s0'))}")
+    must_roll_back("unique index")
+    node.ask(f"UPDATE users_s1 SET v = 'other' WHERE id = {key}")
+    op = kill_at(case, "fleet.switch", *reshard("--shards", 1))
+    if case.kind == "mariadb":
+        node.ask("TRUNCATE users_s1")
+    else:
+        node.ask("DELETE FROM users_s1", "DELETE FROM drover_log_users_s1")
+    must(case.settle(op) == "rolled back", "rows that were deleted have come back")
+
+
+# --- through a front -----------------------------------------------------------------------------
+
+class Bank(threading.Thread):
+    """Adds to balances and opens accounts through the front. It never repeats a statement."""
+
+    def __init__(self, gateway, seed):
+        super().__init__(daemon=True)
+        self.link, self.random, self.key = gateway.connect("f1", is_admin=True), random.Random(seed), seed * 10**6
+        self.added, self.errors, self.is_ending = 0, [], threading.Event()
+        self.own = range(seed, 1000, 2)  # two updates of a row would fail on PostgreSQL
+        self.start()
+
+    def run(self):
+        while not self.is_ending.wait(0.01):
+            self.key += 1
+            try:
+                self.link.query(self.random.choice((f"INSERT INTO users (id, n) VALUES ({self.key}, 1)",
+                                                    f"UPDATE users SET n = n + 1 WHERE id = "
+                                                    f"{self.random.choice(self.own)}")))
+                self.added += 1
+            except Exception as error:
+                self.errors.append(str(error))
+        self.link.close()
+
+
+@contextlib.contextmanager
+def banking(case):
+    banks = [Bank(case.gateway, seed) for seed in (1, 2)]
+    try:
+        yield banks
+    finally:
+        for bank in banks:
+            bank.is_ending.set()
+            bank.join()
+    total = sum(bank.added for bank in banks)
+    must(ask(case.gateway, "f1", "SELECT sum(n) FROM users") == [(str(total),)], f"the sum is not {total}")
+
+
+def create_fronted(case, columns, shards):
+    case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1, "--front",
+                     admin_url(case.gateway, "f1"), *(w for n in case.nodes.all[:2] for w in ("--node", n.option)), *YES)
+
+
+def drop_fronted(case):
+    case.check_nodes()
+    case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+
+
+def writers_get_no_error(case):
+    def write_some():
+        before = banks[0].added
+        case.until(lambda: banks[0].added > before + 10 or banks[0].errors)
+
+    create_fronted(case, "id BIGINT PRIMARY KEY, n INT NOT NULL DEFAULT 0", 4)
+    ask(case.gateway, "f1", "INSERT INTO users (id) VALUES " + ", ".join(f"({k})" for k in range(1000)))
+    with banking(case) as banks:
+        case.drover.must(*reshard("--shards", 16 if IS_LONG else 6))
+        op = leave_held(case, *reshard("--shards", 3, hold="1h"))
+        write_some()
+        case.drover.must("rollback", op, *YES)
+        write_some()
+        must(not any(bank.errors for bank in banks), [bank.errors[:2] for bank in banks])
+        op = kill_again_and_again(case, IN_SWITCH[:4] if IS_LONG else IN_SWITCH[2:3], *reshard("--shards", 3))
+        must(case.settle(op) == "done", "it was not done")
+    must_have(case, 3)
+    case.check_healthy()
+    drop_fronted(case)
+
+
+KEYS = {"postgres": {"text": ["a", "B", "tab\t'x'\\", "é\n", ""], "numeric": ["1.50", "-2", "1e30"],
+                     "uuid": [f"{k:032x}" for k in range(5)], "timestamptz": ["2020-01-01 10:00+02", "infinity"]},
+        "mariadb": {"VARCHAR(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci": ["a", "B", "t\t'x'\\", "é\n", ""],
+                    "INT": [32, 65, 97, -1, 2**29], "DECIMAL(9, 2)": ["1.5", "-2"],
+                    "DATETIME(3)": ["2020-01-01 10:00:00.5", "1999-12-31"]}}
+
+
+def the_front_finds_every_key(case):
+    def literal(key):
+        text = str(key).replace("'", "''")
+        return "'" + (text.replace("\\", "\\\\") if case.kind == "mariadb" else text) + "'"
+
+    for kind, keys in list(KEYS[case.kind].items())[:None if IS_LONG else 1]:
+        create_fronted(case, f"k {kind}, i INT, v TEXT, PRIMARY KEY (k, i)", 2)
+        rows = ", ".join(f"({literal(k)}, {i}, {literal(k) if i else 'NULL'})" for k in keys for i in range(3))
+        ask(case.gateway, "f1", f"INSERT INTO users VALUES {rows}")
+        op = kill_at(case, "fleet.switch", *reshard("--shards", 7))
+        ask(case.gateway, "f1", "DELETE FROM users WHERE i = 1")
+        before = collections.Counter(ask(case.gateway, "f1", "SELECT * FROM users"))
+        must(case.settle(op) == "done", "it was not done")
+        found = (row for k in keys for row in ask(case.gateway, "f1", f"SELECT * FROM users WHERE k = {literal(k)}"))
+        must(collections.Counter(found) == before and len(before) == 2 * len(keys), f"{kind}: rows are not found")
+        drop_fronted(case)
+
+
+def a_truncate_is_repeated(case):
+    create_fronted(case, "id BIGINT PRIMARY KEY", 2)
+    ask(case.gateway, "f1", "INSERT INTO users SELECT generate_series(1, 100)")
+    op = kill_at(case, "fleet.switch", *reshard("--shards", 3))
+    case.nodes.all[0].ask("TRUNCATE users_s0")
+    before = ask(case.gateway, "f1", "SELECT id FROM users ORDER BY id")
+    must(case.settle(op) == "done", "it was not done")
+    must(ask(case.gateway, "f1", "SELECT id FROM users ORDER BY id") == before, "the rows differ")
+    drop_fronted(case)
+
+
+def under_pgbench(case):
+    create_fronted(case, "id BIGINT PRIMARY KEY, n INT NOT NULL DEFAULT 0, filler CHAR(84) DEFAULT ''", 4)
+    ask(case.gateway, "f1", "INSERT INTO users (id) SELECT generate_series(0, 399999)")
+    ask(case.gateway, "f1", "CREATE TABLE history (delta INT)")
+    script = os.path.join(case.dir, "script")
+    with open(script, "w", encoding="utf-8") as file:
+        file.write("\\set id 4 * random(0, 99999) + :client_id\n\\set delta random(1, 9)\nBEGIN;\n"
+                   "UPDATE users SET n = n + :delta WHERE id = :id;\nINSERT INTO history VALUES (:delta);\nEND;\n")
+    command = [postgres_program("pgbench"), "-n", "-c4", "-R200", "-T3600", "-f", script, admin_url(case.gateway, "f1")]
+    with subprocess.Popen(command) as bench:
+        try:
+            for shards in (16, 3):
+                begin = time.monotonic()
+                op = kill_again_and_again(case, BEFORE_SWITCH, *reshard("--shards", shards))
+                must(case.settle(op) == "done", "it was not done")
+                print(f"     to {shards} shards in {time.monotonic() - begin:.1f} s")
+            must(bench.poll() is None, "pgbench has met an error")
+        finally:
+            bench.terminate()
+    case.until(lambda: ask(case.gateway, "f1", "SELECT count(*), sum(n) = (SELECT sum(delta) FROM history) FROM users")
+               == [("400000", "t")])
+    drop_fronted(case)
+
+
+CASES = ((up_and_down_with_kills, KINDS), (a_rollback_keeps_new_rows, KINDS),
+         (a_killed_run_is_rolled_back, KINDS if IS_LONG else ("sqlite",)),
+         (the_table_stays_manageable, KINDS if IS_LONG else ("sqlite", "postgres")), (nothing_is_lost_in_silence, KINDS),
+         (writers_get_no_error, SERVERS), (the_front_finds_every_key, SERVERS), (a_truncate_is_repeated, ("postgres",)),
+         (under_pgbench, ("postgres",) if IS_LONG else ()))
+
+
+def run_cases(kind, counts):
+    with contextlib.ExitStack() as stack:
+        top = stack.enter_context(tempfile.TemporaryDirectory(prefix="drover-reshard."))
+        os.chmod(top, 0o755)
+        nodes = Nodes(kind, top)
+        stack.callback(nodes.stop)
+        gateway = start_gateway(kind, os.path.join(top, "gateway"), ("f1",)) if kind in SERVERS else None
+        if gateway:
+            stack.callback(gateway.stop)
+
+        def run(case):
+            case.gateway = gateway
+            if gateway:
+                ask(gateway, "f1", "DROP TABLE IF EXISTS users")
+            what(case)
+
+        for what, kinds in CASES:
+            if kind in kinds and any(word in what.__name__ for word in CHOSEN[1:] or [""]):
+                one_case(BUILD, nodes, top, what.__name__, run, counts)
+
+
+def main():
+    counts = collections.Counter()
+    for kind in CHOSEN[:1] or KINDS:
+        run_cases(kind, counts)
+    print(f"{counts['passed']} passed, {counts['failed']} failed")
+    return 1 if counts["failed"] or not counts["passed"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
