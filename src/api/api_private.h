@@ -244,6 +244,7 @@ void dr_api_count_commit(struct dr_api *api, int64_t begin_us);
 DR_API_HANDLER(dr_api_submit);
 DR_API_HANDLER(dr_api_submit_form);
 DR_API_HANDLER(dr_api_kinds);
+DR_API_HANDLER(dr_api_stores);
 DR_API_HANDLER(dr_api_plan);
 DR_API_HANDLER(dr_api_session);
 DR_API_HANDLER(dr_api_events);

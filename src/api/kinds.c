@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /kinds: the descriptions of the registered kinds. Runs in the connection's thread. */
+/* GET /kinds and /stores: what a job may name. Runs in the connection's thread. */
 #include "api/api_private.h"
+#include "base/named.h"
 #include "engine/draft.h"
 
 static const char *const type_names[] = {
@@ -58,5 +59,12 @@ enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)
     }
     c->status = MHD_HTTP_OK;
     c->reply = json_pack("{s:o}", "kinds", list);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_api_stores(struct dr_call *c, struct dr_err *err)
+{
+    c->status = MHD_HTTP_OK;
+    c->reply = dr_named_list();
     return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
 }

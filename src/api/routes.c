@@ -26,6 +26,7 @@ static const char *const format_query[] = {"format", NULL};
 
 static const struct dr_route routes[] = {
     OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),
+    OURS("GET", "/stores", "listStores", DR_ROLE_READ, no_query, BODY_NONE, dr_api_stores),
     JOB("/operations", "submitOperation", dr_api_submit),
     OURS("GET", "/operations", "listOperations", DR_ROLE_READ, page_query, BODY_NONE, dr_api_list),
     OURS("GET", "/operations/{id}", "getOperation", DR_ROLE_READ, no_query, BODY_NONE, dr_api_get),

@@ -7,6 +7,9 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include <stdio.h>
+
+enum { OPTION_NAME_BYTES = 64 };
 
 static const char jdbc[] = "jdbc:";
 
@@ -156,4 +159,80 @@ const char *dr_url_engine(const char *text)
 {
     const struct dr_url_part scheme = dr_url_plain_scheme(text);
     return strchr(scheme.at, ':') == NULL ? NULL : find_engine(scheme);
+}
+
+/* ---- comparing ---- */
+
+bool dr_url_part_equals(struct dr_url_part a, struct dr_url_part b)
+{
+    return a.len == b.len && (a.len == 0 || memcmp(a.at, b.at, a.len) == 0);
+}
+
+/* Any other option may choose the server or the database, as host= and socket= do. */
+static bool is_about_login(struct dr_url_part option)
+{
+    static const char *const words[] = {"password", "auth", "ssl", "tls", "timeout", "drover."};
+    char name[OPTION_NAME_BYTES];
+    const struct dr_url_part part = dr_url_next(&option, '=');
+    (void)snprintf(name, sizeof name, "%.*s", (int)part.len, part.at);
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (strcasestr(name, words[i]) != NULL) {
+            return true;
+        }
+    }
+    return part.len == 0;
+}
+
+static bool has_option(struct dr_url_part options, struct dr_url_part wanted)
+{
+    while (options.at != NULL) {
+        if (dr_url_part_equals(dr_url_next(&options, '&'), wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool are_options_among(struct dr_url_part options, struct dr_url_part others)
+{
+    while (options.at != NULL) {
+        const struct dr_url_part option = dr_url_next(&options, '&');
+        if (!is_about_login(option) && !has_option(others, option)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool dr_url_is_same_engine(const char *a, const char *b)
+{
+    const char *x = dr_url_engine(a);
+    const char *y = dr_url_engine(b);
+    return x != NULL && y != NULL
+               ? strcmp(x, y) == 0
+               : dr_url_part_equals(dr_url_split(a, true).scheme, dr_url_split(b, true).scheme);
+}
+
+/* A file's URL has no options, so the name of its store would count as a part of the path. */
+static struct dr_url split_place(const char *text)
+{
+    struct dr_url u = dr_url_split(text, true);
+    const char *name = u.hosts.at == NULL ? strstr(text, DR_URL_STORE_OPTION) : NULL;
+    if (name != NULL && u.path.at != NULL && name > u.path.at) {
+        u.path.len = (size_t)(name - 1 - u.path.at);
+    }
+    return u;
+}
+
+bool dr_url_is_same_place(const char *a, const char *b)
+{
+    const struct dr_url x = split_place(a);
+    const struct dr_url y = split_place(b);
+    const char *engine = dr_url_engine(a);
+    /* Without a path, PostgreSQL takes the database that is named like the user. */
+    bool is_user_database = x.path.len == 0 && engine != NULL && strcmp(engine, "postgres") == 0;
+    return dr_url_is_same_engine(a, b) && dr_url_part_equals(x.hosts, y.hosts) &&
+           dr_url_part_equals(x.path, y.path) &&
+           (!is_user_database || dr_url_part_equals(x.user, y.user)) &&
+           are_options_among(x.options, y.options) && are_options_among(y.options, x.options);
 }

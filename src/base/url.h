@@ -10,6 +10,9 @@
 
 #include "base/err.h"
 
+/* Ends the URL of a named store (named.h). */
+#define DR_URL_STORE_OPTION "drover.store="
+
 /* A piece of the URL's text, still percent-encoded. `at` is NULL if the URL has no such part. */
 struct dr_url_part {
     const char *at;
@@ -42,5 +45,10 @@ struct dr_url_part dr_url_plain_scheme(const char *text);
 /* "sqlite", "mysql", "postgres", "manticore", "redis", "mongodb" or "qdrant"; NULL for other
  * schemes. */
 const char *dr_url_engine(const char *text);
+
+bool dr_url_part_equals(struct dr_url_part a, struct dr_url_part b);
+bool dr_url_is_same_engine(const char *a, const char *b);
+/* Whether the URLs differ at most in login, TLS, timeouts and drover's own options. */
+bool dr_url_is_same_place(const char *a, const char *b);
 
 #endif

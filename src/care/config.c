@@ -7,6 +7,7 @@
 
 #include "archive/keys.h"
 #include "base/host.h"
+#include "base/named.h"
 #include "care/health.h"
 #include "care/notify.h"
 #include "engine/option.h"
@@ -87,7 +88,7 @@ static enum dr_code check_route_section(const json_t *section, const struct dr_f
 {
     const char *store = json_string_value(json_object_get(section, "store"));
     if (store == NULL || store[0] == '\0') {
-        return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL of the store", name,
+        return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL or the name of the store", name,
                        route->config_key);
     }
     for (const char *const *key = route->sender_keys; *key != NULL; key++) {
@@ -133,6 +134,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     const json_t *protect = NULL;
     const json_t *schedule = NULL; /* only checked here; schedule.c and notify.c read it */
     const json_t *encryption = NULL;
+    const json_t *stores = NULL;
     const char *level = NULL;
     uint64_t threads = 0;
     remove_comments(c->json);
@@ -143,6 +145,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
+    (void)dr_jr_object(&r, "stores", false, &stores);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "encryption", false, &encryption);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
@@ -154,6 +157,9 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     }
     if (rc == DR_OK && encryption != NULL) {
         rc = read_encryption(c, encryption, name, err);
+    }
+    if (rc == DR_OK && stores != NULL) {
+        rc = dr_named_configure(stores, name, err);
     }
     if (rc == DR_OK && protect != NULL) {
         rc = read_protect(c, protect, name, err);
@@ -199,6 +205,7 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
 
 void dr_config_fini(struct dr_config *c)
 {
+    dr_named_clear();
     json_decref(c->json);
     memset(c, 0, sizeof *c);
 }

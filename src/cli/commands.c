@@ -224,6 +224,10 @@ static const struct dr_option alert_options[] = {
     {"dry-run", NULL, "send nothing", .type = DR_OPT_FLAG},
     {0},
 };
+static const struct dr_option stores_options[] = {
+    {"connect", NULL, "also log in to each store", .type = DR_OPT_FLAG},
+    {0},
+};
 static const struct dr_option import_options[] = {
     {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
     {0},
@@ -442,6 +446,10 @@ static const struct dr_command other_commands[] = {
      "Seals every data key for the current key and the configuration's recipients. Other keys keep "
      "their access unless they are revoked.",
      key_reseal_options, .action = dr_cli_key_reseal},
+    {"stores", "", 0, 0, "list the databases that the configuration names",
+     "A name can stand wherever a database's URL is expected, as in --url shop. Checks that each "
+     "password can be found, and never shows one.",
+     stores_options, .action = dr_cli_stores},
     {"audit", "[OP]", 0, 1, "show who did what, and when",
      "Lists the audit log of one operation or of all, oldest first.", no_options,
      .action = dr_cli_audit},

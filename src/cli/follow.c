@@ -14,6 +14,7 @@
 #include "care/mirror.h"
 #include "care/notify.h"
 #include "cli/cli_private.h"
+#include "engine/operation/logins.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
 
@@ -216,6 +217,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
     close_line(w);
     dr_mirror_stop(mirror); /* by now the final state is in the queue */
     dr_notifier_stop(notifier);
+    dr_logins_wipe_unneeded(c->queue);
     return rc;
 }
 

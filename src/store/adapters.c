@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "base/str.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "obs/log.h"
 #include "store/manticore/manticore_store.h"
@@ -95,11 +97,10 @@ static const struct dr_store_ops *find_ops(const char *scheme)
     return NULL;
 }
 
-enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
+static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_err *err)
 {
     char scheme[SCHEME_BYTES_MAX];
     char shown[URL_BYTES_MAX];
-    *out = NULL;
     const struct dr_url_part name = dr_url_plain_scheme(url);
     size_t length = strchr(url, ':') == NULL ? 0 : name.len;
     if (length == 0 || length >= sizeof scheme || strlen(url) >= URL_BYTES_MAX) {
@@ -129,6 +130,18 @@ enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err
     }
     *out = s;
     return DR_OK;
+}
+
+enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
+{
+    char *resolved = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (rc == DR_OK) {
+        rc = open_url(resolved != NULL ? resolved : url, out, err);
+    }
+    dr_text_wipe(resolved);
+    return rc;
 }
 
 void dr_store_close(struct dr_store *s)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "base/text.h"
 #include "store/sqldb_fence.h"
 #include "store/sqldb_url.h"
@@ -161,7 +162,13 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
     struct dr_sqldb_url parsed;
     struct dr_str options = {0};
     *out = NULL;
-    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    url = resolved != NULL ? resolved : url;
+    rc = dr_sqldb_url_parse(url, &parsed, err);
     if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
         parsed.client_group == NULL) {
         dr_sqldb_url_add(&options, "dbname", primary->info.database);
@@ -171,6 +178,7 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
         rc = whole == NULL ? dr_fail_nomem(err) : open_as(parsed.dialect, whole, out, err);
     }
     dr_text_wipe(whole);
+    dr_text_wipe(resolved);
     dr_str_fini(&options);
     dr_sqldb_url_fini(&parsed);
     return rc;
@@ -209,7 +217,21 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
 
 enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
 {
-    return open_as(DR_SQL_SQLITE, path, out, err);
+    static const char scheme[] = "sqlite:";
+    char name[DR_NAMED_NAME_BYTES];
+    char *url = NULL;
+    *out = NULL;
+    if (dr_named_name_of(path, name) == NULL) {
+        return open_as(DR_SQL_SQLITE, path, out, err);
+    }
+    enum dr_code rc = dr_named_resolve(name, &url, err);
+    if (rc == DR_OK) {
+        rc = strncmp(url, scheme, strlen(scheme)) == 0
+                 ? open_as(DR_SQL_SQLITE, url + strlen(scheme), out, err)
+                 : dr_fail(err, DR_INPUT, "store %s is no longer an SQLite file", name);
+    }
+    dr_text_wipe(url);
+    return rc;
 }
 
 enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,

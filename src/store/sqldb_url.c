@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
 
@@ -476,7 +477,13 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
 
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_url_read(text, out, err);
+    char *resolved = NULL;
+    *out = (struct dr_sqldb_url){0};
+    enum dr_code rc = dr_named_resolve(text, &resolved, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err);
+    }
+    dr_text_wipe(resolved);
     if (rc != DR_OK || out->password_env == NULL) {
         return rc;
     }

@@ -40,7 +40,7 @@ struct dr_sqldb_url {
 /* Pure. Messages never hold user or password. The caller frees with fini, also after a failure. */
 DR_MUST enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out,
                                        struct dr_err *err);
-/* The same, and fetches the password that password_env names. */
+/* The same, and fetches the password that password_env names. Takes named stores too. */
 DR_MUST enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out,
                                         struct dr_err *err);
 void dr_sqldb_url_fini(struct dr_sqldb_url *u); /* wipes the password */

@@ -94,6 +94,19 @@ def numbered(count):
 
 # ---- documents ----
 
+def named_store(shop):
+    shop.insert(numbered(20))
+    whole = shop.documents()
+    (shop.drover.folder / "data").mkdir()
+    (shop.drover.folder / "data/drover.json").write_text(json.dumps({"stores": {"docs": shop.uri}}))
+    shop.uri = "docs"
+    shop.erase("--config-uri", "docs", "--status-uri", "docs", "--status-database", "named_drover")
+    same(shop.documents(), [])
+    assert shop.client.all("named_drover", {"listCollections": 1})
+    shop.roll_back(20, {})
+    same(shop.documents(), whole)
+
+
 def every_byte(shop):
     shop.run(insert="c", bypassEmptyTsReplacement=True, documents=[
         {"_id": 0, "z": 1, "a": Ts(0, 0), "m": {"y": Ts(0, 0), "b": Long(1)}},
@@ -384,6 +397,7 @@ def imported(shop):
 
 
 CASES = {
+    "the cluster, its metadata and its status documents may be named stores": on_cluster(named_store),
     "every byte comes back, also in a second round": on_cluster(every_byte),
     "an empty timestamp is replaced only on request": server_replaces_timestamps,
     "documents that lie among others are read back": on_cluster(among_others),

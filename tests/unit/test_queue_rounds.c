@@ -212,8 +212,8 @@ static void test_only_the_login_may_differ_in_the_same_place(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(dr_address_is_same_place(cases[i].a, cases[i].b), cases[i].is_same);
-        assert_int_equal(dr_address_is_same_place(cases[i].b, cases[i].a), cases[i].is_same);
+        assert_int_equal(dr_url_is_same_place(cases[i].a, cases[i].b), cases[i].is_same);
+        assert_int_equal(dr_url_is_same_place(cases[i].b, cases[i].a), cases[i].is_same);
     }
     assert_true(dr_address_shares_word("a bc", "x bc y"));
     assert_false(dr_address_shares_word("a bc ", " b abc"));

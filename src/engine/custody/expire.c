@@ -5,6 +5,7 @@
 #include "archive/keys.h"
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
+#include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 
 static const dr_wall_ms overdue_ms_max = 366LL * DR_DAY_MS;
@@ -55,6 +56,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
         return rc;
     }
     dr_fault_mark("key.destroyed");
+    dr_logins_wipe_unneeded(q);
     custody_lock();
     rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
                                                 : dr_archive_remove(&v->place, bytes_out, err);

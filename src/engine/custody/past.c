@@ -10,6 +10,7 @@
 
 #include "base/date.h"
 #include "base/json_build.h"
+#include "base/named.h"
 #include "base/url.h"
 #include "engine/operation/show.h"
 
@@ -88,7 +89,9 @@ static json_t *strip_passwords(const char *url)
 static bool take_url(struct custody_past *p, json_t *job, const char *key, const char *option)
 {
     const char *url = custody_text(job, key);
-    if (strstr(url, stars) == NULL || strstr(url, "://") == NULL) {
+    char name[DR_NAMED_NAME_BYTES];
+    if (strstr(url, stars) == NULL || strstr(url, "://") == NULL ||
+        dr_named_name_of(url, name) != NULL) {
         return true;
     }
     custody_past_warn(

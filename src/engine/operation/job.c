@@ -8,7 +8,10 @@
 #include "base/hash.h"
 #include "base/json_scan.h"
 #include "base/mem.h"
+#include "base/named.h"
+#include "base/url.h"
 #include "engine/custody/secrecy.h"
+#include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/promise.h"
 #include "engine/operation/selection.h"
@@ -54,7 +57,16 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     }
     enum dr_code rc = dr_job_resolve_paths(effective, err);
     if (rc == DR_OK) {
+        rc = dr_logins_record_names(effective, err);
+    }
+    if (rc == DR_OK) {
         rc = dr_request_parse(effective, name, &out->request, err);
+    }
+    if (rc == DR_OK && dr_logins_have_password(effective)) {
+        rc = dr_request_warn(out->request, err,
+                             "the URL has a password, which a data folder keeps in clear text "
+                             "while it is needed, and shared state never; name the store under "
+                             "\"stores\" in the configuration instead");
     }
     json_decref(effective);
     if (rc != DR_OK) {
@@ -234,6 +246,7 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
 /* The stored texts of a put. */
 struct texts {
     char *request, *summary, *tuning;
+    char *store_url; /* NULL: the request's */
 };
 
 static void free_texts(struct texts *t)
@@ -241,12 +254,18 @@ static void free_texts(struct texts *t)
     dr_free(t->request);
     dr_free(t->summary);
     dr_free(t->tuning);
+    dr_free(t->store_url);
 }
 
-/* Tells two jobs of one sender apart. It is not a cryptographic hash. */
-static enum dr_code hash_asked(const json_t *asked, char *buf, size_t buf_bytes, struct dr_err *err)
+/* Tells two jobs of one sender apart. It is not a cryptographic hash, so in shared state it leaves
+ * out the passwords. */
+static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
+                               size_t buf_bytes, struct dr_err *err)
 {
-    char *text = dr_json_text(asked);
+    json_t *copy = json_copy((json_t *)asked);
+    const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
+    char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
+    json_decref(copy);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -276,10 +295,28 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
+/* Shared state gets *** for each password, which stays in this process's memory. */
+static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, struct dr_err *err)
+{
+    struct dr_request hidden = *r;
+    hidden.json = json_copy(r->json);
+    enum dr_code rc =
+        hidden.json == NULL ? dr_fail_nomem(err) : dr_logins_hide(hidden.json, true, err);
+    if (rc == DR_OK) {
+        dr_free(t->request);
+        t->request = dr_request_json_text(&hidden);
+        rc = t->request == NULL ? dr_fail_nomem(err)
+                                : dr_named_lend(r->store_url, &t->store_url, err);
+    }
+    json_decref(hidden.json);
+    return rc;
+}
+
 /* The queue asks for steps only when it inserts the operation, not for a known key. */
 struct feed {
     struct dr_plan_iter *steps;
     bool is_asked;
+    const json_t *secret_job; /* its passwords must not be stored; or NULL */
 };
 
 static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_out,
@@ -287,7 +324,16 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
 {
     struct feed *f = arg;
     f->is_asked = true;
-    return dr_plan_next(f->steps, step, has_out, err);
+    enum dr_code rc = dr_plan_next(f->steps, step, has_out, err);
+    if (rc == DR_OK && *has_out && f->secret_job != NULL &&
+        (dr_logins_are_in(f->secret_job, step->query) ||
+         dr_logins_are_in(f->secret_job, step->rollback_query) ||
+         dr_logins_are_in(f->secret_job, step->cleanup))) {
+        return dr_fail(err, DR_REFUSED,
+                       "the steps of this job would bring a password into the shared state; name "
+                       "its stores under \"stores\" in the configuration");
+    }
+    return rc;
 }
 
 enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
@@ -329,7 +375,7 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
     if (rc != DR_OK || *op_id_out == 0) {
         return rc;
     }
-    rc = hash_asked(asked, hash, sizeof hash, err);
+    rc = hash_asked(q, asked, hash, sizeof hash, err);
     return rc == DR_OK ? check_same(q, *op_id_out, key, hash, err) : rc;
 }
 
@@ -337,7 +383,8 @@ static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct 
 {
     const struct dr_request *r = arg;
     if (op->ended_at != 0 || op->status == DR_O_PLANNED || strcmp(op->kind, r->kind->name) != 0 ||
-        strcmp(op->target, dr_request_target(r)) != 0 || strcmp(op->store_url, r->store_url) != 0) {
+        strcmp(op->target, dr_request_target(r)) != 0 ||
+        !dr_url_is_same_place(op->store_url, r->store_url)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -357,12 +404,16 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     bool is_irreversible = dr_plan_is_irreversible(p->plan);
     *place_out = DR_AT_NOTHING;
     enum dr_code rc =
-        hash_asked(put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
+        hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
     if (rc == DR_OK && r->why_alone != NULL) {
         rc = dr_each_op(q, refuse_unfinished, p->request, err);
     }
     if (rc == DR_OK) {
         rc = make_texts(p, asked, &t, err);
+    }
+    if (rc == DR_OK && dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
+        feed.secret_job = r->json;
+        rc = lend_passwords(r, &t, err);
     }
     if (rc != DR_OK) {
         goto out;
@@ -374,7 +425,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     const struct dr_put fields = {
         .kind = r->kind->name,
         .target = dr_request_target(r),
-        .store_url = r->store_url,
+        .store_url = t.store_url != NULL ? t.store_url : r->store_url,
         .store = &p->identity,
         .request_json = t.request,
         .summary_json = t.summary,

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/named.h"
 #include "base/text.h"
 #include "engine/option.h"
 #include "store/sqldb.h"
@@ -67,10 +68,14 @@ static const char *foreign_file(const char *url)
 
 static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *err)
 {
+    char name[DR_NAMED_NAME_BYTES];
     const char *url = json_string_value(json_object_get(object, key));
-    const char *file = url == NULL ? NULL : foreign_file(url);
+    if (url == NULL || dr_named_is_name(url) || dr_named_name_of(url, name) != NULL) {
+        return DR_OK;
+    }
+    const char *file = foreign_file(url);
     char *whole = file == NULL ? NULL : dr_asprintf("%s%s", sqlite_scheme, file);
-    enum dr_code rc = url != NULL && file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
+    enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
     if ((file != NULL || whole != NULL) &&
         json_object_set_new(object, key, json_string(whole)) != 0) {
         rc = dr_fail_nomem(err);

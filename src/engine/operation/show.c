@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/selection.h"
 #include "obs/log.h"
@@ -210,7 +211,10 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
     if (j == NULL) {
         return NULL;
     }
-    int bad = add_when(j, "created_at", op->created_at);
+    char name[DR_NAMED_NAME_BYTES];
+    const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
+    int bad = json_object_set_new(j, "store_name", is_named ? json_string(name) : json_null());
+    bad |= add_when(j, "created_at", op->created_at);
     bad |= add_when(j, "started_at", op->started_at);
     bad |= add_when(j, "ended_at", op->ended_at);
     bad |= add_when(j, "archive_until", op->archive_until);

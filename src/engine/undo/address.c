@@ -6,72 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "obs/log.h"
 
-enum { SHOWN_BYTES = 160, NAME_BYTES = 64 };
-
-static bool is_equal(struct dr_url_part a, struct dr_url_part b)
-{
-    return a.len == b.len && (a.len == 0 || memcmp(a.at, b.at, a.len) == 0);
-}
-
-/* Any other option may choose the server or the database, as host= and socket= do. */
-static bool is_about_login(struct dr_url_part option)
-{
-    static const char *const words[] = {"password", "auth", "ssl", "tls", "timeout", "drover."};
-    char name[NAME_BYTES];
-    const struct dr_url_part part = dr_url_next(&option, '=');
-    (void)snprintf(name, sizeof name, "%.*s", (int)part.len, part.at);
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (strcasestr(name, words[i]) != NULL) {
-            return true;
-        }
-    }
-    return part.len == 0;
-}
-
-static bool has_option(struct dr_url_part options, struct dr_url_part wanted)
-{
-    while (options.at != NULL) {
-        if (is_equal(dr_url_next(&options, '&'), wanted)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool are_options_among(struct dr_url_part options, struct dr_url_part others)
-{
-    while (options.at != NULL) {
-        const struct dr_url_part option = dr_url_next(&options, '&');
-        if (!is_about_login(option) && !has_option(others, option)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool is_same_engine(const char *a, const char *b)
-{
-    const char *x = dr_url_engine(a);
-    const char *y = dr_url_engine(b);
-    return x != NULL && y != NULL
-               ? strcmp(x, y) == 0
-               : is_equal(dr_url_split(a, true).scheme, dr_url_split(b, true).scheme);
-}
-
-bool dr_address_is_same_place(const char *a, const char *b)
-{
-    const struct dr_url x = dr_url_split(a, true);
-    const struct dr_url y = dr_url_split(b, true);
-    const char *engine = dr_url_engine(a);
-    /* Without a path, PostgreSQL takes the database that is named like the user. */
-    bool is_user_database = x.path.len == 0 && engine != NULL && strcmp(engine, "postgres") == 0;
-    return is_same_engine(a, b) && is_equal(x.hosts, y.hosts) && is_equal(x.path, y.path) &&
-           (!is_user_database || is_equal(x.user, y.user)) &&
-           are_options_among(x.options, y.options) && are_options_among(y.options, x.options);
-}
+enum { SHOWN_BYTES = 160 };
 
 static struct dr_url_part words_of(const char *text)
 {
@@ -83,7 +23,7 @@ bool dr_address_shares_word(const char *a, const char *b)
     for (struct dr_url_part x = words_of(a); x.at != NULL;) {
         const struct dr_url_part word = dr_url_next(&x, ' ');
         for (struct dr_url_part y = words_of(b); word.len > 0 && y.at != NULL;) {
-            if (is_equal(dr_url_next(&y, ' '), word)) {
+            if (dr_url_part_equals(dr_url_next(&y, ' '), word)) {
                 return true;
             }
         }
@@ -102,7 +42,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     if (strlen(url) >= DR_URL_BYTES) {
         return dr_fail(err, DR_INPUT, "url: is longer than %d bytes", DR_URL_BYTES - 1);
     }
-    if (!is_same_engine(op->store_url, url)) {
+    if (!dr_url_is_same_engine(op->store_url, url)) {
         return dr_fail(err, DR_INPUT, "url: must be of the same kind as the operation's, %s", own);
     }
     enum dr_code rc = dr_store_open(url, &store, err);
@@ -110,7 +50,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
         rc = dr_store_identify(store, NULL, &found, err);
     }
     dr_store_close(store);
-    if (rc != DR_OK || is_trusted || dr_address_is_same_place(op->store_url, url) ||
+    if (rc != DR_OK || is_trusted || dr_url_is_same_place(op->store_url, url) ||
         dr_address_shares_word(planned->database, found.database)) {
         return rc;
     }
@@ -130,26 +70,50 @@ enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)
     }
     dr_store_close(store);
     if (rc == DR_DENIED || rc == DR_INPUT || rc == DR_NOT_FOUND) {
-        dr_wrap(err,
-                "operation %" PRId64
-                " was imported and needs --url with today's address and password",
-                op->id);
+        dr_wrap(err, "operation %" PRId64 " needs --url with today's address and password", op->id);
         return rc;
     }
     dr_err_clear(err);
     return DR_OK;
 }
 
+enum dr_code dr_address_check_name(const char *url, const struct dr_store_identity *planned,
+                                   struct dr_err *err)
+{
+    char name[DR_NAMED_NAME_BYTES];
+    char *today = NULL;
+    struct dr_store *store = NULL;
+    struct dr_store_identity found = {0};
+    enum dr_code rc = dr_named_record(url, &today, err);
+    const bool has_moved = today != NULL && !dr_url_is_same_place(url, today);
+    if (has_moved && dr_url_is_same_engine(url, today)) {
+        rc = dr_store_open(today, &store, err);
+    }
+    if (store != NULL) {
+        rc = dr_store_identify(store, NULL, &found, err);
+    }
+    dr_store_close(store);
+    dr_free(today);
+    if (rc != DR_OK || !has_moved || dr_address_shares_word(planned->database, found.database)) {
+        return rc;
+    }
+    (void)dr_named_name_of(url, name);
+    return dr_fail(err, DR_REFUSED,
+                   "store %s has another address than at the plan, and nothing shows that it is "
+                   "the same database; give it the old one again, or roll back with --url %s "
+                   "--same-database",
+                   name, name);
+}
+
 /* An address may have been given to another cluster since. */
-static bool open_member(const struct dr_context *context, const struct dr_lease *l,
+static bool open_member(const struct dr_context *context, const struct dr_lease *l, const char *own,
                         const struct dr_store_identity *planned, struct dr_url_part host,
                         struct dr_session *out, char url_out[DR_URL_BYTES])
 {
-    const char *own = l->store_url;
     const struct dr_url_part hosts = dr_url_split(own, true).hosts;
     struct dr_store_identity found;
     struct dr_err ignored = {0};
-    if (host.len == 0 || hosts.len == 0 || is_equal(host, hosts)) {
+    if (host.len == 0 || hosts.len == 0 || dr_url_part_equals(host, hosts)) {
         return false;
     }
     char *url = dr_asprintf("%.*s%.*s%s", (int)(hosts.at - own), own, (int)host.len, host.at,
@@ -157,7 +121,7 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
     bool is_open = url != NULL && dr_session_open(context, dr_runner_find(own, l->query), url, out,
                                                   &ignored) == DR_OK;
     dr_copy_text(url_out, DR_URL_BYTES, is_open ? url : "");
-    dr_free(url);
+    dr_text_wipe(url);
     if (is_open && (dr_store_identify(out->store, NULL, &found, &ignored) != DR_OK ||
                     !dr_address_shares_word(planned->database, found.database))) {
         dr_session_close(out);
@@ -174,37 +138,54 @@ static bool is_answering(struct dr_store *store)
     return dr_store_identify(store, NULL, &found, &ignored) != DR_UNREACHABLE;
 }
 
-/* Writes `url_out`, which may be NULL, only if another member answers instead. */
+/* `url_out`, which may be NULL, gets the member's URL, unless that would reveal a password. */
+static bool open_other(const struct dr_context *context, const struct dr_lease *l,
+                       const struct dr_store_identity *planned, struct dr_session *out,
+                       char *url_out)
+{
+    char url[DR_URL_BYTES];
+    char *resolved = NULL;
+    bool is_open = false;
+    if (dr_named_resolve(l->store_url, &resolved, NULL) != DR_OK) {
+        return false;
+    }
+    const char *own = resolved != NULL ? resolved : l->store_url;
+    for (struct dr_url_part hosts = words_of(planned->hosts); !is_open && hosts.at != NULL;) {
+        is_open = open_member(context, l, own, planned, dr_url_next(&hosts, ' '), out, url);
+    }
+    if (is_open && url_out != NULL && resolved == NULL) {
+        dr_copy_text(url_out, DR_URL_BYTES, url);
+    }
+    dr_text_wipe(resolved);
+    return is_open;
+}
+
 static enum dr_code open_any(struct dr_queue *q, const struct dr_context *context,
                              const struct dr_lease *l, struct dr_session *out, char *url_out,
                              struct dr_err *err)
 {
-    char url[DR_URL_BYTES];
-    struct dr_undo_facts facts;
+    struct dr_undo_facts facts = {0};
+    struct dr_session member = {0};
     struct dr_err ignored = {0};
-    enum dr_code rc =
-        dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
-    if ((rc != DR_UNREACHABLE && (rc != DR_OK || out->store == NULL)) ||
-        dr_queue_undo_facts(q, l->op_id, &facts, &ignored) != DR_OK) {
+    *out = (struct dr_session){0};
+    if (dr_queue_undo_facts(q, l->op_id, &facts, &ignored) == DR_OK) {
+        json_decref(facts.fit);
+    }
+    enum dr_code rc = dr_address_check_name(l->store_url, &facts.store, err);
+    if (rc != DR_OK) {
         return rc;
     }
-    json_decref(facts.fit);
-    if (rc == DR_OK && (facts.store.hosts[0] == '\0' || is_answering(out->store))) {
-        return DR_OK;
+    rc = dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
+    const bool is_silent =
+        rc == DR_UNREACHABLE || (rc == DR_OK && out->store != NULL &&
+                                 facts.store.hosts[0] != '\0' && !is_answering(out->store));
+    if (!is_silent || !open_other(context, l, &facts.store, &member, url_out)) {
+        return rc;
     }
-    for (struct dr_url_part hosts = words_of(facts.store.hosts); hosts.at != NULL;) {
-        struct dr_session member = {0};
-        if (open_member(context, l, &facts.store, dr_url_next(&hosts, ' '), &member, url)) {
-            if (url_out != NULL) {
-                dr_copy_text(url_out, DR_URL_BYTES, url);
-            }
-            dr_session_close(out);
-            *out = member;
-            dr_err_clear(err);
-            return DR_OK;
-        }
-    }
-    return rc;
+    dr_session_close(out);
+    *out = member;
+    dr_err_clear(err);
+    return DR_OK;
 }
 
 enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,

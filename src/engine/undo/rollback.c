@@ -5,10 +5,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "base/str.h"
 #include "engine/custody/custody.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
+#include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
 #include "store/dest.h"
@@ -78,18 +80,31 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
     return bad != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
+/* A name or a password that is missing here would otherwise only show as a blocked rollback. */
+static enum dr_code check_own_url(const struct dr_rollback *r,
+                                  const struct dr_store_identity *planned, enum dr_place *place_out,
+                                  struct dr_err *err)
+{
+    if (r->op.is_archive_expired || r->op.is_irreversible) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_named_check(r->op.store_url, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %" PRId64 " needs --url, or its store", r->op.id);
+        return rc;
+    }
+    *place_out = DR_AT_STORE;
+    rc = dr_address_check_name(r->op.store_url, planned, err);
+    return rc == DR_OK && r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : rc;
+}
+
 static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
                              const struct dr_store_identity *planned, enum dr_place *place_out,
                              struct dr_err *err)
 {
-    if (request->url == NULL && !request->is_same_database && r->op.origin.op_id != 0 &&
-        !r->op.is_archive_expired) {
-        *place_out = DR_AT_STORE;
-        return dr_address_check_login(&r->op, err);
-    }
     if (request->url == NULL) {
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
-                                         : DR_OK;
+                                         : check_own_url(r, planned, place_out, err);
     }
     if (dr_runner_find(r->op.store_url, NULL) != NULL) {
         return dr_fail(err, DR_REFUSED,
@@ -173,14 +188,11 @@ static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
-                              const struct dr_context *context, const struct dr_op *op,
-                              const struct dr_rollback_request *request, enum dr_place *place_out,
-                              struct dr_err *err)
+static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
+                                  enum dr_place *place_out, struct dr_err *err)
 {
     struct dr_undo_facts facts;
-    *r = (struct dr_rollback){
-        .queue = q, .context = context, .op = *op, .to_step = request->to_step};
+    const struct dr_op *op = &r->op;
     *place_out = DR_AT_DATA;
     if (op->source_op != 0) {
         return dr_fail(err, DR_REFUSED,
@@ -188,14 +200,14 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                        "what it has restored, run a new purge",
                        op->id);
     }
-    enum dr_code rc = dr_queue_undo_facts(q, op->id, &facts, err);
+    enum dr_code rc = dr_queue_undo_facts(r->queue, op->id, &facts, err);
     r->fit = facts.fit;
     if (rc == DR_OK) {
         *place_out = DR_AT_NOTHING;
         rc = merge_fit(r, request, err);
     }
     if (rc == DR_OK && op->archive_until != 0 && !op->is_archive_expired) {
-        rc = dr_secrecy_check(q, op, err);
+        rc = dr_secrecy_check(r->queue, op, err);
     }
     if (rc == DR_OK) {
         rc = ask_kind(r, err);
@@ -204,6 +216,29 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
         rc = take_dest(r, request, place_out, err);
     }
     return rc == DR_OK ? take_url(r, request, &facts.store, place_out, err) : rc;
+}
+
+enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
+                              const struct dr_context *context, const struct dr_op *op,
+                              const struct dr_rollback_request *request, enum dr_place *place_out,
+                              struct dr_err *err)
+{
+    struct dr_rollback_request stored = *request;
+    json_t *urls = json_pack("{s:s*, s:s*}", "store", request->url, "dest", request->dest_url);
+    *r = (struct dr_rollback){
+        .queue = q, .context = context, .op = *op, .to_step = request->to_step};
+    *place_out = DR_AT_NOTHING;
+    enum dr_code rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
+    if (rc == DR_OK && dr_queue_is_shared(q)) {
+        rc = dr_logins_hide(urls, true, err);
+    }
+    stored.url = json_string_value(json_object_get(urls, "store"));
+    stored.dest_url = json_string_value(json_object_get(urls, "dest"));
+    if (rc == DR_OK) {
+        rc = check_request(r, &stored, place_out, err);
+    }
+    json_decref(urls);
+    return rc;
 }
 
 void dr_rollback_fini(struct dr_rollback *r)

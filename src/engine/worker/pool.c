@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "engine/custody/custody.h"
+#include "engine/operation/logins.h"
 #include "engine/worker/worker_private.h"
 
 enum {
@@ -254,6 +255,7 @@ static void *cleaner_main(void *arg)
     while (dr_bell_wait(&p->chores, CLEANUP_EVERY_MS)) {
         if (dr_mono_now() >= expiry_at) {
             expire_archives(p, &watch);
+            dr_logins_wipe_unneeded(p->config->queue);
             expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
             can_record = true;
         }

@@ -59,7 +59,7 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
     if (rc != DR_OK || job->is_same_database || dr_address_shares_word(planned, found.database)) {
         return rc;
     }
-    t->is_other = job->has_url && !dr_address_is_same_place(s->source.store_url, r->store_url);
+    t->is_other = job->has_url && !dr_url_is_same_place(s->source.store_url, r->store_url);
     return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
                ? DR_OK
                : judge_stranger(s, planned, t, err);

@@ -6,9 +6,11 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/named.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "base/units.h"
+#include "base/url.h"
 #include "jobs/mongodb_drop/config.h"
 
 enum {
@@ -325,7 +327,7 @@ static enum dr_code check_uris(const struct dr_mongodb_order *o, const char *nam
     static const char *const what[] = {"the cluster", "its metadata", "status documents"};
     static const char *const key[] = {"mongo_uri", "config_uri", "status_uri"};
     for (size_t i = 0; i < sizeof uris / sizeof uris[0]; i++) {
-        if (uris[i] != NULL && !is_mongodb_uri(uris[i])) {
+        if (uris[i] != NULL && !is_mongodb_uri(uris[i]) && !dr_named_is_name(uris[i])) {
             return dr_fail(err, DR_INPUT,
                            "%s: the URI of %s must begin with mongodb:// or mongodb+srv:// (%s)",
                            name, what[i], key[i]);
@@ -343,7 +345,9 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     if (rc != DR_OK) {
         return rc;
     }
-    dr_str_add(&url, o->uri);
+    /* A name cannot take options. Parsing the job puts the store's address into this record. */
+    dr_str_addf(&url, "%s%s",
+                dr_named_is_name(o->uri) ? "mongodb://name/?" DR_URL_STORE_OPTION : "", o->uri);
     rc = add_write_concern(o, name, &url, err);
     if (rc == DR_OK) {
         add_own_options(o, &url);

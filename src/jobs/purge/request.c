@@ -2,14 +2,21 @@
 /* The kind "purge": the rows of one collection that a filter selects. No state. */
 #include <string.h>
 
+#include "base/named.h"
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
 #include "store/mongosh.h"
 
 bool dr_purge_is_on_mongodb(const char *url)
 {
-    return url != NULL &&
-           (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
+    char *record = NULL;
+    if (dr_named_is_name(url) && dr_named_record(url, &record, NULL) == DR_OK) {
+        url = record;
+    }
+    const bool is_on =
+        url != NULL && (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
+    dr_free(record);
+    return is_on;
 }
 
 /* Gives the job's filter in the neutral form. */

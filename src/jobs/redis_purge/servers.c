@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "base/url.h"
 
 enum { DATABASE_MAX = 65535 };
@@ -15,8 +16,13 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
     const char *first = json_string_value(json_array_get(urls, 0));
     const char *hosts = first == NULL ? NULL : strstr(first, "://");
     const char *text;
+    if (dr_named_is_name(first) && json_array_size(urls) == 1) {
+        dr_str_add(out, first);
+        return out->is_short ? dr_fail_nomem(err) : DR_OK;
+    }
     if (hosts == NULL) {
-        return dr_fail(err, DR_USAGE, "--url: a URL like redis://host:6379 is needed");
+        return dr_fail(err, DR_USAGE,
+                       "--url: URLs like redis://host:6379, or one store's name, are needed");
     }
     const char *at = strchr(hosts + 3, '@');
     size_t head = (size_t)((at != NULL ? at + 1 : hosts + 3) - first);

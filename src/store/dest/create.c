@@ -1,17 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Connects to a destination, and says how its history table is created. Any thread. */
+#include "base/named.h"
+#include "base/url.h"
 #include "store/dest/dest_private.h"
 #include "store/sql_create.h"
+#include <stdio.h>
 
-const char *dest_file_of(const char *url)
+const char *dest_file_of(const char *url, char path[PATH_MAX])
 {
     static const char scheme[] = "sqlite:";
-    return strncmp(url, scheme, sizeof scheme - 1) == 0 ? url + sizeof scheme - 1 : NULL;
+    const size_t skip = strlen(scheme);
+    if (strncmp(url, scheme, skip) != 0) {
+        return NULL;
+    }
+    (void)snprintf(path, PATH_MAX, "%.*s", (int)(dr_named_url_bytes(url) - skip), url + skip);
+    return path;
+}
+
+/* Rows that were moved before are only in the table of the plan. */
+static enum dr_code check_name(const char *url, struct dr_err *err)
+{
+    char name[DR_NAMED_NAME_BYTES];
+    char *today = NULL;
+    enum dr_code rc = dr_named_record(url, &today, err);
+    if (today != NULL && !dr_url_is_same_place(url, today)) {
+        (void)dr_named_name_of(url, name);
+        rc = dr_fail(err, DR_REFUSED,
+                     "store %s has another address than at the plan; give it the old one again, or "
+                     "roll back with --dest %s",
+                     name, name);
+    }
+    dr_free(today);
+    return rc;
 }
 
 enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
-    const char *file = dest_file_of(url);
+    char path[PATH_MAX];
+    const char *file = dest_file_of(url, path);
+    enum dr_code rc = check_name(url, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
 }
 

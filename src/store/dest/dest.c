@@ -174,7 +174,8 @@ enum dr_code dr_dest_prepare(struct dr_dest *d, const char *schema, struct dr_er
     if (d->is_prepared) {
         return DR_OK;
     }
-    enum dr_code rc = create_file(dest_file_of(d->to.url), err);
+    char path[PATH_MAX];
+    enum dr_code rc = create_file(dest_file_of(d->to.url, path), err);
     if (rc == DR_OK) {
         rc = connect_once(d, err);
     }

@@ -7,6 +7,7 @@
 
 #include "store/dest.h"
 #include "store/sql_rows.h"
+#include <limits.h>
 
 static inline struct dr_value dest_text(const char *text)
 {
@@ -15,7 +16,7 @@ static inline struct dr_value dest_text(const char *text)
 
 /* ---- create.c ---- */
 
-const char *dest_file_of(const char *url); /* NULL unless it is SQLite's */
+const char *dest_file_of(const char *url, char path[PATH_MAX]); /* NULL unless it is SQLite's */
 DR_MUST enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);
 /* Whether the query's first value is a number other than 0. */
 DR_MUST enum dr_code dest_ask(struct dr_sqldb *db, const char *sql, const struct dr_value *param,

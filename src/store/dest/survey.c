@@ -102,7 +102,8 @@ static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
 
 static enum dr_code open_destination(struct survey *x, struct dr_err *err)
 {
-    const char *file = dest_file_of(x->s->dest.url);
+    char path[PATH_MAX];
+    const char *file = dest_file_of(x->s->dest.url, path);
     enum dr_code rc = file == NULL ? DR_OK : check_folder(x, file, err);
     x->dialect = DR_SQL_SQLITE;
     if (rc == DR_OK && (file == NULL || access(file, F_OK) == 0)) {
@@ -161,6 +162,7 @@ static enum dr_code is_same_place(const struct survey *x, bool *out, struct dr_e
 {
     struct dr_store_identity identity[2];
     struct stat file[2];
+    char path[PATH_MAX];
     *out = false;
     if (x->dialect != x->from->dialect) {
         return DR_OK;
@@ -169,8 +171,8 @@ static enum dr_code is_same_place(const struct survey *x, bool *out, struct dr_e
         return is_same_postgres(x, out, err);
     }
     if (x->dialect == DR_SQL_SQLITE) {
-        *out = stat(dest_file_of(x->s->source.url), &file[0]) == 0 &&
-               stat(dest_file_of(x->s->dest.url), &file[1]) == 0 &&
+        *out = stat(dest_file_of(x->s->source.url, path), &file[0]) == 0 &&
+               stat(dest_file_of(x->s->dest.url, path), &file[1]) == 0 &&
                file[0].st_dev == file[1].st_dev && file[0].st_ino == file[1].st_ino;
         return DR_OK;
     }

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "store/mongodb/survey_private.h"
 
@@ -34,11 +36,17 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     bson_error_t e;
     char *whole = NULL;
     *out = NULL;
-    enum dr_code rc = mg_url_add_password(text, &whole, err);
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(text, &resolved, err);
+    const bool is_unclear = has_unclear_password(resolved != NULL ? resolved : text);
+    if (rc == DR_OK) {
+        rc = mg_url_add_password(resolved != NULL ? resolved : text, &whole, err);
+    }
+    dr_text_wipe(resolved);
     if (rc != DR_OK) {
         return rc;
     }
-    *out = has_unclear_password(text) ? NULL : mongoc_uri_new_with_error(whole, &e);
+    *out = is_unclear ? NULL : mongoc_uri_new_with_error(whole, &e);
     dr_free(whole);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,

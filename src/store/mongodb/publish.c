@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
+#include "base/text.h"
 #include "store/mongodb/survey_private.h"
 
 enum { UPDATES_MAX = 500, DUPLICATE_KEY = 11000 };
@@ -35,7 +37,12 @@ static enum dr_code connect_place(struct mg_store *s, const char *store, struct 
         p->client = s->client;
         return DR_OK;
     }
-    enum dr_code rc = mg_url_parse(store, &parts, err);
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(store, &resolved, err);
+    if (rc == DR_OK) {
+        rc = mg_url_parse(resolved != NULL ? resolved : store, &parts, err);
+    }
+    dr_text_wipe(resolved);
     if (rc != DR_OK) {
         dr_wrap(err, "status_store");
         return rc;

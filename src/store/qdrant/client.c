@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/named.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "store/http.h"
 
@@ -163,7 +165,12 @@ enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_e
         return dr_fail_nomem(err);
     }
     q->timeout_s = TIMEOUT_S;
-    enum dr_code rc = read_url(q, url, err);
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (rc == DR_OK) {
+        rc = read_url(q, resolved != NULL ? resolved : url, err);
+    }
+    dr_text_wipe(resolved);
     if (rc == DR_OK) {
         rc = create_http(q, err);
     }

@@ -3,7 +3,9 @@
  * because a former primary may come back and take writes again. Any thread. */
 #include <string.h>
 
+#include "base/named.h"
 #include "base/str.h"
+#include "base/text.h"
 #include "store/shard_admin/front_private.h"
 
 enum { HOSTS_MAX = 8 };
@@ -98,8 +100,8 @@ static char *current_url(const struct search *s)
                        s->primary_host.at, dr_str_text(&s->standbys), hosts.at + hosts.len);
 }
 
-enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
-                           struct dr_err *err)
+static enum dr_code open_url(const char *url, struct dr_store **out, char **current_url_out,
+                             struct dr_err *err)
 {
     struct search s = {.url = url};
     size_t count = count_hosts(url);
@@ -123,4 +125,25 @@ enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **curren
     }
     *out = s.primary;
     return DR_OK;
+}
+
+enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
+                           struct dr_err *err)
+{
+    char *resolved = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (resolved == NULL) {
+        return rc == DR_OK ? open_url(url, out, current_url_out, err) : rc;
+    }
+    rc = current_url_out == NULL ? DR_OK : dr_named_record(url, current_url_out, err);
+    if (rc == DR_OK) {
+        rc = open_url(resolved, out, NULL, err);
+    }
+    if (rc != DR_OK && current_url_out != NULL) {
+        dr_free(*current_url_out);
+        *current_url_out = NULL;
+    }
+    dr_text_wipe(resolved);
+    return rc;
 }

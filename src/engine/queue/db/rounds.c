@@ -191,7 +191,7 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
                             struct dr_err *err)
 {
     static const char *const set[] = {
-        "UPDATE operations SET has_new_url=1, store_url=?2 WHERE id=?1",
+        "UPDATE operations SET has_new_url=1, has_password=1, store_url=?2 WHERE id=?1",
         "UPDATE cleanups SET store_url=?2 WHERE op_id=?1",
         "UPDATE texts SET request_json=json_replace(request_json, '$.store', ?2) WHERE op_id=?1 AND"
         " json_valid(request_json)"};

@@ -134,7 +134,7 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     }
     if (rc == DR_OK) {
         rc = dr_sql_exec(&q->w.file,
-                         "PRAGMA synchronous=FULL;"
+                         "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
                          "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
                          "PRAGMA temp_store=MEMORY;",
                          err);

@@ -1,0 +1,521 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns the names of stores into records, and records into URLs with passwords. Any thread. */
+#include "base/named.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/secret.h"
+#include "base/str.h"
+#include "base/text.h"
+#include "base/url.h"
+
+enum { URL_BYTES = 4096, PASSWORD_BYTES_MAX = 16384, LENT_MAX = 4096 };
+
+static const char mark[] = DR_URL_STORE_OPTION;
+static const char sqlite_scheme[] = "sqlite:";
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static json_t *configured; /* name: {url or url_env, password_env or password_file} */
+static json_t *lent;       /* URL with ***: URL; the oldest first */
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static size_t name_bytes(const char *text)
+{
+    size_t n = 0;
+    while (isalnum((unsigned char)text[n]) || text[n] == '_' || (n > 0 && text[n] == '-')) {
+        n++;
+    }
+    return n < DR_NAMED_NAME_BYTES ? n : 0;
+}
+
+bool dr_named_is_name(const char *text)
+{
+    return text != NULL && text[0] != '\0' && text[name_bytes(text)] == '\0';
+}
+
+/* The ? or & before the mark, or NULL. */
+static const char *find_mark(const char *url)
+{
+    for (const char *at = strpbrk(url, "?&"); at != NULL; at = strpbrk(at + 1, "?&")) {
+        if (strncmp(at + 1, mark, strlen(mark)) == 0 && name_bytes(at + 1 + strlen(mark)) > 0) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+const char *dr_named_name_of(const char *url, char name_out[DR_NAMED_NAME_BYTES])
+{
+    const char *at = url == NULL ? NULL : find_mark(url);
+    if (at == NULL) {
+        return NULL;
+    }
+    at += 1 + strlen(mark);
+    (void)snprintf(name_out, DR_NAMED_NAME_BYTES, "%.*s", (int)name_bytes(at), at);
+    return name_out;
+}
+
+size_t dr_named_url_bytes(const char *url)
+{
+    const char *at = find_mark(url);
+    return at == NULL ? strlen(url) : (size_t)(at - url);
+}
+
+/* ---- the configuration ---- */
+
+static bool is_file(const char *url)
+{
+    return strncmp(url, sqlite_scheme, strlen(sqlite_scheme)) == 0;
+}
+
+/* What is wrong with a store's URL, or NULL. */
+static const char *find_mistake(const char *url, bool has_password_source)
+{
+    if (strlen(url) >= URL_BYTES - DR_NAMED_NAME_BYTES - sizeof mark) {
+        return "is too long";
+    }
+    for (const char *at = url; *at != '\0'; at++) {
+        if (iscntrl((unsigned char)*at)) {
+            return "has a control character";
+        }
+    }
+    const struct dr_url parts = dr_url_split(url, true);
+    if (dr_url_engine(url) == NULL || (parts.hosts.at == NULL && !is_file(url))) {
+        return "must be a URL such as postgres://user@host/database";
+    }
+    if (has_password_source && is_file(url)) {
+        return "is an SQLite file, which has no password";
+    }
+    return has_password_source && (parts.password.len > 0 || strstr(url, "password_env=") != NULL)
+               ? "has a password already; leave it out, or leave out password_env and password_file"
+               : NULL;
+}
+
+static json_t *with_folder(const char *prefix, const char *folder, const char *file)
+{
+    return file[0] == '/' ? json_sprintf("%s%s", prefix, file)
+                          : json_sprintf("%s%s/%s", prefix, folder, file);
+}
+
+static enum dr_code read_store(const json_t *given, const char *where, const char *folder,
+                               json_t *store, struct dr_err *err)
+{
+    struct dr_jr r;
+    const char *url = NULL;
+    const char *url_env = NULL;
+    const char *password_env = NULL;
+    const char *file = NULL;
+    dr_jr_init(&r, given, where, err);
+    (void)dr_jr_string(&r, "url", false, &url);
+    (void)dr_jr_string(&r, "url_env", false, &url_env);
+    (void)dr_jr_string(&r, "password_env", false, &password_env);
+    (void)dr_jr_string(&r, "password_file", false, &file);
+    enum dr_code rc = dr_jr_finish(&r);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if ((url == NULL) == (url_env == NULL)) {
+        return dr_fail(err, DR_INPUT, "%s: needs either url or url_env", where);
+    }
+    if (password_env != NULL && file != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: takes password_env or password_file, not both", where);
+    }
+    const char *mistake =
+        url == NULL ? NULL : find_mistake(url, password_env != NULL || file != NULL);
+    if (mistake != NULL) {
+        return dr_fail(err, DR_INPUT, "%s.url: %s", where, mistake);
+    }
+    int bad = json_object_update(store, (json_t *)given);
+    if (url != NULL && is_file(url)) {
+        bad |= json_object_set_new(store, "url",
+                                   with_folder(sqlite_scheme, folder, url + strlen(sqlite_scheme)));
+    }
+    if (file != NULL) {
+        bad |= json_object_set_new(store, "password_file", with_folder("", folder, file));
+    }
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code add_store(json_t *list, const char *name, const json_t *given, const char *path,
+                              const char *folder, struct dr_err *err)
+{
+    char where[PATH_MAX + DR_NAMED_NAME_BYTES];
+    if (!dr_named_is_name(name)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.stores: \"%.70s\" is not a name of up to %d letters, digits, _ and -",
+                       path, name, DR_NAMED_NAME_BYTES - 1);
+    }
+    (void)snprintf(where, sizeof where, "%s.stores.%s", path, name);
+    json_t *store = json_object();
+    json_t *whole =
+        json_is_string(given) ? json_pack("{s:O}", "url", given) : json_incref((json_t *)given);
+    enum dr_code rc = json_object_set_new(list, name, store) != 0 || whole == NULL
+                          ? dr_fail_nomem(err)
+                          : read_store(whole, where, folder, store, err);
+    json_decref(whole);
+    return rc;
+}
+
+static void replace(json_t **list, json_t *by)
+{
+    (void)pthread_mutex_lock(&mutex);
+    json_decref(*list);
+    *list = by;
+    (void)pthread_mutex_unlock(&mutex);
+}
+
+enum dr_code dr_named_configure(const json_t *stores, const char *path, struct dr_err *err)
+{
+    char given[PATH_MAX];
+    char folder[PATH_MAX];
+    const char *name;
+    json_t *store;
+    if (json_object_size(stores) > DR_NAMED_STORES_MAX) {
+        return dr_fail(err, DR_INPUT, "%s.stores: has more than %d entries", path,
+                       DR_NAMED_STORES_MAX);
+    }
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(given, sizeof given, "%.*s.", slash == NULL ? 0 : (int)(slash + 1 - path), path);
+    if (realpath(given, folder) == NULL) {
+        dr_copy_text(folder, sizeof folder, ".");
+    }
+    json_t *list = json_object();
+    enum dr_code rc = DR_OK;
+    json_object_foreach((json_t *)stores, name, store)
+    {
+        if (rc == DR_OK && strncmp(name, "//", 2) != 0) {
+            rc = add_store(list, name, store, path, folder, err);
+        }
+    }
+    if (rc != DR_OK) {
+        json_decref(list);
+        return rc;
+    }
+    replace(&configured, list);
+    return DR_OK;
+}
+
+void dr_named_clear(void)
+{
+    replace(&configured, NULL);
+    replace(&lent, NULL);
+}
+
+/* ---- looking up; the mutex is held ---- */
+
+static enum dr_code fail_unknown(const char *name, struct dr_err *err)
+{
+    char known[160] = "";
+    const char *other;
+    json_t *store;
+    json_object_foreach(configured, other, store)
+    {
+        const size_t used = strlen(known);
+        if (used + strlen(other) + sizeof ", , ..." > sizeof known) {
+            (void)snprintf(known + used, sizeof known - used, ", ...");
+            break;
+        }
+        (void)snprintf(known + used, sizeof known - used, "%s%s", used > 0 ? ", " : "", other);
+    }
+    return dr_fail(err, DR_INPUT,
+                   "\"%s\" is not a URL, and \"stores\" in the configuration has %s%s", name,
+                   known[0] == '\0' ? "no names" : "only ", known);
+}
+
+static enum dr_code read_variable(const char *name, const char *variable, const char **out,
+                                  struct dr_err *err)
+{
+    *out = getenv(variable);
+    return *out != NULL && **out != '\0'
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "store %s: the environment variable %.64s is not set", name,
+                         variable);
+}
+
+/* *url_out is the URL as configured, perhaps with a password. */
+static enum dr_code find_url(const char *name, const json_t **store_out, struct dr_str *url_out,
+                             struct dr_err *err)
+{
+    const json_t *store = json_object_get(configured, name);
+    const char *url = text_of(store, "url");
+    *store_out = store;
+    if (store == NULL) {
+        return fail_unknown(name, err);
+    }
+    if (url == NULL) {
+        const char *variable = text_of(store, "url_env");
+        enum dr_code rc = read_variable(name, variable, &url, err);
+        const char *mistake = rc == DR_OK ? find_mistake(url, json_object_size(store) > 1) : NULL;
+        if (rc == DR_OK && mistake == NULL && is_file(url) && url[strlen(sqlite_scheme)] != '/') {
+            mistake = "needs the file's full path";
+        }
+        if (rc != DR_OK || mistake != NULL) {
+            return rc != DR_OK ? rc
+                               : dr_fail(err, DR_INPUT, "store %s: the value of %.64s %s", name,
+                                         variable, mistake);
+        }
+    }
+    dr_str_addn(url_out, url, dr_named_url_bytes(url));
+    return url_out->is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+static void wipe(struct dr_str *s)
+{
+    if (s->data != NULL) {
+        explicit_bzero(s->data, s->len);
+    }
+    dr_str_fini(s);
+}
+
+/* A job may add drover's own options, and a write concern unless the store has one. Any other
+ * option could send the password elsewhere. */
+static bool may_add(struct dr_url_part option, const char *url)
+{
+    const struct dr_url_part name = dr_url_next(&option, '=');
+    if (!dr_url_part_is(name, "w") && !dr_url_part_is(name, "journal") &&
+        !dr_url_part_is(name, "wtimeoutMS")) {
+        return name.len > strlen("drover.") &&
+               strncmp(name.at, "drover.", strlen("drover.")) == 0 &&
+               strncmp(name.at, mark, strlen(mark)) != 0;
+    }
+    for (struct dr_url_part rest = dr_url_split(url, true).options; rest.at != NULL;) {
+        struct dr_url_part own = dr_url_next(&rest, '&');
+        if (dr_url_part_equals(dr_url_next(&own, '='), name)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void begin_option(struct dr_str *url)
+{
+    const char *text = dr_str_text(url);
+    const bool needs_slash = strncmp(text, "mongodb", strlen("mongodb")) == 0 &&
+                             dr_url_split(text, true).path.at == NULL;
+    dr_str_add(url, strchr(text, '?') != NULL ? "&" : needs_slash ? "/?" : "?");
+}
+
+static void add_job_options(const char *record, struct dr_str *out)
+{
+    const char *at = find_mark(record);
+    struct dr_url_part rest = dr_url_split(record, true).options;
+    if (at != NULL && rest.at != NULL) {
+        rest = (struct dr_url_part){at + 1, strlen(at + 1)};
+    }
+    while (rest.at != NULL && !is_file(dr_str_text(out))) {
+        const struct dr_url_part option = dr_url_next(&rest, '&');
+        if (may_add(option, dr_str_text(out))) {
+            begin_option(out);
+            dr_str_addn(out, option.at, option.len);
+        }
+    }
+}
+
+/* `older` is a record whose job's options are kept, or the name. */
+static enum dr_code make_record(const char *name, const char *older, char **out, struct dr_err *err)
+{
+    char hidden[URL_BYTES];
+    const json_t *store = NULL;
+    struct dr_str url = {0};
+    enum dr_code rc = find_url(name, &store, &url, err);
+    if (rc == DR_OK) {
+        const char *text = dr_str_text(&url);
+        struct dr_str record = {0};
+        dr_str_add(&record, is_file(text) ? text : dr_secret_hide_url(text, hidden, sizeof hidden));
+        begin_option(&record);
+        dr_str_addf(&record, "%s%s", mark, name);
+        add_job_options(older, &record);
+        *out = dr_str_take(&record);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    wipe(&url);
+    return rc;
+}
+
+/* The file is read each time, so a rotated password needs no restart. */
+static enum dr_code add_password(const char *name, const json_t *store, struct dr_str *out,
+                                 struct dr_err *err)
+{
+    const char *file = text_of(store, "password_file");
+    const char *password = NULL;
+    char *loaded = NULL;
+    enum dr_code rc = file == NULL
+                          ? read_variable(name, text_of(store, "password_env"), &password, err)
+                          : dr_text_load(file, PASSWORD_BYTES_MAX, &loaded, err);
+    if (rc == DR_OK && file != NULL) {
+        dr_text_keep_first_line(loaded);
+        password = loaded;
+        rc = loaded[0] != '\0' ? DR_OK : dr_fail(err, DR_INPUT, "%s is empty", file);
+    }
+    if (rc == DR_OK) {
+        dr_str_add_percent(out, password);
+    } else if (file != NULL && rc != DR_NOMEM) {
+        dr_wrap(err, "store %s: password_file", name);
+        rc = DR_INPUT;
+    }
+    dr_text_wipe(loaded);
+    return rc;
+}
+
+static enum dr_code add_login(const char *name, const json_t *store, const char *url,
+                              struct dr_str *out, struct dr_err *err)
+{
+    if (text_of(store, "password_env") == NULL && text_of(store, "password_file") == NULL) {
+        dr_str_add(out, url);
+        return DR_OK;
+    }
+    const struct dr_url parts = dr_url_split(url, true);
+    const char *user_end = parts.user.at == NULL ? parts.hosts.at : parts.user.at + parts.user.len;
+    dr_str_addn(out, url, (size_t)(user_end - url));
+    dr_str_addc(out, ':');
+    enum dr_code rc = add_password(name, store, out, err);
+    dr_str_addf(out, "@%s", parts.hosts.at);
+    return rc;
+}
+
+static enum dr_code make_url(const char *name, const char *record, char **out, struct dr_err *err)
+{
+    const json_t *store = NULL;
+    struct dr_str plain = {0};
+    struct dr_str url = {0};
+    enum dr_code rc = find_url(name, &store, &plain, err);
+    if (rc == DR_OK) {
+        rc = add_login(name, store, dr_str_text(&plain), &url, err);
+    }
+    if (rc == DR_OK) {
+        add_job_options(record, &url);
+        *out = url.is_short ? NULL : dr_strdup(dr_str_text(&url));
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    wipe(&plain);
+    wipe(&url);
+    return rc;
+}
+
+static bool lacks_password(const char *url)
+{
+    return !is_file(url) && (strstr(url, ":***@") != NULL || strstr(url, "=***") != NULL);
+}
+
+/* The name of a store with the address and the user of `url`, or NULL. */
+static const char *find_twin(const char *url)
+{
+    const char *name;
+    json_t *store;
+    json_object_foreach(configured, name, store)
+    {
+        char *record = NULL;
+        const bool is_twin =
+            make_record(name, name, &record, NULL) == DR_OK && dr_url_is_same_place(url, record) &&
+            dr_url_part_equals(dr_url_split(url, true).user, dr_url_split(record, true).user);
+        dr_free(record);
+        if (is_twin) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+/* ---- for callers ---- */
+
+static const char *name_in(const char *text, char buf[DR_NAMED_NAME_BYTES])
+{
+    return dr_named_is_name(text) ? text : dr_named_name_of(text, buf);
+}
+
+enum dr_code dr_named_record(const char *text, char **out, struct dr_err *err)
+{
+    char buf[DR_NAMED_NAME_BYTES];
+    const char *name = name_in(text, buf);
+    *out = NULL;
+    (void)pthread_mutex_lock(&mutex);
+    enum dr_code rc = name == NULL ? DR_OK : make_record(name, text, out, err);
+    (void)pthread_mutex_unlock(&mutex);
+    return rc;
+}
+
+enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
+{
+    char buf[DR_NAMED_NAME_BYTES];
+    enum dr_code rc = DR_OK;
+    *out = NULL;
+    (void)pthread_mutex_lock(&mutex);
+    const char *given = text_of(lent, url);
+    const char *name = name_in(url, buf);
+    if (name == NULL && given == NULL && lacks_password(url)) {
+        name = find_twin(url);
+    }
+    if (name != NULL) {
+        rc = make_url(name, given != NULL ? given : url, out, err);
+    } else if (given != NULL && (*out = dr_strdup(given)) == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+    return rc;
+}
+
+json_t *dr_named_list(void)
+{
+    const char *name;
+    json_t *store;
+    json_t *list = json_array();
+    int bad = 0;
+    (void)pthread_mutex_lock(&mutex);
+    json_object_foreach(configured, name, store)
+    {
+        char *record = NULL;
+        bad |= make_record(name, name, &record, NULL) == DR_NOMEM;
+        if (record != NULL) {
+            record[dr_named_url_bytes(record)] = '\0';
+        }
+        bad |= json_array_append_new(list, json_pack("{s:s, s:s?}", "name", name, "url", record));
+        dr_free(record);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+    json_t *answer = bad != 0 ? NULL : json_pack("{s:O}", "stores", list);
+    json_decref(list);
+    return answer;
+}
+
+enum dr_code dr_named_lend(const char *url, char **out, struct dr_err *err)
+{
+    char hidden[URL_BYTES];
+    *out = NULL;
+    if (is_file(url) || strcmp(dr_secret_hide_url(url, hidden, sizeof hidden), url) == 0) {
+        return DR_OK;
+    }
+    (void)pthread_mutex_lock(&mutex);
+    lent = lent == NULL ? json_object() : lent;
+    (void)json_object_del(lent, hidden);
+    if (json_object_size(lent) >= LENT_MAX) {
+        (void)json_object_del(lent, json_object_iter_key(json_object_iter(lent)));
+    }
+    const int bad = json_object_set_new(lent, hidden, json_string(url));
+    (void)pthread_mutex_unlock(&mutex);
+    *out = bad != 0 ? NULL : dr_strdup(hidden);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_named_check(const char *url, struct dr_err *err)
+{
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (rc == DR_OK && resolved == NULL && lacks_password(url)) {
+        rc = dr_fail(err, DR_INPUT,
+                     "the password of %s is not stored; add a store with this address and user "
+                     "to the configuration",
+                     url);
+    }
+    dr_text_wipe(resolved);
+    return rc;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command stores. Main thread. */
+#include <stdio.h>
+
+#include "base/named.h"
+#include "cli/cli_private.h"
+#include "engine/plan/columns.h"
+
+static enum dr_code connect_to(const char *name, struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    struct dr_store_identity identity;
+    enum dr_code rc = dr_store_open(name, &store, err);
+    if (rc == DR_OK) { /* some stores connect only when they are first used */
+        rc = dr_store_identify(store, NULL, &identity, err);
+    }
+    dr_store_close(store);
+    return rc;
+}
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *store = json_array_get(list, row);
+    const char *url = json_string_value(json_object_get(store, "url"));
+    const char *error = json_string_value(json_object_get(store, "error"));
+    dr_str_add(&cell[0], json_string_value(json_object_get(store, "name")));
+    dr_str_add(&cell[1], url == NULL ? "-" : url);
+    dr_str_add(&cell[2], error == NULL ? "ok" : error);
+    return true;
+}
+
+static enum dr_code print_table(json_t *list, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {
+        {"NAME", false, 0}, {"URL", false, 0}, {"STATE", false, 0}};
+    struct dr_str out = {0};
+    if (json_array_size(list) == 0) {
+        (void)puts("no stores; name them under \"stores\" in the configuration");
+        return DR_OK;
+    }
+    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
+                     list, &out);
+    if (!out.is_short) {
+        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+        dr_str_clear(&out);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    size_t i;
+    json_t *store;
+    json_t *answer = dr_named_list();
+    json_t *list = json_object_get(answer, "stores");
+    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
+    json_array_foreach(list, i, store)
+    {
+        struct dr_err why = {0};
+        const char *name = json_string_value(json_object_get(store, "name"));
+        const enum dr_code found =
+            dr_args_has(c->args, "connect") ? connect_to(name, &why) : dr_named_check(name, &why);
+        if (found != DR_OK) {
+            *exit_out = (int)dr_exit_of(found, DR_AT_STORE);
+        }
+        if (json_object_set_new(store, "error",
+                                found == DR_OK ? json_null() : dr_show_text_json(why.msg)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(list, err);
+    }
+    json_decref(answer);
+    return rc;
+}

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Visits the URLs of a job. Any thread. */
+#include "engine/operation/logins.h"
+
+#include <string.h>
+
+#include "base/named.h"
+#include "base/secret.h"
+#include "base/url.h"
+#include "engine/option.h"
+
+enum { URL_BYTES = 4096 };
+
+/* Sets *out (dr_free) to replace `url`. */
+struct visitor {
+    enum dr_code (*visit)(const struct visitor *v, const char *url, char **out, struct dr_err *err);
+    const char *text; /* for find_password */
+    bool takes_names;
+    bool is_node; /* the URL is one of a list, such as the nodes of a table */
+};
+
+/* An option such as --remove NODE may hold a URL, but a word there does not name a store. */
+static bool is_url_key(const json_t *job, const char *key, bool *takes_names_out)
+{
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
+    for (; o != NULL && o->name != NULL; o++) {
+        if (o->is_url && o->key != NULL && strcmp(o->key, key) == 0) {
+            *takes_names_out = strstr(o->value, "URL") != NULL || strstr(o->value, "URI") != NULL;
+            return true;
+        }
+    }
+    *takes_names_out = true;
+    return strcmp(key, "store") == 0 || strcmp(key, "url") == 0 || strcmp(key, "dest") == 0 ||
+           strcmp(key, "status_store") == 0;
+}
+
+/* `value` is the caller's own copy. */
+static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *err)
+{
+    json_t *url = json_is_object(value) ? json_object_get(value, "url") : value;
+    char *other = NULL;
+    enum dr_code rc =
+        json_is_string(url) ? v->visit(v, json_string_value(url), &other, err) : DR_OK;
+    if (other != NULL && url != value && json_object_get(value, "name") == NULL &&
+        dr_named_is_name(json_string_value(url)) &&
+        json_object_set_new(value, "name", json_copy(url)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (other != NULL && json_string_set(url, other) != 0) {
+        rc = dr_fail(err, DR_INPUT, "a store's URL is not valid UTF-8");
+    }
+    dr_free(other);
+    return rc;
+}
+
+/* The values of `job` are replaced in `changed`, which may be NULL or `job` itself. */
+static enum dr_code each_url(const json_t *job, json_t *changed, struct visitor *v,
+                             struct dr_err *err)
+{
+    const char *key;
+    json_t *given;
+    json_object_foreach((json_t *)job, key, given)
+    {
+        if (!is_url_key(job, key, &v->takes_names)) {
+            continue;
+        }
+        json_t *value = json_deep_copy(given);
+        v->is_node = json_is_array(value);
+        enum dr_code rc = value == NULL ? dr_fail_nomem(err) : visit_one(value, v, err);
+        for (size_t i = 0; rc == DR_OK && i < json_array_size(value); i++) {
+            rc = visit_one(json_array_get(value, i), v, err);
+        }
+        if (rc == DR_OK && changed != NULL && json_object_set(changed, key, value) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+        json_decref(value);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code record_name(const struct visitor *v, const char *url, char **out,
+                                struct dr_err *err)
+{
+    enum dr_code rc = v->takes_names ? dr_named_record(url, out, err) : DR_OK;
+    if (*out != NULL && v->is_node && strcmp(dr_url_engine(*out), "sqlite") == 0) {
+        (*out)[dr_named_url_bytes(*out)] = '\0'; /* the catalog knows a file by its path */
+    }
+    return rc;
+}
+
+enum dr_code dr_logins_record_names(json_t *job, struct dr_err *err)
+{
+    struct visitor v = {.visit = record_name};
+    return each_url(job, job, &v, err);
+}
+
+static bool has_password(const char *url, char hidden[URL_BYTES])
+{
+    const char *engine = dr_url_engine(url);
+    return (engine == NULL || strcmp(engine, "sqlite") != 0) &&
+           strcmp(dr_secret_hide_url(url, hidden, URL_BYTES), url) != 0;
+}
+
+/* Stops at the first URL with a password that is in the visitor's text, if it has one. */
+static enum dr_code find_password(const struct visitor *v, const char *url, DR_UNUSED char **out,
+                                  DR_UNUSED struct dr_err *err)
+{
+    char hidden[URL_BYTES];
+    return has_password(url, hidden) && (v->text == NULL || strstr(v->text, url) != NULL)
+               ? DR_EXISTS
+               : DR_OK;
+}
+
+bool dr_logins_have_password(const json_t *job)
+{
+    struct visitor v = {.visit = find_password};
+    return each_url(job, NULL, &v, NULL) != DR_OK;
+}
+
+bool dr_logins_are_in(const json_t *job, const char *text)
+{
+    struct visitor v = {.visit = find_password, .text = text};
+    return text != NULL && strstr(text, "://") != NULL && each_url(job, NULL, &v, NULL) != DR_OK;
+}
+
+static enum dr_code lend(DR_UNUSED const struct visitor *v, const char *url, char **out,
+                         struct dr_err *err)
+{
+    return dr_named_lend(url, out, err);
+}
+
+static enum dr_code hide(DR_UNUSED const struct visitor *v, const char *url, char **out,
+                         struct dr_err *err)
+{
+    char hidden[URL_BYTES];
+    if (!has_password(url, hidden)) {
+        return DR_OK;
+    }
+    *out = dr_strdup(hidden);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_logins_hide(json_t *job, bool is_lent, struct dr_err *err)
+{
+    struct visitor v = {.visit = is_lent ? lend : hide};
+    return each_url(job, job, &v, err);
+}
+
+static enum dr_code check(DR_UNUSED const struct visitor *v, const char *url, DR_UNUSED char **out,
+                          struct dr_err *err)
+{
+    return dr_named_check(url, err);
+}
+
+enum dr_code dr_logins_check(const json_t *job, struct dr_err *err)
+{
+    struct visitor v = {.visit = check};
+    return each_url(job, NULL, &v, err);
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Overwrites the passwords of operations that no longer need them. Any thread. */
+#include <string.h>
+
+#include "base/secret.h"
+#include "base/text.h"
+#include "engine/operation/logins.h"
+#include "engine/queue/passwords.h"
+
+static bool needs_store(const struct dr_op *op)
+{
+    const bool has_undo = !op->is_irreversible && !op->is_archive_expired && op->source_op == 0 &&
+                          !op->is_past_no_return && op->status != DR_O_ROLLED_BACK;
+    return !op->is_archive_expired && (has_undo || !dr_op_status_is_final(op->status));
+}
+
+static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    char url[DR_URL_BYTES];
+    char *stored = NULL;
+    char *hidden = NULL;
+    json_t *job = NULL;
+    enum dr_code rc = dr_queue_texts(q, op->id, &stored, NULL, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto("stored job", stored, strlen(stored), strlen(stored), &job, err);
+    }
+    const bool has_password = rc == DR_OK && dr_logins_have_password(job);
+    if (has_password) {
+        rc = dr_logins_hide(job, false, err);
+    }
+    if (has_password && rc == DR_OK && (hidden = dr_json_text_in_order(job)) == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_wipe_password(
+            q, op->id,
+            has_password ? dr_secret_hide_url(op->store_url, url, sizeof url) : op->store_url,
+            has_password ? hidden : stored, err);
+    }
+    if (rc == DR_OK && has_password) {
+        (void)dr_queue_empty_log(q);
+    }
+    json_decref(job);
+    dr_free(hidden);
+    dr_text_wipe(stored);
+    return rc;
+}
+
+void dr_logins_wipe_unneeded(struct dr_queue *q)
+{
+    struct dr_op op = {0};
+    int64_t id = 0;
+    if (dr_queue_is_shared(q)) {
+        return;
+    }
+    while (dr_queue_find_password(q, id, &id, NULL) == DR_OK && id != 0) {
+        if (dr_queue_op(q, id, &op, NULL) == DR_OK && !needs_store(&op)) {
+            (void)wipe(q, &op, NULL); /* the next call tries again */
+        }
+    }
+}
