@@ -3,8 +3,8 @@
 """What a front costs: bench_front.py BUILD [ROWS]
 
 One client inserts ROWS rows one by one and reads each by its key, inserts 100,000 more in statements of 5,000, and
-then counts and searches all of them. It does so through a front with 8 shards on 4 nodes (databases of one other
-server), and on a plain table in the front's own database."""
+then counts and searches all of them, and joins one by its key. It does so through a front with 8 shards on 4 nodes
+(databases of one other server), and on a plain table in the front's own database."""
 import os
 import pathlib
 import sys
@@ -39,12 +39,15 @@ def compare(drover, gateway, server, rows):
                 "--front", admin_url(gateway, "shop"))
     link = gateway.connect("shop", is_admin=True)
     link.query(f"CREATE TABLE plain ({COLUMNS})")
+    link.query("CREATE TABLE notes AS SELECT 7 AS person")
+    link.query("ANALYZE notes" if gateway.kind == "postgres" else "ANALYZE TABLE notes")
     bulk = f"INSERT INTO %s SELECT {rows} + {{key}} * {BULK_ROWS} + seq, 'x' FROM {SERIES[gateway.kind]}"
     for name, statement, count in (("insert", "INSERT INTO %s VALUES ({key}, 'x')", rows),
                                    ("read", "SELECT v FROM %s WHERE id = {key}", rows),
                                    ("bulk", bulk, BULK_STATEMENTS),
                                    ("count", "SELECT count(*) FROM %s", 20),
-                                   ("search", "SELECT id FROM %s WHERE v = 'y'", 20)):
+                                   ("search", "SELECT id FROM %s WHERE v = 'y'", 20),
+                                   ("join", "SELECT v FROM notes JOIN %s ON id = person", 20)):
         times = {table: measure(link, statement % table, count) for table in ("plain", "front")}
         for table, seconds in times.items():
             print(f"{gateway.kind:8} {name:6} {table}: {count / sum(seconds):6.0f}/s "

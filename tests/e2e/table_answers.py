@@ -37,8 +37,8 @@ class Fronts:
     def option(self, front):
         return "--front", f"{front}={admin_url(self.gateway, front)}"
 
-    def create(self, table, columns, shards=2, front="f1", **expected):
-        args = self.case.create_args(shards, 1, (1, 2), *self.option(front), table=table)
+    def create(self, table, columns, shards=2, front="f1", nodes=(1, 2), **expected):
+        args = self.case.create_args(shards, 1, nodes, *self.option(front), table=table)
         args[args.index("--columns") + 1] = columns
         return self.must(*args, **expected)
 
@@ -59,8 +59,8 @@ class Fronts:
 def every_type_comes_back(f):
     columns = column_types.columns_of(f.kind)
     if f.kind == "postgres":
-        for database in ("f1", *f.case.nodes.all[:2]):
-            (f.ask if database == "f1" else database.ask)(column_types.POSTGRES_SETUP)
+        for database in (f, *f.case.nodes.all[:2]):
+            database.ask(column_types.POSTGRES_SETUP)
         refused = ["id mood PRIMARY KEY", "id mood[] PRIMARY KEY", "id INT PRIMARY KEY, c regclass"]
     else:
         lacking = [c for c in columns if c.declared.startswith(SPIDER_LACKS)]
@@ -172,18 +172,20 @@ def a_join_fetches_its_rows(f):
 
 
 def a_deadlock_ends(f):
-    keys = [node.ask(f"SELECT min(id) FROM users_s{i}")[0][0] for i, node in enumerate(f.case.nodes.all[:2])]
+    f.create("accounts", SERIAL[f.kind], nodes=(1, 4))  # two servers
+    f.fill("accounts", 10)
+    keys = [node.ask(f"SELECT min(id) FROM accounts_s{i}")[0][0] for i, node in enumerate(f.case.nodes.all[::3])]
     both_hold_one = threading.Barrier(2, timeout=60)
 
     def pay(source, target):
         with f.connect() as link:
-            link.query(f"BEGIN; UPDATE users SET n = n - 1 WHERE id = {source}")
+            link.query(f"BEGIN; UPDATE accounts SET n = n - 1 WHERE id = {source}")
             both_hold_one.wait()
-            link.query(f"UPDATE users SET n = n + 1 WHERE id = {target}; COMMIT")
+            link.query(f"UPDATE accounts SET n = n + 1 WHERE id = {target}; COMMIT")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         ends = [pool.submit(pay, *keys), pool.submit(pay, *reversed(keys))]
     codes = {getattr(end.exception(), "code", end.exception()) for end in ends}
-    must(codes - {None} == {"55P03"}, codes)
+    must(codes - {None} == {"55P03" if f.kind == "postgres" else 1205}, codes)
 
 
 def no_number_is_given_twice(f):
@@ -244,14 +246,22 @@ def a_backup_is_restored(f):
     f.case.check_healthy()
 
 
+def limit_lock_waits(case, seconds):
+    if case.kind == "mariadb":
+        for server in case.nodes.servers:
+            ask(server, "drover", f"SET GLOBAL innodb_lock_wait_timeout = {seconds}")
+
+
 def a_front_answers_rightly(case):
     gateway = start_gateway(case.kind, os.path.join(os.path.dirname(case.dir), "gateway"), ("f1", "f2"))
     fronts = Fronts(case, gateway)
+    limit_lock_waits(case, 2)
     try:
         for step in (every_type_comes_back, the_key_keeps_its_hash, other_collations_are_refused,
                      a_migration_is_noticed, an_old_front_is_updated, a_join_fetches_its_rows,
-                     *([a_deadlock_ends] if case.kind == "postgres" else []),
+                     a_deadlock_ends,
                      no_number_is_given_twice, a_backup_is_restored):
             step(fronts)
     finally:
         gateway.stop()
+        limit_lock_waits(case, "DEFAULT")

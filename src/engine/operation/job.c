@@ -145,7 +145,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         return rc;
     }
     rc = survey(p, err);
-    if (rc != DR_OK && kind->locate == NULL) {
+    const char *colon = strchr(p->request->store_url, ':');
+    const bool has_address = colon == NULL || colon[1] != '\0';
+    if (rc != DR_OK && kind->locate == NULL && has_address) {
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
     }
     if (rc == DR_OK && p->session.store != NULL) {

@@ -20,16 +20,17 @@ static void restore_stamp(struct adm_script *x)
             x->id->name, comment);
 }
 
-/* A PostgreSQL front may share its database with shards that belong to another account, so it has
- * its own notes. Those of earlier releases stay in use. */
+/* Fronts and shards of several accounts may share a PostgreSQL database. An account that may not
+ * write to the first one's notes keeps its own. */
 static const char *notes_table(struct adm_script *x)
 {
-    const bool is_apart =
-        x->dialect == ADM_POSTGRES && adm_is_front(x) &&
-        (json_array_size(adm_comment(x, "drover_changes")) == 0 ||
-         json_array_size(
-             adm_list(x, "SELECT 1 FROM drover_changes WHERE name = '%s'", x->id->name)) == 0);
-    return is_apart ? "drover_front_changes" : "drover_changes";
+    const char *own = "";
+    if (x->dialect == ADM_POSTGRES) {
+        own = adm_text(
+            x, "SELECT '_' || left(md5(current_user), 8) WHERE NOT has_table_privilege("
+               "to_regclass(quote_ident(current_schema()) || '.drover_changes'), 'INSERT')");
+    }
+    return adm_format(x, "drover_changes%s", own);
 }
 
 static const char *noted_state(struct adm_script *x)

@@ -46,3 +46,5 @@ UNION ALL SELECT 'outdated joins fetch the whole table, and deadlocks across nod
     WHERE relkind = 'p' AND EXISTS (
         SELECT FROM pg_inherits JOIN pg_foreign_table ON ftrelid = inhrelid JOIN pg_foreign_server s ON s.oid = ftserver
         WHERE inhparent = t.oid AND srvoptions::text !~ 'use_remote_estimate=')
+UNION ALL SELECT 'outdated it declares no primary key' FROM t
+    WHERE relkind = 'p' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)

@@ -16,9 +16,10 @@ enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
 struct one_node {
     char *name, *url;
     bool is_manticore;
-    json_t *fronts; /* name -> uuid of the tables whose front it should be */
-    json_t *models; /* name of a table that has fronts -> one of its shards here */
-    json_t *said;   /* NULL: nothing yet */
+    bool has_shards; /* false if it is only a front */
+    json_t *fronts;  /* name -> uuid of the tables whose front it should be */
+    json_t *models;  /* name of a table that has fronts -> one of its shards here */
+    json_t *said;    /* NULL: nothing yet */
 };
 
 /* Shared by the asker and its threads; whoever leaves last frees it. */
@@ -179,6 +180,9 @@ static json_t *ask_node(const struct one_node *n)
         (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
         rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
     }
+    if (rc == DR_DENIED && s != NULL && !n->has_shards) { /* the records are another account's */
+        rc = DR_OK;
+    }
     if (rc == DR_OK) {
         rc = ask_fronts(s, n, said, &err);
     }
@@ -250,6 +254,7 @@ static enum dr_code note_front(struct one_node *n, const json_t *table, const js
     const bool is_ready = strcmp(dr_record_text(table, "state"), "ready") == 0;
     const json_t *value =
         is_front ? json_object_get(table, "uuid") : model_of(table, dr_record_text(node, "name"));
+    n->has_shards = n->has_shards || !is_front;
     if (value == NULL || !is_ready) { /* an operation may hold the tables' locks for long */
         return DR_OK;
     }

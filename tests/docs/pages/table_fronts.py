@@ -10,4 +10,4 @@ def prepare(host):
 
 
 def check(host):
-    same(host.run("psql -At postgres://admin@gateway/shop -c 'SELECT * FROM users'"), "7|Ann\n")
+    same(host.run("psql -At postgres://admin@gateway/shop -c 'SELECT * FROM users'"), "7|Ann|\n")
