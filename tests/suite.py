@@ -32,6 +32,7 @@ MODES = {"quick": ["plain"], "test": ["plain", "asan", "tsan"], "soak": ["plain"
 THREADS = {
     "src/api/grpc_server.c": "",
     "src/api/server.c": "test_api test_api_door",
+    "src/archive/remote/request.c": "test_s3_segments",
     "src/care/mirror.c": "test_mirror",
     "src/care/notify.c": "test_api",
     "src/care/schedule.c": "test_alerts",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/archives_private.h"
+#include "archive/remote.h"
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/custody/import.h"
@@ -245,16 +246,19 @@ enum dr_code dr_api_archives_find(struct dr_call *c, struct dr_err *err)
 static enum dr_code check_path(const struct dr_call *c, const char *path, struct dr_err *err)
 {
     enum dr_code rc = dr_call_need(c, DR_ROLE_ROWS, "an import from a path", err);
-    return rc == DR_OK && path[0] != '/'
-               ? dr_fail(err, DR_INPUT,
-                         "body.path: must be an absolute path on the daemon's machine")
+    return rc == DR_OK && path[0] != '/' && !dr_remote_is_url(path)
+               ? dr_fail(
+                     err, DR_INPUT,
+                     "body.path: must be an absolute path on the daemon's machine, or an s3:// URL")
                : rc;
 }
 
 enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
-    struct dr_import request = {.by = c->who};
+    const struct dr_context *context = c->api->serve->context;
+    struct dr_import request = {.by = c->who,
+                                .archive_url = context == NULL ? NULL : context->archive_url};
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "path", false, &request.path);
     (void)dr_jr_bool(&r, "dry_run", false, &request.is_dry_run);
@@ -262,6 +266,7 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     if (rc == DR_OK && request.path != NULL) {
         rc = check_path(c, request.path, err);
     }
+    request.path = request.path != NULL ? request.path : request.archive_url;
     if (rc == DR_OK) {
         rc = dr_api_begin_plan(c->api, err);
     }

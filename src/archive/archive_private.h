@@ -91,7 +91,9 @@ struct archive_segment {
     uint64_t known_frames, known_bytes;
     uint64_t owner;
     uint64_t size;
-    struct dr_cipher_key key; /* see archive_unlock */
+    struct dr_cipher_key key;           /* see archive_unlock */
+    struct dr_view *view;               /* where the repository has views */
+    const struct dr_appender *appender; /* of the writer that scans it, or NULL */
     /* From the file header. */
     uint64_t header_bytes; /* 0 if it is not whole */
     char *context;

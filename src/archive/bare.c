@@ -3,9 +3,12 @@
 #include "archive/bare.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "archive/archive_private.h"
+#include "archive/remote.h"
+#include "base/array.h"
 #include "base/str.h"
 
 enum {
@@ -76,6 +79,66 @@ static enum dr_code identify(struct dr_archive_place *place, bool *is_archive_ou
     }
     dr_free(segments.at);
     return rc == DR_NOMEM ? rc : DR_OK;
+}
+
+enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
+                                     struct dr_err *err)
+{
+    struct dr_manifest manifest;
+    struct dr_archive_objects segments = {0};
+    enum dr_code rc = dr_manifest_load(place, &manifest, err);
+    *is_archive_out = take_identity(place, manifest.facts);
+    dr_manifest_fini(&manifest);
+    if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT || rc == DR_UNSUPPORTED) {
+        dr_err_clear(err);
+        rc = *is_archive_out ? DR_OK : dr_archive_list_segments(place, &segments, err);
+    }
+    dr_free(segments.at);
+    if (rc == DR_OK && segments.count > 0) {
+        rc = identify(place, is_archive_out) == DR_OK ? DR_OK : dr_fail_nomem(err);
+        *is_archive_out = true;
+    }
+    return rc;
+}
+
+struct gathering {
+    struct dr_bare_archives *list;
+    size_t room;
+};
+
+static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, struct dr_err *err)
+{
+    struct gathering *g = arg;
+    struct dr_archive_place place = *found;
+    bool is_archive = false;
+    enum dr_code rc = dr_bare_identify_remote(&place, &is_archive, err);
+    if (rc != DR_OK || !is_archive) {
+        return rc;
+    }
+    if (!DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room)) {
+        return dr_fail_nomem(err);
+    }
+    g->list->at[g->list->count++] = place;
+    return DR_OK;
+}
+
+static int compare_places(const void *a, const void *b)
+{
+    const struct dr_archive_place *x = a;
+    const struct dr_archive_place *y = b;
+    return x->op_id != y->op_id ? (x->op_id > y->op_id) - (x->op_id < y->op_id)
+                                : strcmp(x->repository.folder, y->repository.folder);
+}
+
+static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url,
+                                  struct dr_err *err)
+{
+    enum dr_code rc = dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0}, err);
+    if (rc != DR_OK || list->count == 0) {
+        return rc != DR_OK ? rc : dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
+    }
+    qsort(list->at, list->count, sizeof *list->at, compare_places);
+    return DR_OK;
 }
 
 /* `path` is in the list's arena, or NULL when memory is short. The list must have room. */
@@ -153,7 +216,9 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
     out->arena = dr_arena_create(ARENA_BLOCK_BYTES);
     const char *kept =
         out->arena == NULL ? NULL : dr_arena_printf(out->arena, "%.*s", (int)length, path);
-    enum dr_code rc = kept == NULL ? dr_fail_nomem(err) : search(out, kept, err);
+    enum dr_code rc = kept == NULL             ? dr_fail_nomem(err)
+                      : dr_remote_is_url(path) ? search_bucket(out, path, err)
+                                               : search(out, kept, err);
     if (rc == DR_OK && out->count == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,
                      "%s: no archive found; name a folder such as op-7, the folder that holds "

@@ -12,10 +12,13 @@ struct dr_bare_archives { /* zeroed it is empty */
     size_t count;
     struct dr_arena *arena; /* owns the places and what their repositories point to */
 };
-/* `path` is an operation's folder under any name, a repository, or a data folder. DR_NOT_FOUND if
- * it holds no archive. Release *out in any case. */
+/* `path` is an operation's folder under any name, a repository, a data folder, or a bucket's URL.
+ * DR_NOT_FOUND if it holds no archive. Release *out in any case. */
 DR_MUST enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *out,
                                            struct dr_err *err);
+/* Completes a place from dr_remote_each_folder. */
+DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
+                                             struct dr_err *err);
 void dr_bare_archives_fini(struct dr_bare_archives *list);
 
 #endif

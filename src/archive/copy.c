@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "archive/archive_private.h"
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/str.h"
 
 #define STAGE "import"
 
-enum { PIECE_BYTES = 1024 * 1024, NUMBER_BYTES = 32 };
+enum { PIECE_BYTES = 4 * 1024 * 1024, NUMBER_BYTES = 32 };
 
 static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *entry,
                                  struct dr_err *err)
@@ -27,7 +28,8 @@ enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct dr_err *
     return rc == DR_OK ? r->ops->remove(r, STAGE "/", err) : rc;
 }
 
-/* An object that grows meanwhile is copied as it was at the start. */
+/* An object that grows meanwhile is copied as it was at the start. A bucket ignores the folder's
+ * name, and gets a piece with each sync. */
 static enum dr_code copy_object(const struct dr_repository *from, const char *name,
                                 const struct dr_repository *to, struct dr_err *err)
 {
@@ -41,11 +43,17 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
     if (rc == DR_OK) {
         rc = to->ops->open(to, staged, true, &a, err);
     }
+    if (rc == DR_OK) {
+        rc = to->ops->resize(a, 0, err);
+    }
     for (uint64_t at = 0; rc == DR_OK && at < bytes && got > 0; at += got) {
         const size_t wanted = bytes - at < PIECE_BYTES ? (size_t)(bytes - at) : PIECE_BYTES;
         rc = from->ops->get(from, name, at, piece, wanted, &got, err);
         if (rc == DR_OK) {
             rc = to->ops->append(a, piece, got, err);
+        }
+        if (rc == DR_OK && dr_remote_is_repository(to)) {
+            rc = to->ops->sync(a, err);
         }
     }
     if (rc == DR_OK) {
@@ -115,6 +123,49 @@ enum dr_code dr_archive_copy(const struct dr_archive_place *from, const struct d
     }
     dr_free(segments.at);
     return rc;
+}
+
+/* A missing object is fine. */
+static enum dr_code put_whole(const struct dr_archive_place *from, const char *file,
+                              const struct dr_repository *to, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const struct dr_repository *r = &from->repository;
+    uint64_t bytes = 0;
+    size_t got = 0;
+    (void)snprintf(name, sizeof name, "op-%" PRId64 "/%s", from->op_id, file);
+    enum dr_code rc = r->ops->stat(r, name, &bytes, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    void *data = dr_malloc((size_t)bytes + 1);
+    if (rc == DR_OK) {
+        rc = data == NULL ? dr_fail_nomem(err)
+                          : r->ops->get(r, name, 0, data, (size_t)bytes, &got, err);
+    }
+    if (rc == DR_OK) {
+        rc = to->ops->put(to, name, data, got, err);
+    }
+    dr_free(data);
+    return rc;
+}
+
+enum dr_code dr_archive_upload(const struct dr_archive_place *from, const struct dr_repository *to,
+                               struct dr_err *err)
+{
+    struct dr_archive_objects segments = {0};
+    struct dr_archive_place place = *from;
+    enum dr_code rc = put_whole(from, "key", to, err);
+    if (rc == DR_OK) {
+        rc = dr_archive_list_segments(from, &segments, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < segments.count; i++) {
+        place.step_id = segments.at[i].id;
+        rc = copy_segment(&place, to, err);
+    }
+    dr_free(segments.at);
+    return rc == DR_OK ? put_whole(from, "manifest.json", to, err) : rc;
 }
 
 struct dr_archive_place dr_archive_copy_place(const struct dr_archive_place *from,

@@ -21,4 +21,9 @@ DR_MUST enum dr_code dr_archive_copy_keep(const struct dr_repository *r, int64_t
 /* Removes the copy. Missing is fine. */
 DR_MUST enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct dr_err *err);
 
+/* Copies all of an operation's folder that is its own into a bucket, in place of an earlier copy.
+ * The manifest goes last. */
+DR_MUST enum dr_code dr_archive_upload(const struct dr_archive_place *from,
+                                       const struct dr_repository *to, struct dr_err *err);
+
 #endif

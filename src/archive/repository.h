@@ -12,11 +12,14 @@
 #include "base/err.h"
 
 enum { DR_REPOSITORY_NAME_BYTES = 320, DR_REPOSITORY_PATH_BYTES = 4096 };
+enum { DR_REPOSITORY_FOLDER_BYTES = 72 };
 
 struct dr_repository { /* may be copied; borrows what it points to */
     const struct dr_repository_ops *ops;
     const char *location;
     void *state;
+    char
+        folder[DR_REPOSITORY_FOLDER_BYTES]; /* of a remote one: its operation's, below `location` */
 };
 
 struct dr_repository_entry {
@@ -27,6 +30,7 @@ typedef enum dr_code (*dr_repository_visit)(void *arg, const struct dr_repositor
                                             struct dr_err *err);
 
 struct dr_appender;
+struct dr_view;
 
 struct dr_repository_ops {
     /* Creates or replaces a whole object. Atomic and durable. */
@@ -57,13 +61,22 @@ struct dr_repository_ops {
      * afterwards; without, a missing object is DR_NOT_FOUND. */
     enum dr_code (*open)(const struct dr_repository *r, const char *name, bool may_create,
                          struct dr_appender **out, struct dr_err *err);
-    /* Readers see the bytes at once. They are durable after sync. */
+    /* Readers of a folder see the bytes at once, and others after sync. They are durable then. */
     enum dr_code (*append)(struct dr_appender *a, const void *data, size_t bytes,
                            struct dr_err *err);
     /* Cuts the object, or fills it up with zeros. Durable after sync. */
     enum dr_code (*resize)(struct dr_appender *a, uint64_t bytes, struct dr_err *err);
     enum dr_code (*sync)(struct dr_appender *a, struct dr_err *err);
     void (*close)(struct dr_appender *a); /* accepts NULL */
+
+    /* Where requests are slow: `stat` and `get` for an object that grows, as it is now, or as `a`
+     * (may be NULL) found it. A view reads ahead. One thread per view. */
+    enum dr_code (*view)(const struct dr_repository *r, const char *name,
+                         const struct dr_appender *a, struct dr_view **out, uint64_t *bytes_out,
+                         struct dr_err *err);
+    enum dr_code (*view_get)(struct dr_view *v, uint64_t offset, void *data, size_t bytes,
+                             size_t *got_out, struct dr_err *err);
+    void (*view_close)(struct dr_view *v); /* accepts NULL */
 };
 
 /* The folder DATA/archive. Borrows `data_dir`. */

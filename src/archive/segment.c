@@ -107,6 +107,9 @@ void archive_segment_init(struct archive_segment *s, const struct dr_archive_pla
 
 void archive_segment_fini(struct archive_segment *s)
 {
+    if (s->view != NULL) {
+        s->place.repository.ops->view_close(s->view);
+    }
     dr_free(s->context);
     dr_free(s->entry);
     dr_free(s->window.data);
@@ -120,7 +123,10 @@ void archive_segment_fini(struct archive_segment *s)
 enum dr_code archive_segment_stat(struct archive_segment *s, struct dr_err *err)
 {
     const struct dr_repository *r = &s->place.repository;
-    enum dr_code rc = r->ops->stat(r, s->name, &s->size, err);
+    enum dr_code rc = r->ops->view == NULL ? r->ops->stat(r, s->name, &s->size, err)
+                      : s->view == NULL
+                          ? r->ops->view(r, s->name, s->appender, &s->view, &s->size, err)
+                          : DR_OK;
     s->summary.is_missing = rc == DR_NOT_FOUND;
     if (s->summary.is_missing) {
         dr_err_clear(err);
@@ -140,7 +146,9 @@ enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t byt
         s->window_bytes = 0;
         enum dr_code rc = archive_reserve(&s->window, wanted, err);
         if (rc == DR_OK) {
-            rc = r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err);
+            rc = s->view != NULL
+                     ? r->ops->view_get(s->view, offset, s->window.data, wanted, &got, err)
+                     : r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err);
         }
         if (rc != DR_OK) {
             return rc;

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "archive/remote.h"
 #include "archive/rows/index.h"
 #include "base/bytes.h"
 #include "base/fault.h"
@@ -99,7 +100,9 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
         return archive_refuse_damage(s, err);
     }
     if (rc == DR_OK) {
-        rc = archive_scan(s, context, ARCHIVE_BY_CHECKSUM, err);
+        s->appender = w->appender; /* a bucket checks its objects itself */
+        rc = archive_scan(s, context,
+                          w->ops->view == NULL ? ARCHIVE_BY_CHECKSUM : ARCHIVE_BY_HEADER, err);
     }
     if (rc == DR_OK && damage == DR_ARCHIVE_REFUSE_DAMAGE && has_lost_frames(s)) {
         rc = archive_refuse_damage(s, err);
@@ -338,6 +341,13 @@ void dr_archive_seal(struct dr_archive_writer *w)
 uint64_t dr_archive_length(const struct dr_archive_writer *w)
 {
     return w->synced_length;
+}
+
+struct dr_appender *dr_archive_appender(struct dr_archive_writer *w,
+                                        const struct dr_repository_ops **ops_out)
+{
+    *ops_out = w->ops;
+    return w->appender;
 }
 
 uint64_t dr_archive_frames(const struct dr_archive_writer *w)

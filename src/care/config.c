@@ -142,6 +142,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_array(&r, "protect", false, DR_PROTECT_MAX, &protect);
     (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
     (void)dr_jr_string(&r, "log_level", false, &level);
+    (void)dr_jr_string(&r, "archive", false, &c->archive);
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);

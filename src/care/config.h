@@ -17,6 +17,7 @@ struct dr_config {
     struct dr_job_rules rules;
     const json_t *allowed_hosts; /* strings; NULL: none */
     bool allows_rows;            /* a daemon without tokens serves rows */
+    const char *archive;         /* a bucket's URL, not checked yet; NULL: none */
     uint32_t threads;            /* 0: the pool's default */
     const char *log_file;        /* NULL: standard error */
     const char *key_file;        /* of "encryption", or NULL */

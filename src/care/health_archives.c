@@ -13,6 +13,7 @@
 #include "care/health_private.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
 
@@ -28,7 +29,7 @@ enum {
 static const dr_wall_ms rotation_ms = 7LL * DR_DAY_MS;
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 
-enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, LOCKED, TOPICS };
+enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, LOCKED, UNREACHABLE, TOPICS };
 
 static const struct {
     const char *type;
@@ -49,6 +50,9 @@ static const struct {
     [LOCKED] = {"locked_archives", false,
                 "without their key these cannot be rolled back, and only their checksums were "
                 "checked; name the key file with --key-file"},
+    [UNREACHABLE] = {"unreachable_archives", true,
+                     "the bucket does not answer, so its archives were not checked; purges and "
+                     "rollbacks wait for it"},
 };
 
 /* Operations are read newest first, and their steps and frames in order. */
@@ -232,13 +236,22 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {
         return DR_OK;
     }
+    if (l->count[UNREACHABLE] > 0 && op->origin.archive_url[0] != '\0') {
+        return DR_OK;
+    }
     enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
     if (rc == DR_OK) {
-        rc = judge_archive(l, op, &v, err);
+        rc = judge_archive(l, op, &v, &harm.error);
     } else if (dr_inventory_is_damage(rc)) {
         tell_harm(l, &v.place, &harm);
         rc = DR_OK;
-    } else {
+    }
+    if (rc == DR_UNREACHABLE && op->origin.archive_url[0] != '\0') {
+        json_t *detail = describe_folder(&v.place);
+        dr_json_put(&detail, "error", dr_show_text_json(harm.error.msg));
+        add_detail(l, UNREACHABLE, detail);
+        rc = DR_OK;
+    } else if (rc != DR_OK) {
         (void)dr_fail(err, rc, "%s", harm.error.msg);
     }
     dr_inventory_fini(&v);

@@ -5,15 +5,18 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "cli/cli_private.h"
+#include "cli/look_cmd.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/queue/import.h"
 
-enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
+enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };
 
 struct segments {
     struct dr_cli *c;
     bool is_verify; /* read everything, else headers only */
+    bool is_encrypted;
+    bool is_stranger; /* the queue does not know it */
     uint64_t files, bytes, frames, items;
     uint64_t damaged, damaged_frames; /* `damaged` counts files, the manifest included */
     char first_damage[512];
@@ -50,20 +53,14 @@ static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *
 }
 
 /* Damage is reported and counted. Other errors end the command. */
-static enum dr_code check_segments(struct segments *s, const struct dr_op *op, struct dr_err *err)
+static enum dr_code check_segments(struct segments *s, const struct dr_inventory *v,
+                                   bool needs_manifest, struct dr_err *err)
 {
-    struct dr_inventory v;
-    s->c->place = DR_AT_ARCHIVE;
-    enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
-    bool is_lost = false;
-    if (rc == DR_OK) {
-        rc = check_key(s, op, &is_lost, err);
-    }
-    s->files = is_lost ? v.expected.count : 0;
-    for (size_t i = 0; rc == DR_OK && !is_lost && i < v.expected.count; i++) {
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
         struct dr_archive_portion portion = {.bytes = s->is_verify ? UINT64_MAX : 0};
         struct dr_archive_summary found;
-        rc = dr_inventory_check(&v, &v.expected.at[i], &portion, &found, err);
+        rc = dr_inventory_check(v, &v->expected.at[i], &portion, &found, err);
         if (dr_inventory_is_damage(rc)) {
             note_damage(s, err);
             dr_err_clear(err);
@@ -75,27 +72,54 @@ static enum dr_code check_segments(struct segments *s, const struct dr_op *op, s
         s->items += found.items;
         s->damaged_frames += found.damaged_frames;
     }
-    if (rc == DR_OK && v.manifest_error.code != DR_OK && op->archive_until != 0) {
-        note_damage(s, &v.manifest_error);
+    if (rc == DR_OK && v->manifest_error.code != DR_OK && needs_manifest) {
+        note_damage(s, &v->manifest_error);
+    }
+    return rc;
+}
+
+static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_inventory v;
+    s->c->place = DR_AT_ARCHIVE;
+    enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
+    bool is_lost = false;
+    s->is_encrypted = dr_uid_is_encrypted(op->uid);
+    if (rc == DR_OK) {
+        rc = check_key(s, op, &is_lost, err);
+    }
+    s->files = is_lost ? v.expected.count : 0;
+    if (rc == DR_OK && !is_lost) {
+        rc = check_segments(s, &v, op->archive_until != 0, err);
     }
     dr_inventory_fini(&v);
     return rc;
 }
 
-static json_t *archive_json(const struct dr_op *op, const struct segments *s)
+/* `until` is a text or NULL. */
+static json_t *archive_json(const struct dr_archive_place *place, const char *target,
+                            const char *status, const char *until, const struct segments *s)
 {
-    char when[WHEN_BYTES];
+    char path[DR_REPOSITORY_PATH_BYTES];
     return json_pack(
-        "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b, s:b, s:b}", "operation",
-        (json_int_t)op->id, "target", op->target, "status", dr_op_status_name(op->status),
-        "segments", (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames",
-        (json_int_t)s->frames, "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged,
-        "until", op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when),
-        "expired", op->is_archive_expired ? 1 : 0, "encrypted", dr_uid_is_encrypted(op->uid),
-        "locked", s->locked.code != DR_OK);
+        "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b, s:o, s:b, s:b, s:b}", "operation",
+        (json_int_t)place->op_id, "target", target, "status", status, "segments",
+        (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames", (json_int_t)s->frames,
+        "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged, "until", until, "expired",
+        0, "path", dr_show_text_json(dr_archive_folder_path(place, path, sizeof path)), "known",
+        !s->is_stranger, "encrypted", s->is_encrypted, "locked", s->locked.code != DR_OK);
 }
 
-static const char *remark(const struct dr_op *op, const struct segments *s)
+static json_t *op_json(const struct dr_op *op, const struct segments *s)
+{
+    char when[WHEN_BYTES];
+    const struct dr_archive_place place = dr_custody_place(s->c->queue, op);
+    return archive_json(
+        &place, op->target, dr_op_status_name(op->status),
+        op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when), s);
+}
+
+static const char *remark(const struct segments *s)
 {
     if (s->damaged > 0) {
         return "  DAMAGED, see archive verify";
@@ -103,45 +127,113 @@ static const char *remark(const struct dr_op *op, const struct segments *s)
     if (s->locked.code != DR_OK) {
         return "  encrypted, NO KEY HERE";
     }
-    return dr_uid_is_encrypted(op->uid) ? "  encrypted" : "";
+    return s->is_encrypted ? "  encrypted" : "";
+}
+
+/* Takes the reference to `archive`. */
+static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms until,
+                             const struct segments *s, struct dr_err *err)
+{
+    char bytes[COUNT_BYTES];
+    char items[COUNT_BYTES];
+    char when[WHEN_BYTES];
+    struct dr_str line = {0};
+    all->files += s->files;
+    if (all->list != NULL || archive == NULL) {
+        return json_array_append_new(all->list, archive) != 0 ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_addf(&line, "%5lld  ", json_integer_value(json_object_get(archive, "operation")));
+    dr_cli_add_visible(json_object_get(archive, "target"), &line);
+    dr_str_addf(&line, "%*s %-14s %8llu %10s %8llu %15s  %s%s",
+                line.len < TARGET_UPTO ? (int)(TARGET_UPTO - line.len) : 0, "",
+                json_string_value(json_object_get(archive, "status")), (unsigned long long)s->files,
+                dr_human_bytes(s->bytes, bytes, sizeof bytes), (unsigned long long)s->frames,
+                dr_human_count(s->items, items, sizeof items),
+                dr_show_when(until, when, sizeof when), remark(s));
+    if (s->is_stranger) {
+        dr_str_add(&line, "\n       not imported: ");
+        dr_cli_add_visible(json_object_get(archive, "path"), &line);
+    }
+    dr_str_addc(&line, '\n');
+    json_decref(archive);
+    return dr_cli_put_text(&line, err);
 }
 
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct segments *all = arg;
     struct segments s = {.c = all->c};
-    char bytes[COUNT_BYTES];
-    char items[COUNT_BYTES];
-    char when[WHEN_BYTES];
     if (op->is_irreversible || op->is_archive_expired) {
         return DR_OK;
     }
-    enum dr_code rc = check_segments(&s, op, err);
-    if (rc != DR_OK || s.files == 0) {
-        return rc;
+    enum dr_code rc = check_op(&s, op, err);
+    return rc != DR_OK || s.files == 0 ? rc
+                                       : add_line(all, op_json(op, &s), op->archive_until, &s, err);
+}
+
+static const char *get_fact(const struct dr_inventory *v, const char *key, const char *otherwise)
+{
+    const char *text = json_string_value(json_object_get(v->manifest.facts, key));
+    return text != NULL ? text : otherwise;
+}
+
+/* An archive in the bucket that the queue, if there is one, does not know. */
+static enum dr_code list_stranger(struct segments *all, const struct dr_archive_place *place,
+                                  struct dr_err *err)
+{
+    struct segments s = {
+        .c = all->c, .is_stranger = true, .is_encrypted = dr_uid_is_encrypted(place->op_uid)};
+    struct dr_inventory v;
+    enum dr_code rc = dr_inventory_take_bare(place, &v, err);
+    if (rc == DR_OK) {
+        rc = check_segments(&s, &v, true, err);
     }
-    all->files += s.files;
-    if (all->list != NULL) {
-        return json_array_append_new(all->list, archive_json(op, &s)) != 0 ? dr_fail_nomem(err)
-                                                                           : DR_OK;
+    if (rc == DR_OK && s.files > 0) {
+        const char *status = get_fact(&v, "status", "");
+        const bool is_word = status[strspn(status, "abcdefghijklmnopqrstuvwxyz ")] == '\0';
+        rc = add_line(all,
+                      archive_json(place, get_fact(&v, "target", ""), is_word ? status : "",
+                                   get_fact(&v, "expires_at", NULL), &s),
+                      json_integer_value(json_object_get(v.manifest.facts, "expires_ms")), &s, err);
     }
-    (void)printf("%5lld  %-24s %-14s %8llu %10s %8llu %15s  %s%s\n", (long long)op->id, op->target,
-                 dr_op_status_name(op->status), (unsigned long long)s.files,
-                 dr_human_bytes(s.bytes, bytes, sizeof bytes), (unsigned long long)s.frames,
-                 dr_human_count(s.items, items, sizeof items),
-                 dr_show_when(op->archive_until, when, sizeof when), remark(op, &s));
-    return DR_OK;
+    dr_inventory_fini(&v);
+    return rc;
+}
+
+static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
+{
+    struct dr_cli *c = all->c;
+    struct dr_bare_archives found;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_bare_archives_find(c->context.archive_url, &found, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    for (size_t i = found.count; rc == DR_OK && i-- > 0;) {
+        const struct dr_past_op past = {.uid = found.at[i].op_uid,
+                                        .put = {.kind = "", .target = ""}};
+        int64_t op_id = 0;
+        rc = c->queue == NULL ? DR_OK : dr_queue_find_past(c->queue, &past, &op_id, err);
+        if (rc == DR_OK && op_id == 0) {
+            rc = list_stranger(all, &found.at[i], err);
+        }
+    }
+    dr_bare_archives_fini(&found);
+    return rc;
 }
 
 enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
     struct segments all = {.c = c};
+    const bool has_bucket = c->word_count == 0 && c->context.archive_url != NULL;
     (void)exit_out;
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
-    if (rc != DR_OK) {
+    if (rc != DR_OK && !(rc == DR_NOT_FOUND && has_bucket)) {
         return rc;
     }
+    dr_err_clear(err);
     if (c->is_json) {
         all.list = json_array();
         if (all.list == NULL) {
@@ -151,7 +243,12 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
         (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
                      "SEGMENTS", "BYTES", "FRAMES", "ITEMS", "KEPT UNTIL");
     }
-    rc = op.id != 0 ? list_op(&all, &op, err) : dr_each_op(c->queue, list_op, &all, err);
+    rc = op.id != 0         ? list_op(&all, &op, err)
+         : c->queue != NULL ? dr_each_op(c->queue, list_op, &all, err)
+                            : DR_OK;
+    if (rc == DR_OK && has_bucket) {
+        rc = list_bucket(&all, err);
+    }
     if (rc != DR_OK) {
         json_decref(all.list);
         return rc;
@@ -175,7 +272,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                      (long long)op.id);
     }
     if (rc == DR_OK) {
-        rc = check_segments(&s, &op, err);
+        rc = check_op(&s, &op, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -194,7 +291,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                        s.locked.msg);
     }
     if (c->is_json) {
-        return dr_cli_put_json(archive_json(&op, &s), err);
+        return dr_cli_put_json(op_json(&op, &s), err);
     }
     (void)printf(
         "operation %lld: %llu segments, %llu frames, %s items, %s: all checksums match%s\n",

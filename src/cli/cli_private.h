@@ -51,6 +51,7 @@ struct dr_cli {
     struct dr_queue *queue;      /* NULL until dr_cli_queue */
     struct dr_port *port;        /* NULL until dr_cli_open_catalog */
     struct dr_catalog_port view; /* set by dr_cli_view_catalog */
+    char archive_url[DR_ARCHIVE_URL_BYTES];
     struct dr_context context;
     struct dr_owner owner; /* of the data folder, when last looked up */
     int turn_fd;           /* DIR/turn.lock while this process holds it, or -1 */

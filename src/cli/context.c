@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "archive/remote.h"
 #include "base/file.h"
 #include "base/module.h"
 #include "cli/cli_private.h"
@@ -79,6 +80,26 @@ static enum dr_code read_log_options(struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
+/* An empty option means the data folder, whatever the variable and the configuration say. */
+static enum dr_code read_archive_url(struct dr_cli *c, struct dr_err *err)
+{
+    const char *variable = getenv("DROVER_ARCHIVE");
+    const bool has_variable = variable != NULL && variable[0] != '\0';
+    const char *url = dr_args_text(c->args, "archive", has_variable ? variable : c->config.archive);
+    if (url == NULL || url[0] == '\0') {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_remote_parse_url(url, c->archive_url, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s",
+                dr_args_has(c->args, "archive") ? "--archive"
+                : has_variable                  ? "$DROVER_ARCHIVE"
+                                                : "\"archive\" in the configuration");
+    }
+    c->context.archive_url = rc == DR_OK ? c->archive_url : NULL;
+    return rc;
+}
+
 /* In the order of docs/install.md. NULL when memory is short. */
 static const char *default_data_dir(struct dr_cli *c)
 {
@@ -133,6 +154,9 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_cli_keyring_init(c, err);
     }
+    if (rc == DR_OK) {
+        rc = read_archive_url(c, err);
+    }
     return rc == DR_OK ? read_log_options(c, err) : rc;
 }
 
@@ -159,6 +183,12 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     }
     enum dr_code rc = dr_queue_open(c->data_dir, must_exist, &c->queue, err);
     c->context.queue = c->queue;
+    if (rc == DR_NOT_FOUND && must_exist && c->context.archive_url != NULL) {
+        return dr_fail(err, rc,
+                       "no operations in %s: nothing was run there yet; drover archive import %s "
+                       "takes over those in the bucket",
+                       c->data_dir, c->context.archive_url);
+    }
     if (rc == DR_NOT_FOUND && must_exist) {
         const bool has_service = c->state_dir != NULL && access(service_dir, F_OK) == 0;
         return dr_fail(err, DR_NOT_FOUND,

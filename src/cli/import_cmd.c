@@ -102,7 +102,8 @@ static void print_remarks(const struct dr_cli *c, const json_t *a)
 /* The first archive that failed decides. What is wrong with an archive itself counts as damage. */
 static enum dr_exit exit_of(const json_t *answer)
 {
-    static const enum dr_code passed_on[] = {DR_FULL, DR_READONLY, DR_BUSY, DR_CONFLICT, DR_DENIED};
+    static const enum dr_code passed_on[] = {DR_FULL,     DR_READONLY, DR_BUSY,
+                                             DR_CONFLICT, DR_DENIED,   DR_UNREACHABLE};
     const json_t *list = json_object_get(answer, "archives");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *error = json_object_get(json_array_get(list, i), "error");
@@ -139,7 +140,8 @@ static enum dr_code open_queue(struct dr_cli *c, struct dr_import *request, stru
 
 enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_import request = {.path = c->word_count > 0 ? c->word[0] : NULL,
+    struct dr_import request = {.path = c->word_count > 0 ? c->word[0] : c->context.archive_url,
+                                .archive_url = c->context.archive_url,
                                 .by = c->who,
                                 .is_dry_run = dr_args_has(c->args, "dry-run")};
     json_t *answer = NULL;

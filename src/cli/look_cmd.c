@@ -25,15 +25,36 @@ enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out, s
     return DR_OK;
 }
 
-static enum dr_code open_folder(struct dr_cli *c, const char *path, struct dr_cli_rows *r,
+static enum dr_code keep_number(struct dr_bare_archives *list, const char *path, int64_t op_id,
                                 struct dr_err *err)
 {
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->at[i].op_id == op_id) {
+            list->at[kept++] = list->at[i];
+        }
+    }
+    list->count = kept;
+    return kept > 0 ? DR_OK
+                    : dr_fail(err, DR_NOT_FOUND, "%s has no archive of operation %lld", path,
+                              (long long)op_id);
+}
+
+/* `op_id` chooses among several archives, unless it is 0. */
+static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_id,
+                                struct dr_cli_rows *r, struct dr_err *err)
+{
+    char example[DR_REPOSITORY_PATH_BYTES];
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_bare_archives_find(path, &r->bare, err);
+    if (rc == DR_OK && op_id != 0) {
+        rc = keep_number(&r->bare, path, op_id, err);
+    }
     if (rc == DR_OK && r->bare.count > 1) {
-        rc = dr_fail(err, DR_INPUT,
-                     "%s holds %zu archives; name one of their folders, such as op-%lld", path,
-                     r->bare.count, (long long)r->bare.at[r->bare.count - 1].op_id);
+        rc = dr_fail(
+            err, DR_INPUT, "%s holds %zu archives%s; name one of their folders, such as %s", path,
+            r->bare.count, op_id != 0 ? " with that number" : "",
+            dr_archive_folder_path(&r->bare.at[r->bare.count - 1], example, sizeof example));
     }
     if (rc != DR_OK) {
         return rc;
@@ -55,8 +76,12 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
         return dr_look_open(c->queue, &op, &r->rows, err);
     }
     if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
+        if (c->context.archive_url != NULL) {
+            dr_err_clear(err);
+            return open_folder(c, c->context.archive_url, op.id, r, err);
+        }
         (void)snprintf(path, sizeof path, DR_ARCHIVE_FOLDER, c->data_dir, op.id);
-        if (open_folder(c, path, r, &ignored) == DR_OK) {
+        if (open_folder(c, path, 0, r, &ignored) == DR_OK) {
             dr_err_clear(err);
             return DR_OK;
         }
@@ -70,7 +95,7 @@ enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct 
     enum dr_code rc = dr_cli_read_look(c, out, err);
     if (rc == DR_OK) {
         rc = word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
-                                                      : open_folder(c, word, out, err);
+                                                      : open_folder(c, word, 0, out, err);
     }
     return rc == DR_OK && out->about == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -329,7 +354,8 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     if (rc == DR_NOT_FOUND) {
         c->place = DR_AT_NOTHING;
         dr_err_clear(err);
-        rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : c->data_dir, &r->bare, err);
+        const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
+        rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err);
     }
     return rc == DR_OK ? dr_look_find_bare(&r->bare, &r->look, out, err) : rc;
 }

@@ -21,6 +21,7 @@ struct dr_step_report;
 struct dr_context {
     const struct dr_catalog_port *catalog; /* NULL: this process has none */
     struct dr_queue *queue;                /* NULL while it is not open */
+    const char *archive_url; /* where new operations archive; NULL: in the data folder */
 };
 
 struct dr_runner {

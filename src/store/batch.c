@@ -30,6 +30,13 @@ enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err)
     return DR_OK;
 }
 
+void dr_batch_swap(struct dr_batch *a, struct dr_batch *b)
+{
+    const struct owned_batch kept = *(struct owned_batch *)a;
+    *(struct owned_batch *)a = *(struct owned_batch *)b;
+    *(struct owned_batch *)b = kept;
+}
+
 void dr_batch_reset(struct dr_batch *b)
 {
     dr_arena_reset(b->arena);
@@ -39,6 +46,7 @@ void dr_batch_reset(struct dr_batch *b)
     b->is_end = false;
     b->is_layered = false;
     b->after.len = 0;
+    b->may_read_on = false;
     b->read_mark = 0;
     b->looked = 0;
     b->scanned = 0;

@@ -24,7 +24,8 @@
     X(DIRTY_CACHE, "dirty_cache")                                                                  \
     X(WRITE_TICKETS, "write_tickets")                                                              \
     X(WRITE_QUEUE, "write_queue")                                                                  \
-    X(CHUNK_MIGRATION, "chunk_migration")
+    X(CHUNK_MIGRATION, "chunk_migration")                                                          \
+    X(ARCHIVE, "archive")
 
 enum dr_brake {
 #define X(name, text) DR_BRAKE_##name,

@@ -189,11 +189,12 @@ struct dr_batch {
      * it, in the arena or static. NULL in a batch from an archive of format 1. */
     const char *schema;
     uint64_t count;
-    uint64_t bytes;  /* keys and values */
-    uint64_t looked; /* candidates looked at, when more than count: generated keys that are not
-                        there, keys scanned that do not match; 0: as many as count */
-    bool is_end;     /* nothing of the range lies behind this batch */
-    bool is_layered; /* erasing items uncovers others for the next pass, as in a tree */
+    uint64_t bytes;   /* keys and values */
+    uint64_t looked;  /* candidates looked at, when more than count: generated keys that are not
+                         there, keys scanned that do not match; 0: as many as count */
+    bool is_end;      /* nothing of the range lies behind this batch */
+    bool is_layered;  /* erasing items uncovers others for the next pass, as in a tree */
+    bool may_read_on; /* the next batch may be read before this one is erased */
     struct dr_cursor after; /* where the next scan goes on */
     uint64_t read_mark;     /* adapter's own: state of the node when this was read */
     double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */
@@ -205,6 +206,7 @@ struct dr_batch {
 DR_MUST enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err);
 void dr_batch_reset(struct dr_batch *b); /* empty, memory kept */
 void dr_batch_destroy(struct dr_batch *b);
+void dr_batch_swap(struct dr_batch *a, struct dr_batch *b); /* both from dr_batch_create */
 /* Append one item, copied into the batch's arena. */
 DR_MUST enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len,
                                   const void *value, size_t value_len, struct dr_err *err);

@@ -3,6 +3,13 @@
 #ifndef DR_ENGINE_CUSTODY_CUSTODY_PRIVATE_H
 #define DR_ENGINE_CUSTODY_CUSTODY_PRIVATE_H
 
+#include "engine/custody/custody.h"
+
+/* Call after an expired archive was removed. If it was in a bucket, this removes what the data
+ * folder has of it, and forgets the bucket: until then the removal counts as unfinished. */
+DR_MUST enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op,
+                                          struct dr_err *err);
+
 /* Held while a manifest is written or an archive is removed, so that neither undoes the other. */
 void custody_lock(void);
 void custody_unlock(void);

@@ -61,7 +61,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
                                                 : dr_archive_remove(&v->place, bytes_out, err);
     custody_unlock();
-    return rc;
+    return rc == DR_OK ? custody_leave_bucket(q, op, err) : rc;
 }
 
 enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
@@ -87,7 +87,8 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 {
     const struct dr_expiry *x = s->expiry;
     if (op->is_archive_expired) {
-        return dr_archive_objects_find(&s->folders, op->id) != NULL;
+        return op->origin.archive_url[0] != '\0' ||
+               dr_archive_objects_find(&s->folders, op->id) != NULL;
     }
     /* A change that was stopped half way still needs its rollback. */
     const bool needs_person = x->now - op->archive_until > overdue_ms_max ||
@@ -103,13 +104,15 @@ static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
            json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
 }
 
-/* An operation without an archive has a key for its cursors and lists. A restore's list names rows
- * of its source, and is kept as long as they are. */
+/* An operation without an archive has a key for its cursors and lists, or a journal in a bucket. A
+ * restore's list names rows of its source, and is kept as long as they are. */
 static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
 {
     struct dr_op source;
-    if (!dr_uid_is_encrypted(op->uid) || op->archive_until != 0 || op->is_archive_expired ||
-        dr_archive_objects_find(&s->folders, op->id) == NULL) {
+    const bool has_remains =
+        op->origin.archive_url[0] != '\0' ||
+        (dr_uid_is_encrypted(op->uid) && dr_archive_objects_find(&s->folders, op->id) != NULL);
+    if (!has_remains || op->archive_until != 0 || op->is_archive_expired) {
         return false;
     }
     if (op->source_op == 0) {
@@ -127,6 +130,9 @@ static enum dr_code remove_spent_key(const struct sweep *s, const struct dr_op *
     enum dr_code rc = dr_data_key_destroy(&place, &failure);
     if (rc == DR_OK) {
         rc = dr_archive_remove(&place, NULL, &failure);
+    }
+    if (rc == DR_OK) {
+        rc = custody_leave_bucket(s->queue, op, &failure);
     }
     return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
 }

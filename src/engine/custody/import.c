@@ -13,12 +13,14 @@
 
 #include "archive/bare.h"
 #include "archive/copy.h"
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "engine/custody/past_private.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/show.h"
+#include "engine/queue/archives.h"
 #include "engine/undo/conflicts.h"
 
 enum { WHEN_BYTES = 32, HOLDER_BYTES = 128 };
@@ -52,8 +54,18 @@ static enum dr_code survey_at(struct candidate *c, const struct dr_archive_place
     return rc == DR_OK ? custody_past_survey(&c->past, err) : rc;
 }
 
+static bool is_remote(const struct candidate *c)
+{
+    return dr_remote_is_repository(&c->source->repository);
+}
+
+/* An archive in a bucket is used where it is. */
 static enum dr_code copy_in(const struct import *x, struct candidate *c, struct dr_err *err)
 {
+    if (is_remote(c)) {
+        c->past.op.put.archive_url = c->source->repository.location;
+        return custody_past_survey(&c->past, err);
+    }
     if (x->request->is_dry_run) {
         return survey_at(c, c->source, err);
     }
@@ -126,6 +138,31 @@ static enum dr_code bring_folder(const struct import *x, struct candidate *c, st
     return rc == DR_OK ? dr_archive_copy_keep(&x->repository, c->op_id, err) : rc;
 }
 
+/* The queue has the operation. If its archive is no longer where it was, it is in this bucket. */
+static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
+                                  const struct dr_op *op, struct dr_err *err)
+{
+    char what[DR_REASON_BYTES];
+    struct dr_manifest manifest = {0};
+    const char *url = c->source->repository.location;
+    const struct dr_archive_place here = dr_custody_place(x->queue, op);
+    enum dr_code rc =
+        strcmp(op->origin.archive_url, url) == 0 ? DR_OK : dr_manifest_load(&here, &manifest, err);
+    dr_manifest_fini(&manifest);
+    if (rc != DR_NOT_FOUND && rc != DR_INPUT && rc != DR_DENIED) {
+        return rc;
+    }
+    dr_err_clear(err);
+    c->result = IMPORTED;
+    rc = copy_in(x, c, err);
+    if (rc != DR_OK || x->request->is_dry_run) {
+        return rc;
+    }
+    (void)snprintf(what, sizeof what, "archive found in %.400s", url);
+    rc = dr_queue_audit(x->queue, op->id, x->request->by, what, err);
+    return rc == DR_OK ? dr_queue_set_archive_url(x->queue, op->id, url, err) : rc;
+}
+
 /* An operation whose archive has expired here is imported anew from another copy. */
 static enum dr_code meet_known(const struct import *x, struct candidate *c, struct dr_err *err)
 {
@@ -142,6 +179,10 @@ static enum dr_code meet_known(const struct import *x, struct candidate *c, stru
         return rc;
     }
     c->op_id = op_id;
+    if (is_remote(c) || op.origin.archive_url[0] != '\0') {
+        c->result = KNOWN;
+        return is_remote(c) ? follow_bucket(x, c, &op, err) : DR_OK;
+    }
     if (!look_at_folder(x, op_id, &folder)) {
         return bring_folder(x, c, err);
     }
@@ -188,19 +229,20 @@ static enum dr_code try_twin(const struct import *x, struct candidate *c,
 
 static bool may_be_twin(const struct candidate *c, const struct dr_archive_place *place)
 {
-    return place->written_op_id == c->source->written_op_id;
+    return !is_remote(c) && place->written_op_id == c->source->written_op_id;
 }
 
 /* ---- a new operation ---- */
 
-/* Certificates lie beside the repository, so only a whole data folder has them. */
+/* Certificates lie beside the repository, so only a whole data folder has them. In a bucket, the
+ * manifest has a copy. */
 static enum dr_code bring_certificate(const struct import *x, const struct candidate *c,
                                       struct dr_err *err)
 {
     char source_dir[DR_REPOSITORY_PATH_BYTES + sizeof "/../.."];
-    json_t *facts = NULL;
+    json_t *facts = json_deep_copy(json_object_get(c->past.manifest.facts, "certificate"));
     (void)snprintf(source_dir, sizeof source_dir, "%s/../..", c->path);
-    enum dr_code rc = c->past.op.status != DR_O_DONE
+    enum dr_code rc = c->past.op.status != DR_O_DONE || facts != NULL || is_remote(c)
                           ? DR_OK
                           : dr_certificate_load(source_dir, c->source->op_id, &facts, NULL);
     const char *ended = custody_text(facts, "ended");
@@ -234,7 +276,7 @@ static enum dr_code store(const struct import *x, struct candidate *c, bool is_i
     if (rc == DR_OK && is_in_place && c->op_id != c->past.place.op_id) {
         rc = dr_fail(err, DR_BUSY, "%s: its number was taken meanwhile; import it again", c->path);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !is_remote(c)) {
         rc = is_in_place ? drop_conflicts(x, c->op_id, err)
                          : dr_archive_copy_keep(&x->repository, c->op_id, err);
     }
@@ -273,6 +315,18 @@ static enum dr_code take_new(const struct import *x, struct candidate *c, struct
     }
     c->result = IMPORTED;
     return rc != DR_OK || x->request->is_dry_run ? rc : store(x, c, is_in_place, err);
+}
+
+/* Other machines cannot read this data folder. */
+static enum dr_code share(const struct import *x, const struct candidate *c, struct dr_err *err)
+{
+    struct dr_op op;
+    if (x->request->is_dry_run || x->request->archive_url == NULL ||
+        !dr_queue_is_shared(x->queue)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_op(x->queue, c->op_id, &op, err);
+    return rc == DR_OK ? dr_custody_upload(x->queue, &op, x->request->archive_url, err) : rc;
 }
 
 /* ---- the answer ---- */
@@ -340,6 +394,9 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_place *
     }
     if (rc == DR_OK && c.result == WAITING) {
         rc = take_new(x, &c, &failure);
+    }
+    if (rc == DR_OK && c.result != WAITING) {
+        rc = share(x, &c, &failure);
     }
     c.result = rc == DR_OK ? c.result : FAILED;
     x->count[c.result]++;

@@ -10,6 +10,7 @@ struct dr_import {
     const char *path; /* as for dr_bare_archives_find; NULL: the data folder's own archives */
     const char *by;
     bool is_dry_run;
+    const char *archive_url; /* where shared state keeps what is imported from a folder, or NULL */
 };
 
 /* {"dry_run", "imported", "known", "failed", "damaged": COUNT of imported ones, "archives": [
@@ -21,5 +22,9 @@ struct dr_import {
  * another import. For a dry run, `q` may be NULL: a data folder that does not exist yet. */
 DR_MUST enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *request,
                                        json_t **out, struct dr_err *err);
+/* Imports this installation's operations that the bucket has and the queue has lost. Logs each, and
+ * goes on after one that fails. May be repeated at any time. */
+DR_MUST enum dr_code dr_custody_adopt(struct dr_queue *q, const char *archive_url,
+                                      struct dr_log *log, uint64_t *count_out, struct dr_err *err);
 
 #endif

@@ -18,7 +18,7 @@ void dr_inventory_fini(struct dr_inventory *v)
 
 bool dr_inventory_is_damage(enum dr_code rc)
 {
-    return rc != DR_OK && rc != DR_NOMEM && rc != DR_BUSY;
+    return rc != DR_OK && rc != DR_NOMEM && rc != DR_BUSY && rc != DR_UNREACHABLE;
 }
 
 static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, struct dr_err *err)
@@ -35,8 +35,8 @@ static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, st
     }
     dr_manifest_fini(&v->manifest);
     v->manifest_error.code = rc;
-    if (rc == DR_NOMEM) {
-        return dr_fail_nomem(err);
+    if (rc == DR_NOMEM || rc == DR_UNREACHABLE) {
+        return dr_fail(err, rc, "%s", v->manifest_error.msg);
     }
     if (rc == DR_BUSY || (rc == DR_NOT_FOUND && (due != 0 || v->found.count == 0))) {
         dr_err_clear(&v->manifest_error); /* it is being written, or has nothing to describe */
@@ -113,6 +113,27 @@ enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op, struc
     out->is_queue_behind = op->ended_at != 0 && get_fact(out, "ended_ms") > op->ended_at &&
                            get_fact(out, "items_done") > (json_int_t)op->items_done;
     return rc == DR_OK ? take_steps(q, op, out, err) : rc;
+}
+
+enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place, struct dr_inventory *out,
+                                    struct dr_err *err)
+{
+    *out = (struct dr_inventory){.place = *place};
+    const struct dr_archive_objects *listed = &out->manifest.objects;
+    enum dr_code rc = dr_manifest_load(place, &out->manifest, &out->manifest_error);
+    if (rc != DR_OK && !dr_inventory_is_damage(rc)) {
+        return dr_fail(err, rc, "%s", out->manifest_error.msg);
+    }
+    rc = dr_archive_list_segments(place, &out->found, err);
+    for (size_t i = 0, k = 0; rc == DR_OK && (i < listed->count || k < out->found.count);) {
+        const struct dr_archive_object found = {.id = k < out->found.count ? out->found.at[k].id
+                                                                           : INT64_MAX};
+        const bool is_listed = i < listed->count && listed->at[i].id <= found.id;
+        const struct dr_archive_object *next = is_listed ? &listed->at[i++] : &found;
+        k += next->id == found.id;
+        rc = dr_archive_objects_add(&out->expected, next, err);
+    }
+    return rc;
 }
 
 enum dr_code dr_inventory_check(const struct dr_inventory *v,

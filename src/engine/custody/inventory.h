@@ -19,6 +19,9 @@ struct dr_inventory {
 /* Reads the manifest and the list of segments. Release *out in any case. */
 DR_MUST enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op,
                                        struct dr_inventory *out, struct dr_err *err);
+/* The same without a queue: what the manifest lists is expected, and whatever else is found. */
+DR_MUST enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place,
+                                            struct dr_inventory *out, struct dr_err *err);
 void dr_inventory_fini(struct dr_inventory *v);
 /* Whether a failure of dr_inventory_check is about the segment, and not about this process. */
 bool dr_inventory_is_damage(enum dr_code rc);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "archive/remote.h"
 #include "base/array.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
@@ -253,7 +254,9 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
                                  struct dr_err *err)
 {
     struct custody_past *p = v->past;
-    struct dr_archive_portion all = {.bytes = UINT64_MAX};
+    /* A bucket has checked its objects, and reading them all could take hours. */
+    struct dr_archive_portion all = {
+        .bytes = dr_remote_is_repository(&p->place.repository) ? 0 : UINT64_MAX};
     struct dr_archive_summary found;
     struct dr_err why = {0};
     struct dr_past_step other = {.plan = {.number = known->id,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Says where the archives of a queue's operations are. Pure; any thread. */
+/* Says where the archives of a queue's operations are. Any thread. */
 #include "engine/custody/custody.h"
 
+#include "archive/remote.h"
 #include "base/str.h"
 
 struct dr_repository dr_custody_repository(const struct dr_queue *q)
@@ -20,6 +21,9 @@ static struct dr_archive_place make_place(const struct dr_queue *q, int64_t op_i
     dr_copy_text(place.installation, sizeof place.installation,
                  origin->op_id != 0 ? origin->installation : dr_queue_installation(q));
     dr_copy_text(place.op_uid, sizeof place.op_uid, uid);
+    if (origin->archive_url[0] != '\0') {
+        place.repository = dr_remote_repository(origin->archive_url, &place);
+    }
     return place;
 }
 

@@ -9,6 +9,7 @@
 #include "base/secret.h"
 #include "engine/custody/custody_private.h"
 #include "engine/custody/inventory.h"
+#include "engine/operation/certificate.h"
 #include "engine/queue/archives.h"
 
 enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
@@ -133,6 +134,18 @@ static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t
     return rc == DR_OK && *facts == NULL ? dr_fail_nomem(err) : rc;
 }
 
+/* So that it outlives the machine. */
+static enum dr_code add_certificate(struct dr_queue *q, const struct dr_op *op, json_t **facts,
+                                    struct dr_err *err)
+{
+    json_t *certificate = NULL;
+    enum dr_code rc = dr_certificate_read(q, op->id, &certificate, err);
+    if (certificate != NULL) {
+        dr_json_put(facts, "certificate", certificate);
+    }
+    return rc == DR_OK && *facts == NULL ? dr_fail_nomem(err) : rc;
+}
+
 static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                  struct dr_err *err)
 {
@@ -152,6 +165,9 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     }
     if (rc == DR_OK) {
         rc = add_steps(q, op, out, err);
+    }
+    if (rc == DR_OK && op->origin.archive_url[0] != '\0') {
+        rc = add_certificate(q, op, out, err);
     }
     json_decref(undo.fit);
     dr_free(request);

@@ -97,6 +97,8 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
 {
     struct dr_op op = {0};
     dr_copy_text(op.uid, sizeof op.uid, put.uid);
+    dr_copy_text(op.origin.archive_url, sizeof op.origin.archive_url,
+                 put.archive_url != NULL ? put.archive_url : "");
     enum dr_code rc = dr_queue_reserve_number(q, false, &op.id, err);
     const struct dr_archive_place place = dr_custody_place(q, &op);
     if (rc == DR_OK) {

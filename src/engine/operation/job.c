@@ -165,6 +165,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
         rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
     }
+    if (rc == DR_OK && context != NULL && context->archive_url != NULL) {
+        rc = dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err);
+    }
     if (rc == DR_OK) {
         rc = dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err);
     }
@@ -444,6 +447,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .by = put->by,
         .idempotency_key = put->key,
         .slices = r->slices,
+        .archive_url = p->archive_url,
     };
     *place_out = DR_AT_DATA;
     rc = dr_secrecy_put(q, p->plan, &fields, next_step, &feed, op_id_out, err);

@@ -23,6 +23,7 @@ struct dr_prepared {
     struct dr_session session;
     struct dr_survey *survey;
     struct dr_plan *plan;
+    const char *archive_url; /* the context's, if the operation needs it */
 };
 
 /* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;

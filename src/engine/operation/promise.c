@@ -5,6 +5,8 @@
 
 #include <inttypes.h>
 
+#include "archive/remote.h"
+#include "engine/custody/secrecy.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 
@@ -57,6 +59,40 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
                       r->items, r->items == 1 ? "" : "s", share,
                       r->obstacle == NULL ? "" : "; not on ",
                       r->obstacle == NULL ? "" : r->obstacle);
+}
+
+/* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */
+static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct dr_err *err)
+{
+    struct dr_plan_iter *steps = NULL;
+    struct dr_plan_step step;
+    *is_out = !dr_plan_is_irreversible(p) && p->request->archive_days > 0;
+    bool has_step = !*is_out && p->request->kind->runner != NULL;
+    enum dr_code rc = has_step ? dr_plan_begin(p, &steps, err) : DR_OK;
+    while (rc == DR_OK && has_step && !*is_out) {
+        rc = dr_plan_next(steps, &step, &has_step, err);
+        *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
+    }
+    if (steps != NULL) {
+        dr_plan_end(steps);
+    }
+    return rc;
+}
+
+enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,
+                               const char **url_out, struct dr_err *err)
+{
+    bool is_needed = false;
+    enum dr_code rc = needs_archive(p, &is_needed, err);
+    if (rc == DR_OK && !is_needed) {
+        rc = dr_secrecy_decide(q, p, &is_needed, err);
+    }
+    if (rc != DR_OK || !is_needed) {
+        return rc;
+    }
+    *url_out = url;
+    dr_plan_add_scope(p, "bucket", "%s", url);
+    return dr_remote_check(url, err);
 }
 
 enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct dr_err *err)

@@ -3,11 +3,15 @@
 #ifndef DR_ENGINE_OPERATION_PROMISE_H
 #define DR_ENGINE_OPERATION_PROMISE_H
 
-#include "engine/plan/plan.h"
+#include "engine/queue/queue.h"
 
 /* DR_REFUSED if what the plan archives could not be put back. Adds warnings and the outcome of the
  * rehearsals to the plan. `store` may be NULL. Blocks; leaves the store as it is. */
 DR_MUST enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store,
                                       struct dr_err *err);
+/* If the plan keeps an archive or a key, checks the bucket at `url` and sets *url_out to it. `q`
+ * may be NULL. */
+DR_MUST enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,
+                                       const char **url_out, struct dr_err *err);
 
 #endif

@@ -77,12 +77,17 @@ static void await_outcome(void *arg)
     }
 }
 
-/* Everything that must be done before the batch is lost to the store. */
+static bool is_remote(const struct dr_step_run *run)
+{
+    return run->spec.with_archive && dr_remote_is_repository(&run->env->archive.repository);
+}
+
+/* Everything that must be done before the batch is lost to the store. A bucket has it already. */
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
     enum dr_code rc = DR_OK;
-    if (run->spec.with_archive) {
+    if (run->spec.with_archive && !is_remote(run)) {
         rc = dr_step_archive_batch(run, run->env->batch, err);
     }
     if (rc == DR_OK) {
@@ -199,8 +204,8 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     if (rc == DR_OK) {
         rc = dr_step_enter_slice(run, err);
     }
-    /* A take would hold its locks while the history table is written. */
-    if (rc == DR_OK && !is_look && run->move == NULL) {
+    /* A take would hold its locks while the history table or the bucket is written. */
+    if (rc == DR_OK && !is_look && run->move == NULL && !is_remote(run)) {
         rc = take_items(run, &own, report, &is_taken, err);
     }
     if (is_taken) {
@@ -210,7 +215,8 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
         rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
                              err);
     }
-    if (rc == DR_OK) {
+    const bool is_sent = rc == DR_OK && dr_ahead_take(run, budget, report);
+    if (rc == DR_OK && !is_sent) {
         rc = dr_store_scan(run->env->session.store, &run->spec.range, &own, &run->cursor, b, err);
     }
     if (rc == DR_OK) {
@@ -229,7 +235,10 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
-    if (b->count > 0) {
+    if (b->count > 0 && run->move == NULL && is_remote(run)) {
+        rc = dr_ahead_secure(run, &own, is_sent, err);
+    }
+    if (rc == DR_OK && b->count > 0) {
         rc = run->move != NULL ? move_items(run, report, err) : erase_items(run, report, err);
     }
     return rc == DR_OK ? advance(run, report, err) : rc;

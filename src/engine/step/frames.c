@@ -196,17 +196,30 @@ enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batc
         return rc;
     }
     run->has_open_frame = true;
+    run->frame.number = dr_archive_frames(run->writer);
     rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);
+    run->frame.upto = dr_archive_length(run->writer);
     return rc == DR_OK ? dr_fault_pass("erase.archived", err) : rc;
+}
+
+void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait)
+{
+    dr_remote_set_wait(run->writer, wait);
+    const enum dr_code ignored = dr_remote_flush(run->writer, NULL); /* the next put fails too */
+    (void)ignored;
+    dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
 }
 
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
 {
     struct dr_progress_mark *m = &run->lease->mark;
-    m->archive_frames = dr_archive_frames(run->writer);
-    m->archive_bytes = dr_archive_length(run->writer);
+    m->archive_frames = run->frame.number + 1;
+    m->archive_bytes = run->frame.upto;
     run->has_open_frame = false;
-    dr_step_note_frame(run, m->archive_frames - 1, DR_ARCHIVE_CERTAIN, erased);
+    dr_step_note_frame(run, run->frame.number, DR_ARCHIVE_CERTAIN, erased);
+    if (erased < run->env->batch->count) {
+        dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
+    }
 }
 
 void dr_step_seal(struct dr_step_run *run)

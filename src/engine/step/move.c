@@ -157,6 +157,7 @@ static void note_stayers(void *arg)
         run->move->is_noted = true;
         dr_step_note_frame(run, dr_archive_frames(run->writer) - 1, DR_ARCHIVE_PROBABLE,
                            run->env->batch->count - stayers);
+        dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
     }
 }
 

@@ -42,7 +42,10 @@ static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, 
     struct dr_archive_reader *reader = NULL;
     *out = (struct frame_sums){0};
     seal(run);
-    enum dr_code rc = dr_step_open_reader(run, &reader, err);
+    enum dr_code rc = dr_remote_flush(run->writer, err);
+    if (rc == DR_OK) {
+        rc = dr_step_open_reader(run, &reader, err);
+    }
     for (uint64_t n = 0; rc == DR_OK && n < dr_archive_frame_count(reader); n++) {
         const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
         out->live += frame.is_damaged ? 0 : frame.count - frame.stayed;
@@ -246,6 +249,9 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc == DR_OK && sums.deleted == 0 && sums.live > 0) {
         rc = note_frames(run, 0, DR_ARCHIVE_STAYED, err);
+    }
+    if (rc == DR_OK && run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
+        rc = run->env->still_mine(run->env->arg, err); /* the next holder may not see the notes */
     }
     if (rc == DR_OK) {
         rc = insist(run, run->partition_ops->drop, err);

@@ -195,6 +195,7 @@ void dr_step_end(struct dr_step_run *run)
         dr_session_end_step(&run->env->session);
     }
     if (run->writer != NULL) {
+        dr_ahead_end(run);
         dr_archive_close(run->writer);
     }
     if (run->reader != NULL) {

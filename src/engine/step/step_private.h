@@ -3,6 +3,7 @@
 #ifndef DR_STEP_PRIVATE_H
 #define DR_STEP_PRIVATE_H
 
+#include "archive/remote.h"
 #include "engine/step/step.h"
 #include "store/partition.h"
 #include "store/parts.h"
@@ -61,6 +62,11 @@ struct slices {
     char *spec; /* of slice `entered`, or NULL; dr_free */
 };
 
+struct open_frame {
+    uint64_t number;
+    uint64_t upto; /* the segment's length with it */
+};
+
 struct dr_step_run {
     const struct dr_step_env *env;
     struct dr_lease *lease;
@@ -76,7 +82,9 @@ struct dr_step_run {
     struct dr_cursor cursor;
     struct passes passes;
     struct slices slices;
-    bool has_open_frame; /* archived, outcome not known */
+    bool has_open_frame;     /* archived, outcome not known */
+    struct open_frame frame; /* that of the environment's batch */
+    struct ahead *early;     /* NULL unless the archive is in a bucket */
     /* restore */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
@@ -161,6 +169,17 @@ DR_MUST enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_r
 DR_MUST enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
                                            struct dr_step_report *report, struct dr_err *err);
 
+/* --- ahead.c: batches that are read and sent to a bucket before their turn --- */
+
+/* Makes the next of them the environment's batch. False if there is none that suits the budget. */
+bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
+                   struct dr_step_report *report);
+/* Reads on, and waits until the environment's batch is durable. `is_sent`: it came from above. */
+DR_MUST enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget,
+                                     bool is_sent, struct dr_err *err);
+/* Notes that their items have stayed. Call it before the writer is closed. */
+void dr_ahead_end(struct dr_step_run *run);
+
 /* --- frames.c: the step's archive segment --- */
 
 /* Sets run->writer, and resolves the frames that the queue has not recorded. */
@@ -175,6 +194,8 @@ void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_cer
                         uint64_t gone);
 /* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
+/* Lets the notes outlive this process, if it can. In a folder they do anyway. */
+void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait);
 void dr_step_seal(struct dr_step_run *run);
 /* Opens the step's segment for reading, with what the lease knows of it. */
 DR_MUST enum dr_code dr_step_open_reader(const struct dr_step_run *run,

@@ -374,6 +374,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     int64_t begin = dr_mono_us();
     uint64_t done_before = l->mark.done;
     uint64_t undone_before = l->mark.undone;
+    w->bucket.watcher.waited_us = 0;
     rc = dr_step_batch(run, &budget, &report, err);
     double ms = (double)(dr_mono_us() - begin) / 1000.0;
     uint64_t before = l->is_undo ? undone_before : done_before;
@@ -401,7 +402,8 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         return rc;
     }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
-    dr_pace_note(&w->pace, &o.tuning, report.read, ms,
+    dr_pace_note(&w->pace, &o.tuning, report.read,
+                 ms - (double)w->bucket.watcher.waited_us / 1000.0,
                  report.is_full || report.read >= budget.items_max);
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch", "op=%lld step=%lld items=%llu ms=%.1f",
            (long long)l->op_id, (long long)l->step_id, (unsigned long long)report.items, ms);
@@ -651,10 +653,15 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
                      l->deaths);
     }
     if (rc == DR_OK) {
+        struct ask ask = {.worker = w, .lease = l};
+        w->bucket = (struct worker_bucket){
+            .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
+        dr_worker_watch_bucket(&w->bucket);
         rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
-    }
-    if (rc == DR_OK) {
-        rc = run_with_options(w, l, &err);
+        if (rc == DR_OK) {
+            rc = run_with_options(w, l, &err);
+        }
+        rc = dr_worker_leave_bucket(&w->bucket, rc, &err);
     }
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
         rc = check_lease(w, &err); /* the step is not to blame for what followed from that */

@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "archive/remote.h"
 #include "base/bell.h"
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
@@ -210,7 +211,20 @@ void dr_control_global(struct dr_control *c, const char *reason);
 struct pool;
 
 /* A worker thread and its lease, which the keeper renews. */
+/* bucket.c: follows the requests that one step sends to a bucket. */
+struct worker_bucket {
+    struct dr_control *control;
+    const struct dr_lease *lease;
+    enum dr_code (*still_mine)(void *arg, struct dr_err *err);
+    void *arg;
+    struct dr_remote_watcher watcher;
+};
+void dr_worker_watch_bucket(struct worker_bucket *b);
+/* Returns the step's result: DR_BRAKED instead of `rc` if it has failed for want of the bucket. */
+enum dr_code dr_worker_leave_bucket(struct worker_bucket *b, enum dr_code rc, struct dr_err *err);
+
 struct worker {
+    struct worker_bucket bucket;
     struct pool *pool;
     pthread_t thread;
     bool is_started;

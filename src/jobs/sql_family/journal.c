@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
@@ -96,6 +97,7 @@ struct fam_entry fam_journal_read(struct fam_run *r, uint64_t n)
     struct fam_db *db = &r->db;
     struct fam_entry e = {.number = n};
     if (fam_ok(db) && n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
+        db->rc = r->writer == NULL ? DR_OK : dr_remote_flush(r->writer, &db->err);
         fam_segment_read(r, FAM_ERASE, &r->reader);
     }
     if (fam_ok(db)) {
@@ -278,7 +280,9 @@ void fam_journal_commit(struct fam_run *r)
     if (fam_ok(db)) {
         db->rc = dr_fault_pass("family.changed", &db->err);
     }
+    dr_remote_set_wait(r->writer, DR_REMOTE_BRIEFLY); /* the rows are locked */
     put_frame(r, NULL);
+    dr_remote_set_wait(r->writer, DR_REMOTE_PATIENTLY);
     if (fam_ok(db)) {
         db->rc = r->env->still_mine(r->env->arg, &db->err);
     }

@@ -199,6 +199,7 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
     }
     if (rc == DR_OK) {
         rc = scroll(s, &chosen, choose_limit(s, &c, budget), budget, from, batch, err);
+        batch->may_read_on = true;
     }
     if (rc == DR_OK && budget->with_values) {
         rc = describe_batch(&chosen, &c, batch, err);

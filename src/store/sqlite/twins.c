@@ -203,6 +203,7 @@ enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const str
         (from == NULL || from->len == 0 || n->twins->position != name_position(t, from))) {
         sq_twins_forget(n);
     }
+    batch->may_read_on = true;
     if (!sq_has_hidden_rowid(t)) {
         return DR_OK;
     }
@@ -216,6 +217,7 @@ enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const str
         rc = n->twins == NULL ? dr_fail_nomem(err) : take_census(n, w, r, err);
     }
     if (rc == DR_OK && n->twins != NULL) {
+        batch->may_read_on = false;
         n->twins->position = name_position(t, &batch->after);
         rc = n->twins->count == 0 ? DR_OK : note_batch(n->twins, t, batch, row, err);
     }

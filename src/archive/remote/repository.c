@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One operation's folder in a bucket, as a repository. A segment is a folder of pieces there, and
+ * any other object is itself. No state; any thread. */
+#include "archive/remote/remote_private.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/bucket.h"
+
+static const char segment_suffix[] = ".dra";
+
+static bool has_suffix(const char *name, const char *suffix)
+{
+    const size_t length = strlen(name);
+    return length >= strlen(suffix) && strcmp(name + length - strlen(suffix), suffix) == 0;
+}
+
+static char *key_of(const struct dr_repository *r, const char *name, const char *suffix,
+                    char key[REMOTE_NAME_BYTES])
+{
+    (void)snprintf(key, REMOTE_NAME_BYTES, "%s%s%s", r->folder, name + strcspn(name, "/"), suffix);
+    return key;
+}
+
+static char *locate(const struct dr_repository *r, const char *name, char *text, size_t bytes)
+{
+    char key[REMOTE_NAME_BYTES];
+    (void)snprintf(text, bytes, "%s/%s", r->location, key_of(r, name, "", key));
+    return text;
+}
+
+enum dr_code remote_segment_find(const struct dr_repository *r, const char *name,
+                                 struct remote_segment *out, struct dr_err *err)
+{
+    struct remote_objects list = {0};
+    *out = (struct remote_segment){0};
+    enum dr_code rc = remote_client(r->state, &out->s3, err);
+    if (rc == DR_OK) {
+        rc = remote_list(out->s3, key_of(r, name, "/", out->prefix), true, &list, err);
+    }
+    if (rc == DR_OK) {
+        rc = remote_map_make(list.at, list.count, &out->map, err);
+    }
+    remote_objects_fini(&list);
+    return rc == DR_OK && out->map.attempt == 0
+               ? dr_fail(err, DR_NOT_FOUND, "%s/%s: does not exist", r->location, out->prefix)
+               : rc;
+}
+
+/* ---- plain objects ---- */
+
+struct call {
+    struct remote_request request;
+    enum { PUT, GET, STAT, REMOVE } verb;
+    char key[REMOTE_NAME_BYTES];
+    const void *source;
+    void *target;
+    uint64_t offset, size;
+    size_t bytes;
+};
+
+static enum dr_code run_call(struct remote_request *r, struct dr_err *err)
+{
+    struct call *c = (struct call *)r;
+    const struct dr_repository plain = dr_repository_bucket(r->s3);
+    switch (c->verb) {
+    case PUT:
+        return plain.ops->put(&plain, c->key, c->source, c->bytes, err);
+    case GET:
+        return plain.ops->get(&plain, c->key, c->offset, c->target, c->bytes, &c->bytes, err);
+    case STAT:
+        return plain.ops->stat(&plain, c->key, &c->size, err);
+    case REMOVE:
+        break;
+    }
+    return plain.ops->remove(&plain, c->key, err);
+}
+
+static enum dr_code call(const struct dr_repository *r, const char *name, struct call *c,
+                         struct dr_err *err)
+{
+    c->request.run = run_call;
+    (void)key_of(r, name, "", c->key);
+    enum dr_code rc = remote_client(r->state, &c->request.s3, err);
+    return rc == DR_OK ? remote_run(&c->request, err) : rc;
+}
+
+static enum dr_code put_object(const struct dr_repository *r, const char *name, const void *data,
+                               size_t bytes, struct dr_err *err)
+{
+    return call(r, name, &(struct call){.verb = PUT, .source = data, .bytes = bytes}, err);
+}
+
+static enum dr_code get_range(const struct dr_repository *r, const char *name, uint64_t offset,
+                              void *data, size_t bytes, size_t *got_out, struct dr_err *err)
+{
+    struct call c = {.verb = GET, .target = data, .offset = offset, .bytes = bytes};
+    struct dr_view *v = NULL;
+    enum dr_code rc = has_suffix(name, segment_suffix)
+                          ? remote_view(r, name, NULL, &v, &c.size, err)
+                          : call(r, name, &c, err);
+    if (v != NULL) {
+        rc = remote_view_get(v, offset, data, bytes, &c.bytes, err);
+    }
+    remote_view_close(v);
+    *got_out = rc == DR_OK ? c.bytes : 0;
+    return rc;
+}
+
+static enum dr_code stat_object(const struct dr_repository *r, const char *name,
+                                uint64_t *bytes_out, struct dr_err *err)
+{
+    struct call c = {.verb = STAT};
+    struct dr_view *v = NULL;
+    enum dr_code rc = has_suffix(name, segment_suffix)
+                          ? remote_view(r, name, NULL, &v, &c.size, err)
+                          : call(r, name, &c, err);
+    remote_view_close(v);
+    *bytes_out = c.size;
+    return rc;
+}
+
+/* ---- listing and removing ---- */
+
+/* Visits the object, or the segment that begins with it. *count_out is how many objects that is. */
+static enum dr_code visit_entry(const char *folder, const struct remote_object *object, size_t left,
+                                dr_repository_visit visit, void *arg, size_t *count_out,
+                                struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    struct dr_repository_entry entry = {.name = name, .bytes = object->bytes};
+    struct remote_map map = {0};
+    const size_t length = strcspn(object->name, "/");
+    (void)snprintf(name, sizeof name, "%s%.*s", folder, (int)length, object->name);
+    *count_out = 1;
+    if (object->name[length] == '\0') {
+        return visit(arg, &entry, err);
+    }
+    while (*count_out < left && strncmp(object[*count_out].name, object->name, length + 1) == 0) {
+        ++*count_out;
+    }
+    enum dr_code rc = remote_map_make(object, *count_out, &map, err);
+    dr_free(map.at);
+    entry.bytes = map.bytes;
+    return rc == DR_OK && map.attempt != 0 ? visit(arg, &entry, err) : rc;
+}
+
+static enum dr_code list_folder(const struct dr_repository *r, const char *folder,
+                                dr_repository_visit visit, void *arg, struct dr_err *err)
+{
+    char prefix[REMOTE_NAME_BYTES];
+    struct remote_objects list = {0};
+    struct dr_s3 *s3 = NULL;
+    enum dr_code rc = remote_client(r->state, &s3, err);
+    if (rc == DR_OK && folder[0] != '\0') {
+        rc = remote_list(s3, key_of(r, folder, "", prefix), true, &list, err);
+    }
+    for (size_t i = 0, count = 0; rc == DR_OK && i < list.count; i += count) {
+        rc = visit_entry(folder, &list.at[i], list.count - i, visit, arg, &count, err);
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+struct removal {
+    struct remote_request request;
+    const char **key;
+    size_t count;
+};
+
+static enum dr_code run_removal(struct remote_request *r, struct dr_err *err)
+{
+    const struct removal *x = (const struct removal *)r;
+    return dr_s3_remove(r->s3, x->key, x->count, 0, err);
+}
+
+/* Removes either the claims below `prefix`, or all else. */
+static enum dr_code remove_below(const struct dr_repository *r, const char *prefix,
+                                 bool wants_claims, struct dr_err *err)
+{
+    struct removal x = {.request.run = run_removal};
+    struct remote_objects list = {0};
+    enum dr_code rc = remote_client(r->state, &x.request.s3, err);
+    if (rc == DR_OK) {
+        rc = remote_list(x.request.s3, prefix, true, &list, err);
+    }
+    if (rc == DR_OK) {
+        x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);
+        rc = x.key == NULL ? dr_fail_nomem(err) : remote_check_mine(err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
+        if (remote_is_claim(list.at[i].name) == wants_claims) {
+            x.key[x.count] = dr_arena_printf(list.arena, "%s%s", prefix, list.at[i].name);
+            rc = x.key[x.count++] == NULL ? dr_fail_nomem(err) : DR_OK;
+        }
+    }
+    if (rc == DR_OK && x.count > 0) {
+        rc = remote_run(&x.request, err);
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+/* A segment's claims go with its folder, so that one which is written anew outranks late pieces. */
+static enum dr_code remove_name(const struct dr_repository *r, const char *name, struct dr_err *err)
+{
+    char prefix[REMOTE_NAME_BYTES];
+    if (has_suffix(name, "/")) {
+        return remove_below(r, key_of(r, name, "", prefix), true, err);
+    }
+    return has_suffix(name, segment_suffix)
+               ? remove_below(r, key_of(r, name, "/", prefix), false, err)
+               : call(r, name, &(struct call){.verb = REMOVE}, err);
+}
+
+static const struct dr_repository_ops ops = {.put = put_object,
+                                             .get = get_range,
+                                             .stat = stat_object,
+                                             .list = list_folder,
+                                             .remove = remove_name,
+                                             .locate = locate,
+                                             .open = remote_open,
+                                             .append = remote_append,
+                                             .resize = remote_resize,
+                                             .sync = remote_sync,
+                                             .close = remote_close,
+                                             .view = remote_view,
+                                             .view_get = remote_view_get,
+                                             .view_close = remote_view_close};
+
+bool dr_remote_is_repository(const struct dr_repository *r)
+{
+    return r->ops == &ops;
+}
+
+struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_place *place)
+{
+    struct remote_bucket *bucket = remote_bucket_of(url);
+    struct dr_repository r = {.ops = &ops, .location = remote_bucket_url(bucket), .state = bucket};
+    if (place->op_uid[0] != '\0') {
+        (void)snprintf(r.folder, sizeof r.folder, "%s/%s", place->installation, place->op_uid);
+    } else {
+        (void)snprintf(r.folder, sizeof r.folder, "%s/op-%" PRId64, place->installation,
+                       place->written_op_id != 0 ? place->written_op_id : place->op_id);
+    }
+    return r;
+}

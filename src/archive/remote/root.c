@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The URL that holds archives: its form, the rights on it, and its folders. No state; any thread.
+ */
+#include "archive/remote/remote_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/str.h"
+
+enum { ID_DIGITS = DR_ARCHIVE_ID_BYTES - 1, NUMBER_DIGITS_MAX = 18 };
+
+static const char scheme[] = "s3://";
+
+bool dr_remote_is_url(const char *text)
+{
+    return strncmp(text, scheme, strlen(scheme)) == 0;
+}
+
+enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES], struct dr_err *err)
+{
+    size_t length = strlen(url);
+    if (!dr_remote_is_url(url) || strcspn(url + strlen(scheme), "/") == 0) {
+        return dr_fail(err, DR_INPUT, "expected s3://BUCKET or s3://BUCKET/PREFIX");
+    }
+    if (strcspn(url + strlen(scheme), "@:/") < strcspn(url + strlen(scheme), "/")) {
+        return dr_fail(err, DR_INPUT,
+                       "an s3:// URL has no login, host or port; set AWS_ENDPOINT_URL and the "
+                       "credentials as docs/s3.md says");
+    }
+    while (url[length - 1] == '/') {
+        length--;
+    }
+    if (length >= DR_REMOTE_URL_BYTES) {
+        return dr_fail(err, DR_INPUT, "the URL is longer than %d bytes", DR_REMOTE_URL_BYTES - 1);
+    }
+    dr_copy_text(out, length + 1, url);
+    return DR_OK;
+}
+
+/* ---- rights ---- */
+
+static enum dr_code read_back(struct dr_s3 *s3, const char *key, const char **right_out,
+                              struct dr_err *err)
+{
+    char data[REMOTE_NAME_BYTES];
+    struct remote_objects list = {0};
+    size_t got = 0;
+    *right_out = "read";
+    enum dr_code rc = dr_s3_get(s3, key, 0, data, sizeof data, remote_limit_ms(0), &got, err);
+    if (rc == DR_OK) {
+        *right_out = "list";
+        (void)snprintf(data, sizeof data, "%.*s", (int)strlen(key) - 1, key);
+        rc = remote_list(s3, data, true, &list, err);
+    }
+    if (rc == DR_OK && (got != strlen(key) || list.count == 0)) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: does not show an object that was just written",
+                     dr_s3_url(s3));
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+enum dr_code dr_remote_check(const char *url, struct dr_err *err)
+{
+    char key[REMOTE_NAME_BYTES];
+    const char *const keys[] = {key};
+    const char *right = "write";
+    struct dr_s3 *s3 = NULL;
+    enum dr_code rc = remote_client(remote_bucket_of(url), &s3, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
+    rc = dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err);
+    if (rc == DR_OK) {
+        const enum dr_code read = read_back(s3, key, &right, err);
+        rc = dr_s3_remove(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
+        right = read == DR_OK ? "delete" : right;
+        rc = read == DR_OK ? rc : read;
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "cannot %s archives", right);
+    }
+    return rc;
+}
+
+/* ---- folders ---- */
+
+struct walk {
+    struct dr_s3 *s3;
+    const char *root;
+    dr_remote_visit visit;
+    void *arg;
+    struct dr_archive_place place;
+    size_t found;
+};
+
+/* Whether the text begins with a whole id. That of an encrypted operation has a "k" first. */
+static bool is_id(const char *text)
+{
+    return strspn(text, "0123456789abcdefk") == ID_DIGITS &&
+           (text[ID_DIGITS] == '/' || text[ID_DIGITS] == '\0');
+}
+
+/* The number of an operation that has no uid, from its folder's name; or 0. */
+static int64_t old_number(const char *name)
+{
+    const size_t digits = strncmp(name, "op-", 3) == 0 ? strspn(name + 3, "0123456789") : 0;
+    return digits > 0 && digits <= NUMBER_DIGITS_MAX ? strtoll(name + 3, NULL, 10) : 0;
+}
+
+static enum dr_code visit_operation(struct walk *w, const char *name, struct dr_err *err)
+{
+    dr_copy_text(w->place.op_uid, sizeof w->place.op_uid, is_id(name) ? name : "");
+    w->place.written_op_id = old_number(name);
+    if (w->place.op_uid[0] == '\0' && w->place.written_op_id == 0) {
+        return DR_OK;
+    }
+    w->place.repository = dr_remote_repository(w->root, &w->place);
+    w->found++;
+    return w->visit(w->arg, &w->place, err);
+}
+
+/* `path` is "INSTALLATION", with or without "/" and the name of an operation's folder. */
+static enum dr_code visit_installation(struct walk *w, const char *path, struct dr_err *err)
+{
+    char prefix[DR_ARCHIVE_ID_BYTES + 1];
+    struct remote_objects list = {0};
+    dr_copy_text(w->place.installation, sizeof w->place.installation, path);
+    if (strlen(path) > ID_DIGITS + 1) {
+        return visit_operation(w, path + ID_DIGITS + 1, err);
+    }
+    (void)snprintf(prefix, sizeof prefix, "%s/", w->place.installation);
+    enum dr_code rc = remote_list(w->s3, prefix, false, &list, err);
+    for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
+        rc = visit_operation(w, list.at[i].name, err);
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+static enum dr_code visit_root(struct walk *w, struct dr_err *err)
+{
+    struct remote_objects list = {0};
+    enum dr_code rc = remote_client(remote_bucket_of(w->root), &w->s3, err);
+    if (rc == DR_OK) {
+        rc = remote_list(w->s3, "", false, &list, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
+        rc = is_id(list.at[i].name) ? visit_installation(w, list.at[i].name, err) : DR_OK;
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+/* The slash before the installation's id, if the URL ends with one and perhaps an operation. */
+static char *find_installation(char *url)
+{
+    char *path = url + strlen(scheme);
+    char *last = strrchr(path, '/');
+    char *before = last == NULL ? NULL : memrchr(path, '/', (size_t)(last - path));
+    if (before != NULL && is_id(before + 1) && (is_id(last + 1) || old_number(last + 1) > 0)) {
+        return before;
+    }
+    return last != NULL && is_id(last + 1) ? last : NULL;
+}
+
+/* A prefix may look like an id too, so the URL is first taken as it is. */
+enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void *arg,
+                                   struct dr_err *err)
+{
+    char root[DR_REMOTE_URL_BYTES];
+    struct walk w = {.root = root, .visit = visit, .arg = arg};
+    enum dr_code rc = dr_remote_parse_url(url, root, err);
+    if (rc == DR_OK) {
+        rc = visit_root(&w, err);
+    }
+    char *slash = rc == DR_OK && w.found == 0 ? find_installation(root) : NULL;
+    if (slash == NULL) {
+        return rc;
+    }
+    *slash = '\0';
+    rc = remote_client(remote_bucket_of(root), &w.s3, err);
+    return rc == DR_OK ? visit_installation(&w, slash + 1, err) : rc;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes the recorded place of an archive: into a bucket, and out of it when it expires.
+ * Any thread. */
+#include "archive/copy.h"
+#include "archive/remote.h"
+#include "engine/custody/custody_private.h"
+#include "engine/queue/archives.h"
+
+enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *op, const char *url,
+                               struct dr_err *err)
+{
+    const struct dr_archive_place from = dr_custody_place(q, op);
+    if (dr_remote_is_repository(&from.repository) || op->is_archive_expired) {
+        return DR_OK;
+    }
+    const struct dr_repository to = dr_remote_repository(url, &from);
+    enum dr_code rc = dr_archive_upload(&from, &to, err);
+    return rc == DR_OK ? dr_queue_set_archive_url(q, op->id, url, err) : rc;
+}
+
+enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_archive_place local = dr_custody_place(q, op);
+    if (!dr_remote_is_repository(&local.repository)) {
+        return DR_OK;
+    }
+    local.repository = dr_custody_repository(q);
+    enum dr_code rc = dr_archive_remove(&local, NULL, err);
+    return rc == DR_OK ? dr_queue_set_archive_url(q, op->id, "", err) : rc;
+}

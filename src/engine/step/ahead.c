@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Archives batches in a bucket. While one is on its way there, the next ones are read and sent, so
+ * that a batch is usually acknowledged when its turn comes. Runs on the step's thread. */
+#include "archive/remote.h"
+#include "engine/step/step_private.h"
+
+enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
+
+struct early_batch {
+    struct dr_batch *batch;
+    struct open_frame frame; /* unless the batch is empty */
+    uint64_t epoch;
+    bool is_full;
+};
+
+struct ahead {
+    struct early_batch ring[DEPTH_MAX];
+    uint64_t from, upto;
+    uint64_t depth;
+    uint64_t last_items_max;
+};
+
+static struct early_batch *at(struct ahead *a, uint64_t n)
+{
+    return &a->ring[n % DEPTH_MAX];
+}
+
+static void discard(struct dr_step_run *run)
+{
+    for (struct ahead *a = run->early; a != NULL && a->from < a->upto; a->from++) {
+        if (at(a, a->from)->batch->count > 0) {
+            dr_archive_note_all(run->writer, at(a, a->from)->frame.number, DR_ARCHIVE_CERTAIN,
+                                DR_ARCHIVE_STAYED);
+        }
+    }
+}
+
+void dr_ahead_end(struct dr_step_run *run)
+{
+    discard(run);
+    for (size_t i = 0; run->early != NULL && i < DEPTH_MAX; i++) {
+        dr_batch_destroy(run->early->ring[i].batch);
+    }
+    dr_free(run->early);
+    run->early = NULL;
+}
+
+bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
+                   struct dr_step_report *report)
+{
+    struct ahead *a = run->early;
+    if (a == NULL || a->from == a->upto) {
+        return false;
+    }
+    struct early_batch *e = at(a, a->from);
+    if (e->epoch != run->spec.range.epoch ||
+        e->batch->count > budget->items_max * (budget->may_exceed ? OVERSIZE_FACTOR : 1)) {
+        discard(run);
+        return false;
+    }
+    a->from++;
+    dr_batch_swap(run->env->batch, e->batch);
+    run->frame = e->frame;
+    report->is_full = e->is_full;
+    return true;
+}
+
+static enum dr_code send_batch(struct dr_step_run *run, const struct dr_batch *b,
+                               struct dr_err *err)
+{
+    dr_remote_set_wait(run->writer, DR_REMOTE_LATER);
+    enum dr_code rc = dr_step_archive_batch(run, b, err);
+    dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
+    return rc;
+}
+
+/* A batch that cannot be read now is read again in its turn. */
+static enum dr_code read_on(struct dr_step_run *run, const struct dr_budget *budget,
+                            struct dr_err *err)
+{
+    struct ahead *a = run->early;
+    const struct open_frame current = run->frame;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && a->upto - a->from < a->depth) {
+        const struct dr_batch *last =
+            a->from == a->upto ? run->env->batch : at(a, a->upto - 1)->batch;
+        struct early_batch *e = at(a, a->upto);
+        struct dr_err ignored = {0};
+        if (!last->may_read_on || last->is_layered || last->is_end ||
+            (e->batch == NULL && dr_batch_create(&e->batch, &ignored) != DR_OK) ||
+            dr_store_scan(run->env->session.store, &run->spec.range, budget, &last->after, e->batch,
+                          &ignored) != DR_OK) {
+            break;
+        }
+        rc = e->batch->count > 0 ? send_batch(run, e->batch, err) : DR_OK;
+        e->frame = run->frame;
+        e->epoch = run->spec.range.epoch;
+        e->is_full = e->batch->count >= budget->items_max || e->batch->looked >= budget->items_max;
+        a->upto += rc == DR_OK;
+    }
+    run->frame = current;
+    return rc;
+}
+
+enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget, bool is_sent,
+                             struct dr_err *err)
+{
+    if (run->early == NULL && (run->early = dr_calloc(1, sizeof *run->early)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    struct ahead *a = run->early;
+    /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. */
+    const bool is_worthwhile =
+        budget->looked_max == 0 && (budget->may_exceed || budget->items_max == a->last_items_max);
+    a->last_items_max = budget->items_max;
+    a->depth += a->depth == 0;
+    enum dr_code rc = is_sent ? DR_OK : send_batch(run, run->env->batch, err);
+    if (rc == DR_OK && is_worthwhile) {
+        rc = read_on(run, budget, err);
+    }
+    const int64_t begin_us = dr_mono_us();
+    if (rc == DR_OK) {
+        rc = dr_remote_await(run->writer, run->frame.upto, err);
+    }
+    a->depth += a->depth < DEPTH_MAX && dr_mono_us() - begin_us > LONG_WAIT_US;
+    return rc;
+}
