@@ -56,13 +56,13 @@ ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker"
 # These mostly wait for servers that were killed, and would say the same a second time.
 ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page|docs|released|cluster)|"
+SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|points|page|docs|released|cluster)|"
                   "test_(rollback_model|conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "test_export",
+WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "test_daemons", "test_export",
                   "test_mongodb_purge",
                   "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
                   "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
