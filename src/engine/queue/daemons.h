@@ -88,7 +88,7 @@ DR_MUST enum dr_code dr_queue_keep_drift_limit(struct dr_queue *q, int64_t op_id
                                                struct dr_err *err);
 /* Leaves the operation to whoever claims it. DR_BUSY while one of its steps is leased. With
  * `inability`, the reason why this daemon cannot run it, it is not offered here again for a minute.
- */
+ * "" only lets the others go first. */
 DR_MUST enum dr_code dr_queue_release(struct dr_queue *q, int64_t op_id, const char *inability,
                                       struct dr_err *err);
 /* Whether the operation was planned on this host, and in this data folder. `home` says where. */

@@ -3,8 +3,10 @@
  * thread. */
 #include <string.h>
 
+#include "base/named.h"
 #include "engine/custody/secrecy.h"
 #include "engine/kind.h"
+#include "engine/operation/logins.h"
 #include "engine/worker/worker_private.h"
 
 static bool is_file_url(const char *url)
@@ -45,7 +47,17 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
         (context == NULL || context->catalog == NULL)) {
         rc = dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
     }
-    return rc == DR_OK && op->ended_at == 0 ? dr_secrecy_check(q, op, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_named_check(op->store_url, err);
+    }
+    if (rc == DR_OK && op->wish == DR_WISH_RUN) { /* a rollback may not need the other URLs */
+        rc = dr_logins_check(job, err);
+    }
+    if (rc != DR_OK || op->ended_at != 0) {
+        return rc;
+    }
+    /* A bucket that does not answer, or a damaged key, is for the steps to report. */
+    return dr_secrecy_check(q, op, err) == DR_REFUSED ? DR_REFUSED : DR_OK;
 }
 
 enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)

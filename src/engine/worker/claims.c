@@ -10,6 +10,7 @@
 enum {
     UNFAIR_MS = 2000, /* an offer that nobody has taken for so long is anybody's */
     UNUSED_MS = 1500, /* then an operation that gets no thread or node here is released */
+    STALLED_MS = 10000, /* then another daemon may try to reach the store and the bucket */
     DOUBTS_MAX = 64,
     CHORES_MAX = 16,
 };
@@ -180,9 +181,6 @@ static void release(struct pool *p, int64_t op_id)
     if (!dr_control_get(p->control, op_id, &o) || is_held(p, op_id)) {
         return;
     }
-    if (o.claim.is_declined) {
-        log_inability(p, op_id, o.inability);
-    }
     dr_control_set_claim(p->control, op_id, 0, 0); /* no step starts from here on */
     enum dr_code rc = o.claim.term == atomic_load(&p->control->term)
                           ? dr_queue_release(p->config->queue, op_id,
@@ -191,6 +189,9 @@ static void release(struct pool *p, int64_t op_id)
     if (rc == DR_BUSY) {
         dr_control_set_claim(p->control, op_id, o.claim.term, 0);
         return;
+    }
+    if (o.claim.is_declined) {
+        log_inability(p, op_id, o.inability[0] != '\0' ? o.inability : "it makes no progress here");
     }
     dr_pool_note(p, rc, &err);
     dr_control_forget(p->control, op_id);
@@ -207,11 +208,15 @@ void dr_claims_release(struct pool *p, const struct op_summary *op, unsigned cou
     (void)pthread_mutex_unlock(&p->member.claiming);
 }
 
-static void release_unused(struct pool *p, uint32_t term)
+static void release_unused(struct pool *p, uint32_t term, bool has_others)
 {
     struct op_summary op[CONTROL_OPS_MAX];
     for (unsigned i = dr_control_list(p->control, op); i-- > 0;) {
         const struct op_claim *c = &op[i].claim;
+        if (has_others && c->is_waiting && !c->is_declined && c->stalled_since != 0 &&
+            dr_mono_now() - c->stalled_since >= STALLED_MS) {
+            dr_control_decline(p->control, op[i].op_id, "");
+        }
         if (c->term == term && op[i].has_ended) {
             dr_bell_ring(&p->chores);
         } else if (c->term != term || c->is_resting || c->is_declined ||
@@ -263,7 +268,7 @@ void dr_claims_tend(struct pool *p)
     if (!dr_member_may_work(p, term) || pthread_mutex_trylock(&m->claiming) != 0) {
         return;
     }
-    release_unused(p, term);
+    release_unused(p, term, reply.daemons > 1);
     if (is_new && !dr_pool_is_over(p)) {
         follow_reply(p, &reply, term);
     }

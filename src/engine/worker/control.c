@@ -131,6 +131,8 @@ static void store_claim(struct op_claim *claim, const struct dr_op *op)
     const uint64_t *count = op->count;
     claim->priority = op->priority;
     claim->wanted_since = op->wanted_since;
+    claim->stalled_since = claim->progress_at == op->progress_at ? claim->stalled_since : 0;
+    claim->progress_at = op->progress_at;
     claim->is_resting = dr_op_status_is_resting(op->status);
     claim->has_pending = count[DR_S_CREATED] + count[DR_S_UNKNOWN] + count[DR_S_UNDOING] > 0;
     claim->has_leased = count[DR_S_LEASED] > 0;
@@ -383,6 +385,15 @@ static void load_new(struct dr_control *c)
     dr_free(op);
 }
 
+static void note_stall(struct op_claim *claim, const struct dr_waiting *waiting)
+{
+    if (waiting->cause == DR_CAUSE_RETRY || (waiting->cause == DR_CAUSE_BRAKE && waiting->brake == DR_BRAKE_ARCHIVE)) {
+        claim->stalled_since = claim->stalled_since != 0 ? claim->stalled_since : dr_mono_now();
+    } else if (waiting->cause != DR_CAUSE_NONE) {
+        claim->stalled_since = 0;
+    }
+}
+
 static void refresh_op(struct dr_control *c, int64_t op_id)
 {
     struct dr_err err;
@@ -393,6 +404,7 @@ static void refresh_op(struct dr_control *c, int64_t op_id)
     struct op_control *o = find_op(c, op_id);
     if (o != NULL && rc == DR_OK) {
         find_waiting(c, o, &waiting);
+        note_stall(&o->claim, &waiting);
         const bool is_waiting = waiting.cause != DR_CAUSE_NONE;
         must_tell |= o->claim.term == atomic_load(&c->term) && (is_waiting || o->claim.is_waiting);
         o->claim.is_waiting = is_waiting && o->guard_cause == DR_CAUSE_NONE;

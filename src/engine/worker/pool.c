@@ -220,11 +220,8 @@ static void expire_archives(struct pool *p, struct dr_clock_watch *watch)
     if (!c->expires_archives) {
         return;
     }
-    if (dr_custody_trusts_clock(watch, dr_wall_now(), dr_mono_now())) {
-        if (dr_queue_begin_leading(c->queue) != 0) {
-            dr_custody_expire_on_time(c->queue, c->until_op, c->log);
-            dr_queue_end_leading(c->queue);
-        }
+    if (dr_custody_trusts_clock(watch, dr_queue_now(c->queue), dr_mono_now())) {
+        dr_custody_expire_on_time(c->queue, c->until_op, c->log);
     } else if (was_trusted) {
         dr_log_event(c->log, DR_LOG_WARN,
                      "the clock has jumped ahead; no archive expires for a day");
@@ -249,13 +246,17 @@ static void *cleaner_main(void *arg)
 {
     struct pool *p = arg;
     struct dr_clock_watch watch = {0};
-    dr_mono_ms expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
+    dr_mono_ms expiry_at = 0;
     bool can_record = true; /* after a failure, the next try comes with the next expiry */
-    expire_archives(p, &watch);
+    if (!p->control->is_shared) {
+        expire_archives(p, &watch);
+        expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
+    }
     while (dr_bell_wait(&p->chores, CLEANUP_EVERY_MS)) {
-        if (dr_mono_now() >= expiry_at) {
+        if (dr_mono_now() >= expiry_at && dr_queue_begin_leading(p->config->queue) != 0) {
             expire_archives(p, &watch);
             dr_logins_wipe_unneeded(p->config->queue);
+            dr_queue_end_leading(p->config->queue);
             expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
             can_record = true;
         }

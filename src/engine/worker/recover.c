@@ -52,7 +52,13 @@ static enum dr_code find_lost_wishes(struct pool *p, struct dr_err *err)
 
 static enum dr_code adopt(struct pool *p, struct dr_err *err)
 {
-    return dr_queue_note_adopted(p->config->queue, err);
+    const struct dr_pool_config *c = p->config;
+    uint64_t count = 0;
+    if (c->context == NULL || c->context->archive_url == NULL) {
+        return DR_OK; /* it stays due, for a leader that knows the bucket */
+    }
+    enum dr_code rc = dr_custody_adopt(c->queue, c->context->archive_url, c->log, &count, err);
+    return rc == DR_OK ? dr_queue_note_adopted(c->queue, err) : rc;
 }
 
 void dr_member_recover(struct pool *p)

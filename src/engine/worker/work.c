@@ -419,6 +419,17 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     return rc;
 }
 
+/* Another daemon may have the login, key or module that is missing here. */
+static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
+                                    const struct dr_err *why)
+{
+    if (!w->pool->control->is_shared) {
+        return why->code;
+    }
+    dr_control_decline(w->pool->control, l->op_id, why->msg);
+    return DR_STOPPED;
+}
+
 static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
                              struct dr_err *err)
 {
@@ -428,11 +439,8 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     struct op_control o;
     bool is_done = false;
     enum dr_code rc = open_store(w, l, &s, err);
-    if (w->pool->control->is_shared &&
-        (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT)) {
-        /* Another daemon may have the login or the module. */
-        dr_control_decline(w->pool->control, l->op_id, err->msg);
-        return DR_STOPPED;
+    if (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT) {
+        return leave_to_others(w, l, err);
     }
     if (rc == DR_OK) {
         rc = ask_brakes(w, s, l, &o, err);
@@ -658,6 +666,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
             .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
         dr_worker_watch_bucket(&w->bucket);
         rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
+        rc = rc == DR_REFUSED ? leave_to_others(w, l, &err) : rc;
         if (rc == DR_OK) {
             rc = run_with_options(w, l, &err);
         }

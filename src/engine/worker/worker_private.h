@@ -117,7 +117,8 @@ struct op_control {
     struct op_claim {                /* on shared state */
         uint32_t term; /* of the pool when it was admitted; 0: not yet, or being released */
         int32_t priority;
-        dr_wall_ms wanted_since;
+        dr_wall_ms wanted_since, progress_at;
+        dr_mono_ms stalled_since; /* without progress, since store or bucket did not answer; or 0 */
         dr_mono_ms busy_at; /* when it last had a leased step, or a reason to wait */
         bool is_resting, is_waiting, is_declined;
         bool has_pending; /* a step may be ready to be leased */
@@ -162,7 +163,8 @@ DR_MUST enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct
 DR_MUST enum dr_code dr_control_add(struct dr_control *c, int64_t op_id, struct dr_err *err);
 /* Sets claim.term, and the limit of drift unless that is 0. */
 void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, uint64_t drift_limit);
-/* No further step starts, and the keeper leaves the operation to other daemons. */
+/* No further step starts, and the keeper leaves the operation to other daemons. For
+ * `inability`, see dr_queue_release. */
 void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
 void dr_control_forget(struct dr_control *c, int64_t op_id);
 struct op_summary {

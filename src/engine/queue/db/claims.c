@@ -12,7 +12,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { DECLINE_MS = 60000, CHORE_RETRY_MS = 10000 };
+enum { DECLINE_MS = 60000, PASS_MS = 3000, CHORE_RETRY_MS = 10000 };
 
 /* A step that is still leased belongs to nobody any more. */
 static enum dr_code set_owner(struct dr_queue *q, int64_t op_id, int64_t owner, struct dr_err *err)
@@ -124,13 +124,14 @@ struct release_work {
 static enum dr_code decline(struct dr_queue *q, const struct release_work *w, struct dr_err *err)
 {
     static const char sql[] =
-        "INSERT INTO declines SELECT ?1, d.id, coalesce(d.host || ':' || d.pid || ': ' || ?3, ''),"
+        "INSERT INTO declines SELECT ?1, d.id, coalesce(d.host || ':' || d.pid || ': ' || nullif(?3, ''), ''),"
         " c.now_ms+?4 FROM daemons d CROSS JOIN clock c WHERE d.id=?2 AND (?3 IS NOT NULL OR"
         " EXISTS(SELECT 1 FROM unfinished_endings WHERE op_id=?1)) ON CONFLICT DO NOTHING";
+    const bool has_reason = w->inability != NULL && w->inability[0] != '\0';
     enum dr_code rc =
         dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
-                 (int64_t)(w->inability != NULL ? DECLINE_MS : CHORE_RETRY_MS));
-    return rc == DR_OK && w->inability != NULL ? dr_q_run(&q->w, err, daemon_unable_sql, "") : rc;
+                 (int64_t)(has_reason ? DECLINE_MS : w->inability != NULL ? PASS_MS : CHORE_RETRY_MS));
+    return rc == DR_OK && has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : rc;
 }
 
 static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struct dr_err *err)

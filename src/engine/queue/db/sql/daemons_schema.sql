@@ -26,7 +26,7 @@ CREATE TABLE election(leader bigint NOT NULL, term bigint NOT NULL, epoch text N
                       hold_until bigint NOT NULL, is_adoption_due bigint NOT NULL);
 INSERT INTO election VALUES (0, 0, '', 0, 0);
 
--- A daemon that cannot run an operation. Without a reason, only its clean-up has failed there.
+-- A daemon that cannot run an operation. Without a reason, it has only failed there for now.
 CREATE TABLE declines(op_id bigint NOT NULL, daemon bigint NOT NULL, reason text NOT NULL,
                       retry_at bigint NOT NULL, PRIMARY KEY(op_id, daemon));
 
@@ -101,7 +101,7 @@ SELECT d.id AS daemon, d.only_op, p.op_id, p.priority,
                       AND r.store_url <> p.store_url))) AS is_more_urgent
 FROM claimants d JOIN pending_lanes p ON p.owner = 0 AND d.only_op IN (0, p.op_id)
 WHERE NOT EXISTS(SELECT 1 FROM declines x WHERE x.op_id = p.op_id AND x.daemon = d.id
-                                            AND x.reason <> '' AND x.retry_at > d.now_ms);
+                                            AND x.retry_at > d.now_ms);
 
 CREATE VIEW unfinished_endings AS
 SELECT id AS op_id, owner FROM operations
