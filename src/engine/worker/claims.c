@@ -8,8 +8,8 @@
 #include "engine/worker/worker_private.h"
 
 enum {
-    UNFAIR_MS = 2000, /* an offer that nobody has taken for so long is anybody's */
-    UNUSED_MS = 1500, /* then an operation that gets no thread or node here is released */
+    UNFAIR_MS = 2000,   /* an offer that nobody has taken for so long is anybody's */
+    UNUSED_MS = 1500,   /* then an operation that gets no thread or node here is released */
     STALLED_MS = 10000, /* then another daemon may try to reach the store and the bucket */
     DOUBTS_MAX = 64,
     CHORES_MAX = 16,

@@ -387,7 +387,8 @@ static void load_new(struct dr_control *c)
 
 static void note_stall(struct op_claim *claim, const struct dr_waiting *waiting)
 {
-    if (waiting->cause == DR_CAUSE_RETRY || (waiting->cause == DR_CAUSE_BRAKE && waiting->brake == DR_BRAKE_ARCHIVE)) {
+    if (waiting->cause == DR_CAUSE_RETRY ||
+        (waiting->cause == DR_CAUSE_BRAKE && waiting->brake == DR_BRAKE_ARCHIVE)) {
         claim->stalled_since = claim->stalled_since != 0 ? claim->stalled_since : dr_mono_now();
     } else if (waiting->cause != DR_CAUSE_NONE) {
         claim->stalled_since = 0;

@@ -119,7 +119,7 @@ struct op_control {
         int32_t priority;
         dr_wall_ms wanted_since, progress_at;
         dr_mono_ms stalled_since; /* without progress, since store or bucket did not answer; or 0 */
-        dr_mono_ms busy_at; /* when it last had a leased step, or a reason to wait */
+        dr_mono_ms busy_at;       /* when it last had a leased step, or a reason to wait */
         bool is_resting, is_waiting, is_declined;
         bool has_pending; /* a step may be ready to be leased */
         bool has_leased;

@@ -124,13 +124,16 @@ struct release_work {
 static enum dr_code decline(struct dr_queue *q, const struct release_work *w, struct dr_err *err)
 {
     static const char sql[] =
-        "INSERT INTO declines SELECT ?1, d.id, coalesce(d.host || ':' || d.pid || ': ' || nullif(?3, ''), ''),"
+        "INSERT INTO declines SELECT ?1, d.id, coalesce(d.host || ':' || d.pid || ': ' || "
+        "nullif(?3, ''), ''),"
         " c.now_ms+?4 FROM daemons d CROSS JOIN clock c WHERE d.id=?2 AND (?3 IS NOT NULL OR"
         " EXISTS(SELECT 1 FROM unfinished_endings WHERE op_id=?1)) ON CONFLICT DO NOTHING";
     const bool has_reason = w->inability != NULL && w->inability[0] != '\0';
     enum dr_code rc =
         dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
-                 (int64_t)(has_reason ? DECLINE_MS : w->inability != NULL ? PASS_MS : CHORE_RETRY_MS));
+                 (int64_t)(has_reason             ? DECLINE_MS
+                           : w->inability != NULL ? PASS_MS
+                                                  : CHORE_RETRY_MS));
     return rc == DR_OK && has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : rc;
 }
 
