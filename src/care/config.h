@@ -22,6 +22,7 @@ struct dr_config {
     const char *log_file;        /* NULL: standard error */
     const char *key_file;        /* of "encryption", or NULL */
     const json_t *recipients;    /* likewise; valid public keys */
+    const char *state;           /* NULL: the data folder */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };

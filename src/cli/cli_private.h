@@ -42,6 +42,7 @@ struct dr_cli {
     bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
     const char *data_dir; /* it may not exist yet */
     char *state_dir;      /* owns data_dir when that is the user's state folder */
+    char *state_url;      /* of shared state, or NULL. May hold a password */
     enum dr_place place;  /* what the current call is accessing */
     struct dr_config config;
     enum dr_log_level log_level; /* the configuration's or the command line's */
@@ -65,6 +66,9 @@ DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
 /* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
 DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
+/* --- state.c --- */
+DR_MUST enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err *err);
 /* Create the log with `level` unless the operator named one. */
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
 /* Prints a message on standard error, unless --quiet is given. */

@@ -24,6 +24,8 @@ static const struct dr_option global_options[] = {
      .type = DR_OPT_TEXT},
     {"archive", "URL", "archive in s3://BUCKET/PREFIX (default $DROVER_ARCHIVE or the data folder)",
      .type = DR_OPT_TEXT},
+    {"state", "URL", "shared state: postgres://HOST/DATABASE (default $DROVER_STATE or none)",
+     .type = DR_OPT_TEXT},
     {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
     {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},
     {"yes", NULL, "do not ask for confirmation", .type = DR_OPT_FLAG},

@@ -13,6 +13,7 @@
 #include "archive/remote.h"
 #include "base/file.h"
 #include "base/module.h"
+#include "base/text.h"
 #include "cli/cli_private.h"
 #include "cli/key_cmd.h"
 
@@ -157,6 +158,9 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     if (rc == DR_OK) {
         rc = read_archive_url(c, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_cli_read_state_url(c, err);
+    }
     return rc == DR_OK ? read_log_options(c, err) : rc;
 }
 
@@ -171,12 +175,17 @@ void dr_cli_fini(struct dr_cli *c)
     }
     dr_cli_keyring_fini();
     dr_config_fini(&c->config);
+    dr_text_wipe(c->state_url);
+    c->state_url = NULL;
     dr_free(c->state_dir);
     c->state_dir = NULL;
 }
 
 enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
 {
+    if (c->state_url != NULL) {
+        return dr_cli_open_state(c, must_exist, err);
+    }
     c->place = DR_AT_DATA;
     if (c->queue != NULL) {
         return DR_OK;

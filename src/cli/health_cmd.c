@@ -268,7 +268,12 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
                  {"archives", DR_CLEAN_ARCHIVES}, {"all", DR_CLEAN_ALL}};
     uint32_t what = 0;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        what |= dr_args_has(a, parts[i].option) ? parts[i].what : 0;
+        for (uint32_t n = 0; n < a->given_count; n++) { /* the global --state has a URL */
+            const struct dr_given *given = &a->given[n];
+            const bool is_part =
+                given->text == NULL && strcmp(given->option->name, parts[i].option) == 0;
+            what |= is_part ? parts[i].what : 0;
+        }
     }
     return what;
 }

@@ -222,7 +222,7 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
         }
         forget_option(a, o);
     }
-    if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_has(a, o->name)) {
+    if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_given(a, o) != NULL) {
         return dr_fail(err, DR_USAGE, "--%s is given twice", o->name);
     }
     if (a->given_count == DR_ARGS_OPTIONS_MAX) {
@@ -262,8 +262,13 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     const char *equals = strchr(name, '=');
     size_t length = equals != NULL ? (size_t)(equals - name) : strlen(name);
     const struct dr_option *o = find_in(own, name, length);
-    if (o == NULL) {
-        o = find_in(global, name, length);
+    const struct dr_option *general = find_in(global, name, length);
+    /* cleanup has a flag --state. Followed by a URL, that is the global option. */
+    const char *value = equals != NULL ? equals : *at + 1 < argc ? argv[*at + 1] : "";
+    const bool has_url = value[0] != '-' && strstr(value, "://") != NULL;
+    if (o == NULL ||
+        (general != NULL && o->type == DR_OPT_FLAG && general->type != DR_OPT_FLAG && has_url)) {
+        o = general;
     }
     if (o == NULL && (find_abbreviated(global, own, name, length, &o, err) != DR_OK || o == NULL)) {
         return DR_USAGE;
@@ -336,6 +341,16 @@ static const struct dr_given *find_given(const struct dr_args *a, const char *na
 {
     for (uint32_t i = 0; i < a->given_count; i++) {
         if (strcmp(a->given[i].option->name, name) == 0 && n-- == 0) {
+            return &a->given[i];
+        }
+    }
+    return NULL;
+}
+
+const struct dr_given *dr_args_given(const struct dr_args *a, const struct dr_option *o)
+{
+    for (uint32_t i = 0; i < a->given_count; i++) {
+        if (a->given[i].option == o) {
             return &a->given[i];
         }
     }

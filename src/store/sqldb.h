@@ -174,7 +174,8 @@ struct dr_sqldb_call {
     uint32_t param_count;
     dr_sqldb_row_fn row; /* or NULL */
     void *arg;
-    uint64_t affected; /* out */
+    uint32_t silence_s; /* of the first call: all may be silent this long, if the URL allows less */
+    uint64_t affected;  /* out */
 };
 DR_MUST enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size_t count,
                                    struct dr_err *err);

@@ -18,8 +18,10 @@
 #include "base/fault.h"
 #include "base/mem.h"
 #include "base/sql.h"
+#include "engine/queue/db/queue_private.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
+#include "engine/queue/shared.h"
 #include "support/asserts.h"
 #include "support/names.h"
 
@@ -64,10 +66,47 @@ static DR_UNUSED void remove_folder(const char *dir)
     assert_int_equal(system(command), 0);
 }
 
+/* With $DROVER_TEST_STATE the queues are in that PostgreSQL database, each in a schema named after
+ * its folder. tests/e2e/test_queue_postgres.sh sets it. */
+static DR_UNUSED bool is_on_postgres(void)
+{
+    return getenv("DROVER_TEST_STATE") != NULL;
+}
+
+static DR_UNUSED enum dr_code open_at(const char *dir, bool must_exist, struct dr_queue **out,
+                                      struct dr_err *err)
+{
+    char url[512];
+    if (!is_on_postgres()) {
+        return dr_queue_open(dir, must_exist, out, err);
+    }
+    (void)snprintf(url, sizeof url, "%s?schema=%s", getenv("DROVER_TEST_STATE"),
+                   strrchr(dir, '/') + 1);
+    enum dr_code rc = dr_queue_open_shared(url, dir, must_exist, out, err);
+    if (rc == DR_OK) {
+        (*out)->owner = 0; /* as in a data folder: no daemon has claimed anything */
+    }
+    return rc;
+}
+
+/* What dr_queue_own does in a data folder. */
+static enum dr_code run_lose_leases(struct dr_queue *q, DR_UNUSED struct queue_job *job,
+                                    struct dr_err *err)
+{
+    static const char sql[] = "SELECT min(op_id) FROM steps WHERE status={leased}";
+    int64_t op_id = 0;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = dr_q_int(&q->w, &op_id, 0, err, sql, "")) == DR_OK && op_id != 0) {
+        rc = dr_q_lose_leases(q, op_id, err);
+    }
+    return rc;
+}
+
 static DR_UNUSED void open_queue(struct rig *r)
 {
-    OK(r, dr_queue_open(r->dir, false, &r->q, &r->err));
-    OK(r, dr_queue_own(r->q, &r->err));
+    OK(r, open_at(r->dir, false, &r->q, &r->err));
+    OK(r, is_on_postgres() ? dr_q_commit(r->q, run_lose_leases, NULL, &r->err)
+                           : dr_queue_own(r->q, &r->err));
 }
 
 static DR_UNUSED void reopen_queue(struct rig *r)
@@ -213,12 +252,41 @@ static DR_UNUSED void expect_idle(struct rig *r, bool expected)
     assert_int_equal(is_idle, expected);
 }
 
+struct raw_statement {
+    const char *sql;
+    int64_t *out; /* NULL: a script */
+};
+
+static enum dr_code run_raw(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct raw_statement *raw = job->arg;
+    return raw->out == NULL ? dr_q_script(&q->w, raw->sql, err)
+                            : dr_q_int(&q->w, raw->out, -1, err, raw->sql, "");
+}
+
+static void run_on_postgres(struct rig *r, struct raw_statement raw)
+{
+    struct dr_queue *q = r->q;
+    /* A statement is found again by its address, so a text in a buffer needs a new connection. */
+    if (raw.out != NULL || q == NULL) {
+        OK(r, open_at(r->dir, true, &q, &r->err));
+    }
+    OK(r, dr_q_commit(q, run_raw, &raw, &r->err));
+    if (q != r->q) {
+        dr_queue_close(q);
+    }
+}
+
 /* A number out of the file, past the queue's own reading. */
 static DR_UNUSED int64_t raw_int(struct rig *r, const char *sql)
 {
     struct dr_sql s = {0};
     char path[96];
     int64_t n = 0;
+    if (is_on_postgres()) {
+        run_on_postgres(r, (struct raw_statement){sql, &n});
+        return n;
+    }
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
     OK(r, dr_sql_open(&s, path, DR_SQL_READONLY, 5000, &r->err));
     OK(r, dr_sql_int(&s, sql, -1, &n, &r->err));
@@ -230,6 +298,10 @@ static DR_UNUSED void raw_exec(struct rig *r, const char *sql)
 {
     struct dr_sql s = {0};
     char path[96];
+    if (is_on_postgres()) {
+        run_on_postgres(r, (struct raw_statement){sql, NULL});
+        return;
+    }
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
     OK(r, dr_sql_open(&s, path, DR_SQL_CREATE, 5000, &r->err));
     OK(r, dr_sql_exec(&s, sql, &r->err));
@@ -239,20 +311,21 @@ static DR_UNUSED void raw_exec(struct rig *r, const char *sql)
 /* The counts of the operation are those of its steps; so are the open stages. */
 static DR_UNUSED void expect_counts_agree(struct rig *r)
 {
+#define X(name, text)                                                                              \
+    " OR steps_" text "<>(SELECT count(*) FROM steps WHERE op_id=o.id AND status={" text "})"
     static const char counts[] =
-        "SELECT count(*) FROM operations o WHERE (c0,c1,c2,c3,c4,c5,c6,c7,c8,c9) <> (SELECT"
-        " count(*) FILTER (WHERE status=0), count(*) FILTER (WHERE status=1), count(*) FILTER"
-        " (WHERE status=2), count(*) FILTER (WHERE status=3), count(*) FILTER (WHERE status=4),"
-        " count(*) FILTER (WHERE status=5), count(*) FILTER (WHERE status=6), count(*) FILTER"
-        " (WHERE status=7), count(*) FILTER (WHERE status=8), count(*) FILTER (WHERE status=9)"
-        " FROM steps WHERE op_id=o.id)";
+        "SELECT count(*) FROM operations o WHERE 1=0" DR_STEP_STATUS_MAP(X);
+#undef X
     static const char stages[] =
         "SELECT count(*) FROM stages g WHERE (open, undo_open) <> (SELECT count(*) FILTER (WHERE"
         " status IN (0,4) OR (status IN (1,2,3) AND is_undo=0)), count(*) FILTER (WHERE status IN"
         " (7,9) OR (status IN (1,2,3) AND is_undo=1)) FROM steps s WHERE s.op_id=g.op_id AND"
         " s.stage=g.stage)";
-    assert_int_equal(raw_int(r, counts), 0);
-    assert_int_equal(raw_int(r, stages), 0);
+    int64_t wrong = -1;
+    OK(r, dr_q_int(&r->q->r, &wrong, -1, &r->err, counts, ""));
+    assert_int_equal(wrong, 0);
+    OK(r, dr_q_int(&r->q->r, &wrong, -1, &r->err, stages, ""));
+    assert_int_equal(wrong, 0);
 }
 
 /* --- acting ----------------------------------------------------------------------------------- */

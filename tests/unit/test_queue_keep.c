@@ -257,7 +257,7 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
     int64_t id = put(r);
     report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
-    OK(r, dr_queue_open(r->dir, true, &other, &r->err));
+    OK(r, open_at(r->dir, true, &other, &r->err));
     OK(r, dr_queue_wish(other, id, DR_WISH_PAUSE, "bob", "", &r->err));
     assert_string_equal(op_of(r, id).waiting, "");
     OK(r, dr_queue_wish(other, id, DR_WISH_RUN, "bob", "", &r->err));
@@ -284,7 +284,7 @@ static void the_version_changes_whoever_writes(void **state)
     struct dr_queue *other = NULL;
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
-    OK(r, dr_queue_open(r->dir, true, &other, &r->err));
+    OK(r, open_at(r->dir, true, &other, &r->err));
     uint64_t mine = version(r, r->q);
     uint64_t theirs = version(r, other);
     assert_int_equal(version(r, r->q), mine);

@@ -542,7 +542,7 @@ static void eight_threads_do_every_step_exactly_once(void **state)
     OK(c->r, dr_queue_put(c->r->q, &c->r->put, next_of_crowd, &at, &id, &c->r->err));
     assert_int_equal(id, 1);
     c->first = step_of(c->r, id, 1).id;
-    OK(c->r, dr_queue_open(c->r->dir, true, &other, &c->r->err));
+    OK(c->r, open_at(c->r->dir, true, &other, &c->r->err));
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_create(&c->thread[i], NULL, work, c), 0);
     }
@@ -590,7 +590,7 @@ static void handles_put_side_by_side_without_mixing_steps(void **state)
     pthread_t thread[4];
     for (int i = 0; i < 4; i++) {
         r[i] = make_empty_rig();
-        OK(r[i], dr_queue_open(r[0]->dir, false, &r[i]->q, &r[i]->err));
+        OK(r[i], open_at(r[0]->dir, false, &r[i]->q, &r[i]->err));
         add_many(r[i], i + 1, "s1", 1);
     }
     for (int i = 0; i < 4; i++) {

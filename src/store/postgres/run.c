@@ -488,9 +488,9 @@ static enum dr_code send_call(struct pg_conn *c, const struct dr_sqldb_call *cal
     return rc;
 }
 
-enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err)
+static enum dr_code send_calls(struct pg_conn *c, struct dr_sqldb_call *call, size_t count,
+                               struct dr_err *err)
 {
-    struct pg_conn *c = impl;
     enum dr_code rc = c->is_lost || PQenterPipelineMode(c->pq) == 0 ? pg_fail_conn(c, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = send_call(c, &call[i], err);
@@ -514,4 +514,15 @@ enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count, struc
         return rc;
     }
     return ended == DR_OK && c->is_lost ? pg_fail_conn(c, err) : ended;
+}
+
+enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err)
+{
+    struct pg_conn *c = impl;
+    const int64_t usual_ms = c->read_ms;
+    const int64_t asked_ms = (int64_t)call[0].silence_s * 1000;
+    c->read_ms = asked_ms > usual_ms ? asked_ms : usual_ms;
+    enum dr_code rc = send_calls(c, call, count, err);
+    c->read_ms = usual_ms;
+    return rc;
 }

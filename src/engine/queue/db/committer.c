@@ -3,83 +3,106 @@
  * that one fsync covers many leases, saves and completions.
  *
  * A savepoint rolls back a job that fails, and only that job. When the transaction cannot begin or
- * commit, every job in it failed. The grouping needs no timer: while one commit waits for the disk,
- * the next group gathers. */
+ * commit, every job in it failed; if the connection was lost and nothing stored, the jobs run
+ * again. The grouping needs no timer: while one commit waits for the disk, the next group gathers.
+ */
 #include <assert.h>
 #include <string.h>
 
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
 
+enum { TRIES_MAX = 3 }; /* of a group whose connection is lost */
+
+/* These wait for their answer, so that a failure of the job's last statements is the job's own. */
+static enum dr_code run_now(struct dr_queue *q, const char *sql, struct dr_err *err)
+{
+    return dr_q_change(&q->w, &(uint64_t){0}, err, sql, "");
+}
+
 static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_alone)
 {
-    static const char save[] = "SAVEPOINT job";
     static const char release[] = "RELEASE job";
     static const char back[] = "ROLLBACK TO job";
+    const struct queue_dialect *dialect = q->w.dialect;
     if (is_alone) {
         return job->run(q, job, &job->err);
     }
-    enum dr_code rc = dr_q_run(&q->w, &job->err, save, "");
+    enum dr_code rc = dr_q_run(&q->w, &job->err, "SAVEPOINT job", "");
     if (rc != DR_OK) {
         return rc;
     }
     rc = job->run(q, job, &job->err);
-    struct dr_err ignored;
-    if (rc != DR_OK && q->w.dialect->is_in_transaction(q)) {
-        enum dr_code undone = dr_q_run(&q->w, &ignored, back, "");
-        (void)undone; /* failing means SQLite has rolled everything back: the commit will say so */
+    if (rc == DR_OK) {
+        rc = run_now(q, release, &job->err);
     }
-    if (q->w.dialect->is_in_transaction(q)) {
-        enum dr_code released = dr_q_run(&q->w, &ignored, release, "");
-        (void)released;
+    if (rc == DR_OK || !dialect->is_in_transaction(q)) {
+        return rc;
+    }
+    /* The first try may only report a statement of the job that was still on its way. */
+    struct dr_err err = {0};
+    enum dr_code undone = run_now(q, back, &err);
+    if (undone != DR_OK && dialect->is_in_transaction(q)) {
+        undone = run_now(q, back, &err);
+    }
+    if (undone != DR_OK || dr_q_run(&q->w, &err, release, "") != DR_OK) {
+        dialect->rollback(q);
+        job->err = err;
+        return err.code;
     }
     return rc;
 }
 
-static void fail_all(struct queue_job *group, const struct dr_err *err)
+/* Runs and commits the jobs in the transaction that has begun. Returns what failed for all. */
+static enum dr_code run_group(struct dr_queue *q, struct queue_job *group, struct dr_err *err)
 {
+    const struct queue_dialect *dialect = q->w.dialect;
+    const bool is_alone = group->next == NULL;
+    bool is_quiet = true;
     for (struct queue_job *job = group; job != NULL; job = job->next) {
-        if (job->rc == DR_OK) {
-            job->rc = err->code;
-            job->err = *err;
+        job->rc = run_one(q, job, is_alone);
+        is_quiet = is_quiet && job->is_quiet;
+        if (!dialect->is_in_transaction(q)) { /* a full disk or a lost connection ends it */
+            *err = job->err;
+            return err->code != DR_OK ? err->code
+                                      : dr_fail(err, DR_IO, "the transaction has ended");
         }
     }
+    if (is_alone && group->rc != DR_OK) {
+        dialect->rollback(q);
+        return DR_OK;
+    }
+    enum dr_code rc = dr_fault_pass("queue.commit.before", err);
+    if (rc == DR_OK) {
+        rc = dialect->commit(q, is_quiet, err);
+    } else {
+        dialect->rollback(q);
+    }
+    dr_fault_mark("queue.commit.after");
+    return rc;
 }
 
 /* One transaction for the whole list. Every job gets its rc. */
 static void commit_group(struct dr_queue *q, struct queue_job *group)
 {
     struct dr_err err = {0};
-    bool is_quiet = true;
-    bool is_alone = group->next == NULL;
     enum dr_code rc = q->w.dialect->begin(q, &err);
-    if (rc != DR_OK) {
-        fail_all(group, &err);
-        return;
-    }
-    for (struct queue_job *job = group; job != NULL; job = job->next) {
-        job->rc = run_one(q, job, is_alone);
-        is_quiet = is_quiet && job->is_quiet;
-        if (!q->w.dialect->is_in_transaction(q)) {
-            /* Some errors (a full disk, an I/O error) end the transaction by themselves. */
-            err = job->err;
-            fail_all(group, &err);
-            return;
+    for (int tries = 1; rc == DR_OK; tries++) {
+        rc = run_group(q, group, &err);
+        if (rc != DR_UNREACHABLE || tries == TRIES_MAX || !dr_queue_is_shared(q)) {
+            break;
         }
+        for (struct queue_job *job = group; job != NULL; job = job->next) {
+            job->rc = DR_OK;
+            dr_err_clear(&job->err);
+        }
+        rc = q->w.dialect->begin(q, &err);
     }
-    if (is_alone && group->rc != DR_OK) {
-        q->w.dialect->rollback(q);
-        return;
-    }
-    rc = dr_fault_pass("queue.commit.before", &err);
-    if (rc == DR_OK) {
-        rc = q->w.dialect->commit(q, is_quiet, &err);
-    } else {
-        q->w.dialect->rollback(q);
-    }
-    dr_fault_mark("queue.commit.after");
-    if (rc != DR_OK) {
-        fail_all(group, &err);
+    for (struct queue_job *job = group; rc != DR_OK && job != NULL; job = job->next) {
+        if (job->rc == DR_OK) {
+            job->rc = rc;
+            job->err = err;
+        }
     }
 }
 

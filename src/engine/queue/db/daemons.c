@@ -150,6 +150,7 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
         if (q->member.conn == NULL) {
             return dr_fail_nomem(err);
         }
+        dr_q_conn_open(q, q->member.conn);
     }
     enum dr_code rc = dr_q_commit(q, run_join, &w, err);
     if (rc != DR_OK) {

@@ -321,10 +321,10 @@ enum dr_code dr_queue_save(struct dr_queue *q, struct dr_lease *l, uint32_t leas
 enum dr_code dr_queue_finish(struct dr_queue *q, struct dr_lease *l, const struct dr_finish *f,
                              bool is_durable, struct dr_err *err)
 {
-    const int64_t skew_ms = dr_queue_is_shared(q) ? dr_queue_now(q) - dr_wall_now() : 0;
+
     struct mark_work w = {.is_finish = true,
                           .outcome = f->outcome,
-                          .next_attempt_at = f->next_attempt_at + skew_ms,
+                          .next_attempt_at = f->next_attempt_at + q->clock_skew_ms,
                           .duration_ms = f->duration_ms,
                           .is_braked = f->is_braked,
                           .error = f->error,

@@ -78,6 +78,10 @@ enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *o
     const struct dr_repository repository = dr_repository_folder(q->dir);
     struct dr_archive_objects folders = {0};
     enum dr_code rc = dr_q_last_id(q, "operations", op_id_out, err);
+    if (dr_queue_is_shared(q)) { /* its archives and certificates are not in this folder */
+        ++*op_id_out;
+        return rc;
+    }
     if (rc == DR_OK && has_archive) {
         rc = dr_archive_list_folders(&repository, &folders, err);
     } else if (rc == DR_OK && dr_archive_list_folders(&repository, &folders, NULL) == DR_NOMEM) {

@@ -13,6 +13,8 @@
 #include "engine/queue/queue.h"
 
 enum {
+    QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
+    QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
     QUEUE_POSTED_MAX = 8192,
     QUEUE_LOST_MAX = 256,
     QUEUE_WAITS_MAX = 64,
@@ -48,12 +50,13 @@ struct queue_lost { /* a posted write that failed, told at the lease's next call
 struct dr_queue {
     char installation[DR_UID_BYTES];
     char *dir;
-    char *state_url;                 /* NULL: not shared. May hold a password */
-    _Atomic int64_t clock_offset_ms; /* shared: the database's clock less dr_mono_now() */
+    char *state_url;               /* NULL: not shared. May hold a password */
+    char *schema;                  /* shared: quoted */
+    _Atomic int64_t clock_skew_ms; /* shared: the database's clock less this machine's */
     /* Shared: set when a transaction begins. It rises above every earlier token and fencing number
      * when the database may have lost commits; 0 until then. */
     int64_t token_floor;
-    char *db_path;
+    char *db_path; /* shared: host and database, for messages */
     char *lock_path;
     /* It works on the operations of this owner: 0 in a data folder; shared: -1 until it has joined.
      */
@@ -139,6 +142,11 @@ DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *b
                                 struct dr_err *err);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
+DR_MUST enum dr_code dr_q_refuse_newer(const struct dr_queue *q, int64_t version,
+                                       struct dr_err *err);
+/* One more connection to shared state, for one thread. Each statement on it commits by itself,
+ * without the committer's lock. It connects at first use; close it with dr_q_conn_close. */
+void dr_q_conn_open(struct dr_queue *q, struct queue_conn *out);
 /* An operation row of `c`; DR_NOT_FOUND. */
 DR_MUST enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out,
                                   struct dr_err *err);

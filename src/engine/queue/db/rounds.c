@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+
 #include <string.h>
 
 #include "base/str.h"
@@ -187,17 +188,43 @@ static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_r
     return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
 }
 
+static void take_job(struct queue_statement *st, void *arg)
+{
+    const char *text = dr_q_text(st, 0);
+    if (dr_json_parse("job", text, strlen(text), arg, NULL) != DR_OK) {
+        *(json_t **)arg = NULL;
+    }
+}
+
+/* Replaces a key of the stored job, if it has that key. */
+static enum dr_code replace_in_job(struct dr_queue *q, int64_t op_id, const char *key,
+                                   const char *url, struct dr_err *err)
+{
+    json_t *job = NULL;
+    char *text = NULL;
+    enum dr_code rc = dr_q_each(&q->w, take_job, &job, err,
+                                "SELECT request_json FROM texts WHERE op_id=?", "i", op_id);
+    if (rc == DR_OK && json_object_get(job, key) != NULL) {
+        text =
+            json_object_set_new(job, key, json_string_nocheck(url)) == 0 ? dr_json_text(job) : NULL;
+        rc = text == NULL ? dr_fail_nomem(err)
+                          : dr_q_run(&q->w, err, "UPDATE texts SET request_json=? WHERE op_id=?",
+                                     "si", text, op_id);
+    }
+    dr_free(text);
+    json_decref(job);
+    return rc;
+}
+
 static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
                             struct dr_err *err)
 {
     static const char *const set[] = {
         "UPDATE operations SET has_new_url=1, has_password=1, store_url=?2 WHERE id=?1",
-        "UPDATE cleanups SET store_url=?2 WHERE op_id=?1",
-        "UPDATE texts SET request_json=json_replace(request_json, '$.store', ?2) WHERE op_id=?1 AND"
-        " json_valid(request_json)"};
+        "UPDATE cleanups SET store_url=?2 WHERE op_id=?1"};
     char shown[DR_REASON_BYTES / 2];
     char what[DR_REASON_BYTES];
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = replace_in_job(q, op_id, "store", w->store_url, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof set / sizeof set[0]; i++) {
         rc = dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url);
     }
@@ -212,11 +239,9 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
 static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
                              struct dr_err *err)
 {
-    static const char set[] =
-        "UPDATE texts SET request_json=json_replace(request_json, '$.dest', ?2) WHERE op_id=?1";
     char shown[DR_REASON_BYTES / 2];
     char what[DR_REASON_BYTES];
-    enum dr_code rc = dr_q_run(&q->w, err, set, "is", op_id, w->dest_url);
+    enum dr_code rc = replace_in_job(q, op_id, "dest", w->dest_url, err);
     (void)snprintf(what, sizeof what, "destination: %s",
                    dr_url_redact(w->dest_url, shown, sizeof shown));
     return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;

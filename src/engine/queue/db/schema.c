@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens and closes a queue, and lists the versions of its schema. */
+#include <inttypes.h>
 #include <text/engine/queue/db/sql/schema_1.sql.h>
 #include <text/engine/queue/db/sql/schema_2.sql.h>
 #include <text/engine/queue/db/sql/schema_3.sql.h>
@@ -12,7 +13,9 @@
 #include <unistd.h>
 
 #include "base/str.h"
+#include "base/text.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/shared.h"
 
 const char *dr_q_migration(int64_t version)
 {
@@ -22,19 +25,34 @@ const char *dr_q_migration(int64_t version)
     return migrations[version];
 }
 
+enum dr_code dr_q_refuse_newer(const struct dr_queue *q, int64_t version, struct dr_err *err)
+{
+    return dr_fail(err, DR_UNSUPPORTED,
+                   "%s: made by a newer drover (queue version %" PRId64
+                   ", this one supports up to %d); use that one, nothing was touched",
+                   q->db_path, version, DR_QUEUE_SCHEMA);
+}
+
+void dr_q_conn_open(struct dr_queue *q, struct queue_conn *out)
+{
+    *out = (struct queue_conn){.dialect = &dr_q_postgres, .queue = q, .schema = q->schema};
+}
+
 static void take_installation(struct queue_statement *st, void *arg)
 {
     struct dr_queue *q = arg;
     dr_copy_text(q->installation, sizeof q->installation, dr_q_text(st, 0));
 }
 
-static enum dr_code open_all(struct dr_queue *q, const char *data_dir, bool must_exist,
-                             struct dr_err *err)
+static enum dr_code open_all(struct dr_queue *q, const char *url, const char *data_dir,
+                             bool must_exist, struct dr_err *err)
 {
+    q->state_url = url == NULL ? NULL : dr_strdup(url);
     q->dir = dr_strdup(data_dir);
     q->db_path = dr_asprintf("%s/queue.db", data_dir);
     q->lock_path = dr_asprintf("%s/owner.lock", data_dir);
-    if (q->dir == NULL || q->db_path == NULL || q->lock_path == NULL) {
+    if ((url != NULL && q->state_url == NULL) || q->dir == NULL || q->db_path == NULL ||
+        q->lock_path == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = q->w.dialect->open(q, must_exist, err);
@@ -44,10 +62,10 @@ static enum dr_code open_all(struct dr_queue *q, const char *data_dir, bool must
     return rc == DR_OK ? dr_q_start(q, err) : rc;
 }
 
-enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queue **out,
-                           struct dr_err *err)
+static enum dr_code open_queue(const char *url, const char *data_dir, bool must_exist,
+                               struct dr_queue **out, struct dr_err *err)
 {
-    const struct queue_dialect *dialect = &dr_q_sqlite;
+    const struct queue_dialect *dialect = url == NULL ? &dr_q_sqlite : &dr_q_postgres;
     pthread_mutexattr_t recursive;
     *out = NULL;
     struct dr_queue *q = dr_calloc(1, sizeof *q);
@@ -55,6 +73,7 @@ enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queu
         return dr_fail_nomem(err);
     }
     q->owner_fd = -1;
+    q->owner = url == NULL ? 0 : -1;
     q->w = (struct queue_conn){.dialect = dialect, .queue = q};
     q->r = (struct queue_conn){.dialect = dialect, .queue = q, .mutex = &q->r_mutex};
     (void)pthread_mutex_init(&q->mutex, NULL);
@@ -64,13 +83,25 @@ enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queu
     (void)pthread_mutexattr_destroy(&recursive);
     (void)pthread_cond_init(&q->has_work, NULL);
     (void)pthread_cond_init(&q->has_result, NULL);
-    enum dr_code rc = open_all(q, data_dir, must_exist, err);
+    enum dr_code rc = open_all(q, url, data_dir, must_exist, err);
     if (rc != DR_OK) {
         dr_queue_close(q);
         return rc;
     }
     *out = q;
     return DR_OK;
+}
+
+enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queue **out,
+                           struct dr_err *err)
+{
+    return open_queue(NULL, data_dir, must_exist, out, err);
+}
+
+enum dr_code dr_queue_open_shared(const char *url, const char *data_dir, bool must_exist,
+                                  struct dr_queue **out, struct dr_err *err)
+{
+    return open_queue(url, data_dir, must_exist, out, err);
 }
 
 void dr_queue_close(struct dr_queue *q)
@@ -89,6 +120,8 @@ void dr_queue_close(struct dr_queue *q)
     (void)pthread_cond_destroy(&q->has_work);
     (void)pthread_mutex_destroy(&q->r_mutex);
     (void)pthread_mutex_destroy(&q->mutex);
+    dr_text_wipe(q->state_url);
+    dr_free(q->schema);
     dr_free(q->dir);
     dr_free(q->db_path);
     dr_free(q->lock_path);
@@ -105,6 +138,11 @@ const char *dr_queue_installation(const struct dr_queue *q)
     return q->installation;
 }
 
+const char *dr_queue_place(const struct dr_queue *q)
+{
+    return dr_queue_is_shared(q) ? q->db_path : q->dir;
+}
+
 bool dr_queue_is_shared(const struct dr_queue *q)
 {
     return q->state_url != NULL;
@@ -112,5 +150,5 @@ bool dr_queue_is_shared(const struct dr_queue *q)
 
 dr_wall_ms dr_queue_now(const struct dr_queue *q)
 {
-    return dr_queue_is_shared(q) ? dr_mono_now() + q->clock_offset_ms : dr_wall_now();
+    return dr_wall_now() + q->clock_skew_ms;
 }

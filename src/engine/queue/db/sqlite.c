@@ -10,11 +10,6 @@
 #include "base/file.h"
 #include "engine/queue/db/queue_private.h"
 
-enum {
-    QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
-    QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
-};
-
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
 
@@ -35,10 +30,7 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
         return rc;
     }
     if (application == QUEUE_APPLICATION_ID && *version_out > DR_QUEUE_SCHEMA) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: made by a newer drover (queue version %" PRId64
-                       ", this one supports up to %d); use that one, nothing was touched",
-                       q->db_path, *version_out, DR_QUEUE_SCHEMA);
+        return dr_q_refuse_newer(q, *version_out, err);
     }
     if (application != QUEUE_APPLICATION_ID && (application != 0 || tables > 0)) {
         return dr_fail(err, DR_CORRUPT,

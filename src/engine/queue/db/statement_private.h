@@ -101,7 +101,7 @@ struct queue_dialect {
     bool (*is_in_transaction)(const struct dr_queue *q);
 };
 
-extern const struct queue_dialect dr_q_sqlite;
+extern const struct queue_dialect dr_q_sqlite, dr_q_postgres;
 
 /* translate.c: appends the first statement of `sql` in the connection's dialect, and returns what
  * follows its semicolon. Pure. */
