@@ -50,6 +50,8 @@ echo "== users with their rows"
 python3 bench/bench_family.py build/bench "$dir/family" "${BENCH_USERS:-100000}"
 echo "== a table behind a front"
 python3 bench/bench_front.py build/bench
+echo "== distributing, resharding and gathering a table"
+python3 bench/bench_distribute.py build/bench "${BENCH_SHARD_ROWS:-1000000}"
 echo "== points on three peers"
 python3 bench/bench_points.py build/bench/drover
 echo "== copying a collection of Qdrant"

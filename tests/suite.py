@@ -45,6 +45,7 @@ THREADS = {
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/store/mongodb/reader.c": "test_mongodb_reader",
+    "src/store/shard_admin/swap.c": "",
     "src/store/sql/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
 }
@@ -70,6 +71,7 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "t
                   "test_sql_family", "test_sql_indexes", "test_sql_move", "test_sql_partitions",
                   "test_sql_rollback", "test_sql_servers",
                   "test_table_reshard",
+                  "test_table_distribute",
                   "test_table", "test_table_life", "test_table_manticore", "test_week", "test_export_readers",
                   "test_sql_guards", "test_sql_moment", "test_sql_night", "test_sql_proxy", "test_sql_selection",
                   "test_tokenserver"}

@@ -9,6 +9,7 @@
 
 #include "base/named.h"
 #include "base/text.h"
+#include "store/sqldb_enclose.h"
 #include "store/sqldb_fence.h"
 #include "store/sqldb_url.h"
 #include "store/sqltext.h"
@@ -22,6 +23,7 @@ struct dr_sqldb {
     void *impl; /* NULL: not connected */
     bool is_borrowed;
     bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
+    bool is_enclosed;    /* sqldb_enclose.h */
     bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
     char *url;
     char *database; /* copied once, so that info's pointers stay valid */
@@ -77,12 +79,36 @@ static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_er
     return db->driver->run(db->impl, sql, NULL, 0, &affected, NULL, NULL, err);
 }
 
+/* One or two statements for each end of a transaction. */
+struct transaction_words {
+    const char *begin[2], *commit[2], *undo[2];
+};
+
+static const struct transaction_words *words_of(const struct dr_sqldb *db)
+{
+    static const struct transaction_words plain = {{"START TRANSACTION"}, {"COMMIT"}, {"ROLLBACK"}};
+    static const struct transaction_words nested = {
+        {"SAVEPOINT drover_pin"},
+        {"RELEASE drover_pin", "DISCARD TEMP"},
+        {"ROLLBACK TO drover_pin", "RELEASE drover_pin"}};
+    /* START TRANSACTION would end LOCK TABLES. */
+    static const struct transaction_words locked = {
+        {"SET autocommit = 0"}, {"SET autocommit = 1"}, {"ROLLBACK", "SET autocommit = 1"}};
+    if (db->is_enclosed && db->info.dialect == DR_SQL_MARIADB) {
+        return &locked;
+    }
+    return db->is_pinned || db->is_enclosed ? &nested : &plain;
+}
+
+static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
+{
+    enum dr_code rc = run_plain(db, sql[0], err);
+    return rc == DR_OK && sql[1] != NULL ? run_plain(db, sql[1], err) : rc;
+}
+
 static void undo_transaction(struct dr_sqldb *db)
 {
-    bool is_undone = db->is_pinned ? run_plain(db, "ROLLBACK TO drover_pin", NULL) == DR_OK &&
-                                         run_plain(db, "RELEASE drover_pin", NULL) == DR_OK
-                                   : run_plain(db, "ROLLBACK", NULL) == DR_OK;
-    if (!is_undone) {
+    if (run_words(db, words_of(db)->undo, NULL) != DR_OK) {
         disconnect(db); /* the server rolls back what a closed connection leaves */
     }
 }
@@ -301,7 +327,8 @@ static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
                       "the connection was lost inside a transaction; the server rolls it back");
         return lose_transaction(db, DR_UNREACHABLE);
     }
-    return connect_now(db, err);
+    return db->is_enclosed ? dr_fail(err, DR_UNREACHABLE, "the connection was lost, and its locks")
+                           : connect_now(db, err);
 }
 
 /* DELETE ... RETURNING goes through query but changes rows: losing it is not harmless. Anything
@@ -500,7 +527,7 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     }
     rc = limit_idling(db, err);
     if (rc == DR_OK) {
-        rc = run_plain(db, db->is_pinned ? "SAVEPOINT drover_pin" : "START TRANSACTION", err);
+        rc = run_words(db, words_of(db)->begin, err);
     }
     if (rc == DR_OK) {
         db->tx = TX_OPEN;
@@ -531,7 +558,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     }
     enum dr_code rc = DR_UNREACHABLE;
     if (db->impl != NULL) {
-        rc = run_plain(db, "COMMIT", err);
+        rc = run_words(db, words_of(db)->commit, err);
     }
     if (rc == DR_OK) {
         allow_idling(db);
@@ -581,6 +608,21 @@ void dr_sqldb_unpin(struct dr_sqldb *db)
             undo_transaction(db);
         }
     }
+}
+
+enum dr_code dr_sqldb_enclose(struct dr_sqldb *db, bool is_on, struct dr_err *err)
+{
+    bool is_postgres = db->info.dialect == DR_SQL_POSTGRES;
+    if (is_on) {
+        enum dr_code rc = is_postgres ? dr_sqldb_begin(db, err) : ensure_ready(db, err);
+        db->is_enclosed = rc == DR_OK;
+        db->tx = TX_NONE;
+        return rc;
+    }
+    dr_sqldb_rollback(db);
+    db->tx = db->is_enclosed && is_postgres ? TX_OPEN : TX_NONE;
+    db->is_enclosed = false;
+    return DR_OK;
 }
 
 /* Updates a connection's state after a failed pipe. */

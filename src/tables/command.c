@@ -59,6 +59,7 @@ static const struct {
     [DR_TC_SPREAD_VERIFY] = {"spread-verify", HAS_SHARD | HAS_LAYOUTS},
     [DR_TC_SWITCH] = {"switch", HAS_SHARD | HAS_LAYOUTS | HAS_LOCK},
     [DR_TC_SWITCH_BACK] = {"switch-back", HAS_SHARD | HAS_LAYOUTS | HAS_LOCK},
+    [DR_TC_PLAIN] = {"plain", HAS_SHARD | HAS_ENTRY | HAS_LOCK},
 };
 
 const char *dr_table_verb_name(enum dr_table_verb verb)

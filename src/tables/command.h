@@ -42,6 +42,7 @@ enum dr_table_verb {
     DR_TC_SPREAD_VERIFY,
     DR_TC_SWITCH,
     DR_TC_SWITCH_BACK,
+    DR_TC_PLAIN,
     DR_TC_COUNT
 };
 

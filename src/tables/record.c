@@ -134,3 +134,9 @@ const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
     }
     return dr_arena_printf(a, "%.*s", (int)bytes, from);
 }
+
+const char *dr_table_without_schema(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+    return dot == NULL ? name : dot + 1;
+}

@@ -17,6 +17,8 @@ const char *dr_record_node_url(const json_t *table, const char *node); /* NULL: 
 const json_t *dr_record_shard(const json_t *table, const char *shard);
 bool dr_record_is_holder(const json_t *table, const char *shard, const char *node);
 
+const char *dr_table_without_schema(const char *name); /* of "SCHEMA.TABLE" or "TABLE" */
+
 bool dr_record_flag(const json_t *object, const char *key);
 bool dr_record_is_down(const json_t *table, const char *node);
 

@@ -171,7 +171,8 @@ static void the_list_of_kinds_is_true(void **state)
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
                         "sql.purge-family mongodb.drop mongodb.purge qdrant.purge qdrant.reshard "
                         "qdrant.promote archive.restore "
-                        "table.create table.rebalance table.reshard table.drop table.exec "
+                        "table.create table.rebalance table.reshard table.distribute "
+                        "table.undistribute table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");
     struct dr_err err = {0};
     struct dr_request *r = NULL;

@@ -87,6 +87,18 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
+/* Spider would send the value of a generated column, which the shard refuses. So the front has an
+ * ordinary column, which it only reads. */
+static const char *without_expression(struct adm_script *x, const char *line)
+{
+    const char *from = begins(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
+    if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
+        return line;
+    }
+    return adm_format(x, "%.*s%s", (int)(from - line), line,
+                      strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
+}
+
 /* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
  * unique key without the shard key becomes a plain one. */
 static const char *front_columns(struct adm_script *x, const char *from, const char *upto,
@@ -106,7 +118,7 @@ static const char *front_columns(struct adm_script *x, const char *from, const c
             line += strlen(unique);
         }
         if (!begins(line, "  FULLTEXT") && !begins(line, "  SPATIAL")) {
-            dr_str_addf(&out, "%s\n%s", comma, line);
+            dr_str_addf(&out, "%s\n%s", comma, without_expression(x, line));
             comma = ",";
         }
     }

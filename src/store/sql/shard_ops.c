@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/shard_plain.h"
 #include "store/sql/shard_private.h"
 
 #include <xxhash.h>
@@ -117,6 +118,9 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     }
     if (rc != DR_OK) {
         return rc;
+    }
+    if (dr_plain_is_named(id) && r->definition == NULL && (t.owner == NULL || t.is_ours)) {
+        return sh_record_put(s, id, SH_SHARD, made_of, err);
     }
     if (t.exists && t.is_ours) {
         /* MariaDB may have been interrupted before the grants, which can be repeated. */
@@ -253,9 +257,18 @@ static enum dr_code create_log(struct sa_store *s, const struct dr_shard_id *id,
     return rc;
 }
 
+/* The plain table has one log under both of its names. */
+static struct dr_shard_id log_id_of(const struct dr_shard_id *id)
+{
+    struct dr_shard_id log_id = *id;
+    log_id.name = dr_plain_is_named(id) ? id->table : id->name;
+    return log_id;
+}
+
 static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id, struct dr_arena *a,
                                struct dr_err *err)
 {
+    const struct dr_shard_id log_id = log_id_of(id);
     struct sh_thing shard;
     struct sh_thing log;
     struct sh_table t;
@@ -263,7 +276,7 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
     bool is_some = false;
     enum dr_code rc = sh_need(s, id, SH_SHARD, s->is_pg, a, &shard, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
     }
     if (rc == DR_OK) {
         rc = sh_table_load(s, id->name, a, &t, err);
@@ -277,12 +290,12 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
     if (!log.is_ours && (log.exists || log.owner != NULL)) {
         return dr_fail(err, DR_EXISTS, "%s is there already and not ours", log.quoted);
     }
-    rc = sh_record_put(s, id, SH_LOGGED, "", err);
+    rc = sh_record_put(s, &log_id, SH_LOGGED, "", err);
     if (rc == DR_OK && !log.exists) {
-        rc = create_log(s, id, &log, &t, err);
+        rc = create_log(s, &log_id, &log, &t, err);
     }
     if (rc == DR_OK && !is_all) {
-        rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, true, &t, sh_lock_ms(id), err);
+        rc = sh_trigger_set(s, &log_id, id->name, SH_CAPTURE, true, &t, sh_lock_ms(id), err);
     }
     return rc;
 }
@@ -293,20 +306,22 @@ static enum dr_code drop_log(struct sa_store *s, const struct dr_shard_id *id,
     enum dr_code rc =
         s->is_pg ? DR_OK
                  : sh_exec(s->db, NULL, err, "DROP TABLE IF EXISTS \"" SH_ROUTER "%s\"", id->name);
-    return rc == DR_OK ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted) : rc;
+    return rc == DR_OK && log->exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted)
+                                      : rc;
 }
 
 /* Triggers first: a writer whose trigger finds no log would fail. */
 static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id,
                                 struct dr_arena *a, struct dr_err *err)
 {
+    const struct dr_shard_id log_id = log_id_of(id);
     struct sh_thing shard;
     struct sh_thing log = {0};
     bool is_all = false;
     bool is_some = false;
     enum dr_code rc = sh_look(s, id, SH_SHARD, false, a, &shard, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
     }
     if (rc != DR_OK || log.owner == NULL) {
         return rc;
@@ -320,13 +335,13 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
     if (rc == DR_OK && shard.exists && shard.is_ours) {
         rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
         if (rc == DR_OK && is_some) {
-            rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, false, NULL, sh_lock_ms(id), err);
+            rc = sh_trigger_set(s, &log_id, id->name, SH_CAPTURE, false, NULL, sh_lock_ms(id), err);
         }
     }
     if (rc == DR_OK && log.exists) {
-        rc = drop_log(s, id, &log, err);
+        rc = drop_log(s, &log_id, &log, err);
     }
-    return rc == DR_OK ? sh_record_drop(s, id, SH_LOGGED, err) : rc;
+    return rc == DR_OK ? sh_record_drop(s, &log_id, SH_LOGGED, err) : rc;
 }
 
 enum dr_code sh_capture(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err)
@@ -473,8 +488,12 @@ static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id
         return dr_fail(err, DR_REFUSED, "%s is not on record as ours; it is left alone",
                        log.quoted);
     }
+    if (strcmp(id->name, id->table) == 0) { /* the application's table is only forgotten */
+        return log.exists ? dr_fail(err, DR_CONFLICT, "changes of %s are still logged", t.quoted)
+                          : sh_record_drop(s, id, role, err);
+    }
     rc = t.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
-    if (rc == DR_OK && log.exists) {
+    if (rc == DR_OK && (t.exists || log.exists) && !is_held) {
         rc = drop_log(s, id, &log, err);
     }
     if (rc == DR_OK && s->is_pg) {
@@ -542,6 +561,7 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
                       struct dr_err *err)
 {
     struct sa_store *s = impl;
+    const struct dr_shard_id log_id = log_id_of(id);
     struct sh_thing shard;
     struct sh_thing held;
     struct sh_thing log;
@@ -557,7 +577,7 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
         rc = sh_look(s, id, SH_IS_HELD, false, a, &held, err);
     }
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
     }
     if (rc != DR_OK) {
         goto out;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "store/shard_plain.h"
 #include "store/sql/shard_private.h"
 
 static const char *const role_name[] = {"shard", "log", "held"};
@@ -122,6 +123,7 @@ enum dr_code sh_look(struct sa_store *s, const struct dr_shard_id *id, enum sh_r
     if (rc == DR_OK) {
         rc = look_at_table(s, a, id->owner, out, err);
     }
+    out->is_stamped |= role == SH_SHARD && dr_plain_is_named(id); /* its comment is the user's */
     out->is_ours = out->owner != NULL && strcmp(out->owner, id->owner) == 0 &&
                    (!out->exists || out->is_stamped);
     return rc;

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/shard_plain.h"
 #include "store/sql/shard_parcel_private.h"
+#include "store/store_private.h"
 
 /* HASH_PARTITION_SEED and hash_combine64() of PostgreSQL. Partitions on disk depend on both. */
 #define PARTITION_HASH "pg_catalog.hash_record_extended(ROW(%s), 8816678312871386365)"
@@ -94,16 +96,28 @@ static uint32_t shard_of(const struct dr_shard_layout *layout, const struct shar
 
 /* ---- MariaDB's hash ---- */
 
+/* Beside the source, unless that is the plain table, whose connection may hold LOCK TABLES. */
+static struct sh_move router_place(const struct dr_shard_spread *x, const struct sh_move *m)
+{
+    struct sh_move place = *m;
+    if (dr_plain_is_named(m->id)) {
+        place.source = x->to->shard[0].place->store->impl;
+        place.id = &x->to->shard[0].place->id;
+    }
+    return place;
+}
+
 enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct sh_move *m,
                                  struct dr_err *err)
 {
     if (!needs_router(x, m)) {
         return DR_OK;
     }
-    return sh_exec(m->source->db, NULL, err,
+    const struct sh_move router = router_place(x, m);
+    return sh_exec(router.source->db, NULL, err,
                    "CREATE TABLE IF NOT EXISTS \"" SH_ROUTER "%s\" (n INT NOT NULL, k %s) "
                    "ENGINE=MEMORY COMMENT='" SH_STAMP "%s' PARTITION BY KEY (k) PARTITIONS %u",
-                   m->id->name, m->table.key[0]->definition, m->id->owner, x->to->shard_count);
+                   router.id->name, m->table.key[0]->definition, m->id->owner, x->to->shard_count);
 }
 
 static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t count,
@@ -194,7 +208,8 @@ static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sh
     struct dr_str key = {0};
     enum dr_code rc = DR_OK;
     if (needs_router(x, m)) {
-        return ask_router(x, m, p, err);
+        const struct sh_move router = router_place(x, m);
+        return ask_router(x, &router, p, err);
     }
     for (size_t i = 0; rc == DR_OK && i < p->count; i++) {
         p->line[i].shard = needs_key(x) ? shard_of(x->to, &p->line[i], &key) : x->shard;

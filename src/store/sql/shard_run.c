@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/sql/shard_private.h"
+#include "store/sqldb_enclose.h"
 
 static char *print_statement(const char *fmt, va_list ap)
 {
@@ -209,6 +210,9 @@ enum dr_code sh_sql(void *impl, const char *statement, json_t *texts, struct dr_
     if (strcmp(statement, "ROLLBACK") == 0) {
         dr_sqldb_rollback(s->db);
         return DR_OK;
+    }
+    if (strcmp(statement, "ENCLOSE") == 0 || strcmp(statement, "DISCLOSE") == 0) {
+        return dr_sqldb_enclose(s->db, statement[0] == 'E', err);
     }
     dr_str_init(&sql);
     add_users_text(&sql, s, statement);

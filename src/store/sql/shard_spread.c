@@ -51,7 +51,8 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
     return DR_OK;
 }
 
-/* Also lets the transaction pass fences. */
+/* Also lets the transaction pass fences. The source has a lock of its own, because the database of
+ * a front may be a node too. */
 static enum dr_code lock_node(const struct batch *b, struct sa_store *node, struct dr_err *err)
 {
     int64_t is_locked = 0;
@@ -59,11 +60,12 @@ static enum dr_code lock_node(const struct batch *b, struct sa_store *node, stru
     if (rc == DR_OK && node->is_pg) {
         rc = sh_number(
             node->db, &is_locked, err,
-            "SELECT 1 FROM pg_advisory_xact_lock(%s), set_config('drover.pass', '%s', true)",
-            b->lock, b->m.id->owner);
+            "SELECT 1 FROM pg_advisory_xact_lock(%s + %d), set_config('drover.pass', '%s', true)",
+            b->lock, node == b->m.source, b->m.id->owner);
     } else if (rc == DR_OK) {
-        rc = sh_number(node->db, &is_locked, err, "SELECT GET_LOCK(%s, %d), @drover_pass := '%s'",
-                       b->lock, LOCK_WAIT_S, b->m.id->owner);
+        rc = sh_number(node->db, &is_locked, err,
+                       "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'", b->lock,
+                       node == b->m.source, LOCK_WAIT_S, b->m.id->owner);
     }
     return rc == DR_OK && is_locked != 1
                ? dr_fail(err, DR_BUSY, "another worker is copying the same rows")
@@ -76,8 +78,8 @@ static void unlock_nodes(const struct batch *b)
         struct sa_store *node = b->node[i];
         dr_sqldb_rollback(node->db);
         if (!node->is_pg && dr_sqldb_is_alive(node->db) &&
-            sh_exec(node->db, NULL, NULL, "DO RELEASE_LOCK(%s), @drover_pass := NULL", b->lock) !=
-                DR_OK) {
+            sh_exec(node->db, NULL, NULL, "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL",
+                    b->lock, node == b->m.source) != DR_OK) {
             continue; /* the connection is lost, and both with it */
         }
     }

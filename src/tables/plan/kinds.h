@@ -23,6 +23,8 @@ enum dr_table_what {
     DR_TABLE_NODE_UP,
     DR_TABLE_NODE_FAILOVER,
     DR_TABLE_RESHARD,
+    DR_TABLE_DISTRIBUTE,
+    DR_TABLE_UNDISTRIBUTE,
 };
 struct dr_table_job {
     enum dr_table_what what;
@@ -34,6 +36,8 @@ struct dr_table_job {
     uint32_t remove_count;
     const char **remove;  /* names */
     uint32_t front_count; /* to add; the survey has them */
+    uint32_t accept_count;
+    const char **accept; /* names of obstacles */
     const char *statement, *undo;
     bool has_front_order, is_fronts_first, skips_fronts;
     const char *named; /* the node that goes down, comes up or fails over */

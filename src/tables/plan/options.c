@@ -29,8 +29,8 @@ static const struct dr_option create_options[] = {
     {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards",
      .is_required = true},
     {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf", .is_required = true},
-    {"node", "[NAME=]URL", "sqlite:, mysql://, postgres:// or manticore://; repeat it", DR_OPT_TEXT,
-     .key = "nodes", .is_many = true, .is_required = true, .is_url = true},
+    {"node", "[NAME=]URL", "a database for shards; repeat it", DR_OPT_TEXT, .key = "nodes",
+     .is_many = true, .is_required = true, .is_url = true},
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"if-not-exists", NULL, "do nothing if the table exists", DR_OPT_FLAG, .key = "if_not_exists"},
@@ -55,13 +55,42 @@ static const struct dr_option rebalance_options[] = {
 };
 
 static const struct dr_option reshard_options[] = {
-    {"shards", "N", "the new number of shards, 1 to 3000", DR_OPT_U64, .key = "shards"},
-    {"rf", "N", "the new number of copies of each shard", DR_OPT_U64, .key = "rf"},
+    {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards"},
+    {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf"},
     {"hold", "AGE", "keep the old shards this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
-    {"fence-ms", "MS", "the longest that writes to the table may wait (default 2000)", DR_OPT_MS,
+    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
+    {0},
+};
+
+/* clang-format off */
+#define OPT_PLAIN_JOB \
+    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
+     DR_OPT_TEXT, .key = "accept", .is_many = true}, \
+    {"hold", "AGE", "keep what is replaced this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"}, \
+    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
+     .key = "fence_ms"}, \
+    OPT_TABLE_JOB("give_up_s"), \
+    DR_OPTIONS_SPEED
+/* clang-format on */
+
+static const struct dr_option distribute_options[] = {
+    {"url", "URL", "the table's database, which becomes its front", DR_OPT_TEXT, .key = "url",
+     .is_required = true, .is_url = true},
+    {"node", "[NAME=]URL", "a database for shards; repeat it", DR_OPT_TEXT, .key = "nodes",
+     .is_many = true, .is_required = true, .is_url = true},
+    {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards",
+     .is_required = true},
+    OPT_PLAIN_JOB,
+    {0},
+};
+
+static const struct dr_option undistribute_options[] = {
+    {"url", "URL", "the database that gets a table which has no front", DR_OPT_TEXT, .key = "url",
+     .is_url = true},
+    OPT_PLAIN_JOB,
     {0},
 };
 
@@ -138,7 +167,8 @@ const struct dr_form dr_table_create_form = {
     .command = "table create",
     .summary = "make a sharded table on several nodes",
     .help = "Creates a table NAME_sN for each shard on --rf nodes. A failure rolls everything "
-            "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind "
+            "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind: sqlite:, "
+            "mysql://, postgres:// or manticore:// "
             "(docs/sharded-tables.md).",
     .options = create_options,
     .name_key = "table",
@@ -167,6 +197,31 @@ const struct dr_form dr_table_reshard_form = {
             "paused, stopped and rolled back, and the nodes need space for both. Needs --shards, "
             "--rf or both.",
     .options = reshard_options,
+    .name_key = "table",
+    .is_detached = true,
+};
+
+const struct dr_form dr_table_distribute_form = {
+    .command = "table distribute",
+    .summary = "shard an existing table while it is in use",
+    .help = "For a table [SCHEMA.]NAME on PostgreSQL or MariaDB. Copies its rows to shards by the "
+            "first column of its primary key, and puts a front in its place, with the same name, "
+            "grants and numbering. It first lists what would stop working; settle that or --accept "
+            "it. Until --hold is over, a rollback brings the table back with the rows written "
+            "since (docs/distribute.md).",
+    .options = distribute_options,
+    .name_key = "table",
+    .is_detached = true,
+    .finish = convert_nodes,
+};
+
+const struct dr_form dr_table_undistribute_form = {
+    .command = "table undistribute",
+    .summary = "gather a sharded table into an ordinary one",
+    .help = "Copies all rows to one table on PostgreSQL or MariaDB, which then replaces the front. "
+            "A table without a front needs --url. The shards are dropped after --hold; until then "
+            "the operation can be rolled back (docs/distribute.md).",
+    .options = undistribute_options,
     .name_key = "table",
     .is_detached = true,
 };

@@ -414,6 +414,8 @@ enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
         [DR_TABLE_HOLD] = tp_plan_hold,
         [DR_TABLE_ADOPT] = tp_plan_adopt,
         [DR_TABLE_RESHARD] = table_plan_reshard,
+        [DR_TABLE_DISTRIBUTE] = table_plan_distribute,
+        [DR_TABLE_UNDISTRIBUTE] = table_plan_undistribute,
     };
     const struct dr_table_job *job = plan->request->details;
     if (job->named != NULL) {

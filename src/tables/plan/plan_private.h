@@ -76,6 +76,10 @@ enum { TABLE_TRANSFER_STAGES = 4 };
 void table_plan_transfer(struct tp_planner *p, uint32_t stage, json_t *from, json_t *to,
                          const uint64_t *rows);
 
+/* --- distribute.c --- */
+enum dr_code table_plan_distribute(struct tp_planner *p, struct dr_err *err);
+enum dr_code table_plan_undistribute(struct tp_planner *p, struct dr_err *err);
+
 /* --- reshard.c --- */
 enum dr_code table_plan_reshard(struct tp_planner *p, struct dr_err *err);
 

@@ -20,6 +20,7 @@ enum {
     EXTRA_BYTES_MAX = 4096,
     SHARDS_MAX = 3000,
     RF_MAX = 16,
+    ACCEPTED_MAX = 10000,
     SECONDS_MAX = 365 * 24 * 3600,
     TIMEOUT_S = 30,
     REBALANCE_HOLD_S = 3600,
@@ -263,7 +264,11 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
 {
     struct dr_table_job *t = r->details;
     t->what = what;
+    const bool is_plain = what == DR_TABLE_DISTRIBUTE || what == DR_TABLE_UNDISTRIBUTE;
     dr_request_read_name(jr, "table", r->arena, &t->table);
+    if (jr->rc == DR_OK && is_plain) {
+        t->table = dr_table_without_schema(t->table);
+    }
     if (jr->rc == DR_OK && !is_table_name(t->table)) {
         return dr_fail(err, DR_INPUT,
                        "%s.table: expected letters, digits and _ (not first a digit), at most %d "
@@ -279,7 +284,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     r->database = t->table;
     r->collections = (struct dr_names){1, &t->table};
     r->has_hold = what == DR_TABLE_REBALANCE || what == DR_TABLE_RESHARD || what == DR_TABLE_DROP ||
-                  what == DR_TABLE_EXEC;
+                  what == DR_TABLE_EXEC || is_plain;
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
     return jr->rc;
@@ -324,6 +329,58 @@ static enum dr_code parse_reshard(struct dr_jr *jr, struct dr_request *r, struct
                        jr->path);
     }
     return jr->rc;
+}
+
+static enum dr_code read_accepted(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    const json_t *array = NULL;
+    if (!dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array)) {
+        return jr->rc;
+    }
+    t->accept = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->accept);
+    for (; t->accept != NULL && t->accept_count < json_array_size(array); t->accept_count++) {
+        const char *name = json_string_value(json_array_get(array, t->accept_count));
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "%s.accept[%u]: expected a name from the plan's list",
+                           jr->path, t->accept_count);
+        }
+        t->accept[t->accept_count] = dr_arena_strdup(r->arena, name);
+        if (t->accept[t->accept_count] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return t->accept == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* The keys that distribute and undistribute share. */
+static enum dr_code parse_plain(struct dr_jr *jr, struct dr_request *r, enum dr_table_what what,
+                                struct dr_err *err)
+{
+    const char *url = NULL;
+    jr->rc = parse_table(jr, r, what, err);
+    read_switch_times(jr, r);
+    if (dr_jr_string(jr, "url", what == DR_TABLE_DISTRIBUTE, &url)) {
+        const char *engine = strlen(url) > NODE_URL_BYTES_MAX ? NULL : dr_table_engine_of(url);
+        if (engine == NULL || (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0)) {
+            return dr_fail(err, DR_INPUT, "%s.url: expected a mysql:// or postgres:// URL",
+                           jr->path);
+        }
+    }
+    return read_accepted(jr, r, err);
+}
+
+static enum dr_code parse_distribute(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    jr->rc = parse_plain(jr, r, DR_TABLE_DISTRIBUTE, err);
+    read_number(jr, "shards", SHARDS_MAX, &t->shards);
+    return read_nodes(jr, r, "nodes", true, err);
+}
+
+static enum dr_code parse_undistribute(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    return parse_plain(jr, r, DR_TABLE_UNDISTRIBUTE, err);
 }
 
 static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -476,17 +533,26 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
 /* Their command lines, in options.c. */
 extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form,
     dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
-    dr_table_up_form, dr_table_failover_form, dr_table_reshard_form;
+    dr_table_up_form, dr_table_failover_form, dr_table_reshard_form, dr_table_distribute_form,
+    dr_table_undistribute_form;
 
 /* A confirmation shows the plan's own lines instead. */
 static const struct dr_kind_key selecting[] = {
-    {.name = "table", .is_in_target = true},  {.name = "node", .is_in_target = true},
-    {.name = "url", .is_in_target = true},    {.name = "columns", .is_in_target = true},
-    {.name = "extra", .is_in_target = true},  {.name = "shards", .is_in_target = true},
-    {.name = "rf", .is_in_target = true},     {.name = "nodes", .is_in_target = true},
-    {.name = "add", .is_in_target = true},    {.name = "remove", .is_in_target = true},
-    {.name = "fronts", .is_in_target = true}, {.name = "do", .is_in_target = true},
-    {.name = "undo", .is_in_target = true},   {0},
+    {.name = "table", .is_in_target = true},
+    {.name = "node", .is_in_target = true},
+    {.name = "url", .is_in_target = true},
+    {.name = "columns", .is_in_target = true},
+    {.name = "extra", .is_in_target = true},
+    {.name = "shards", .is_in_target = true},
+    {.name = "rf", .is_in_target = true},
+    {.name = "nodes", .is_in_target = true},
+    {.name = "add", .is_in_target = true},
+    {.name = "remove", .is_in_target = true},
+    {.name = "fronts", .is_in_target = true},
+    {.name = "do", .is_in_target = true},
+    {.name = "undo", .is_in_target = true},
+    {.name = "accept", .is_in_target = true},
+    {0},
 };
 
 #define TABLE_KIND                                                                                 \
@@ -516,6 +582,22 @@ static const struct dr_kind reshard = {
     .summary = "Change the number of shards or copies while the table is in use",
     .form = &dr_table_reshard_form,
     .parse = parse_reshard,
+    TABLE_KIND,
+};
+
+static const struct dr_kind distribute = {
+    .name = "table.distribute",
+    .summary = "Shard an existing table while it is in use",
+    .form = &dr_table_distribute_form,
+    .parse = parse_distribute,
+    TABLE_KIND,
+};
+
+static const struct dr_kind undistribute = {
+    .name = "table.undistribute",
+    .summary = "Gather a sharded table into one ordinary table while it is in use",
+    .form = &dr_table_undistribute_form,
+    .parse = parse_undistribute,
     TABLE_KIND,
 };
 
@@ -576,4 +658,5 @@ static const struct dr_kind failover = {
 };
 
 const struct dr_kind *const dr_tables_kinds[] = {
-    &create, &rebalance, &reshard, &drop, &exec, &hold, &adopt, &down, &up, &failover, NULL};
+    &create, &rebalance, &reshard, &distribute, &undistribute, &drop, &exec,
+    &hold,   &adopt,     &down,    &up,         &failover,     NULL};

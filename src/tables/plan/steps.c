@@ -190,6 +190,10 @@ static const struct frame {
                        "end the change", begin_fields},
     [DR_TABLE_RESHARD] = {"table_begin", "table_cancel", "begin the reshard", "table_end",
                           "end the reshard", begin_fields},
+    [DR_TABLE_DISTRIBUTE] = {"table_reserve", "table_release", "reserve the name", "table_ready",
+                             "end the distribution", reserve_fields},
+    [DR_TABLE_UNDISTRIBUTE] = {"table_begin", "table_cancel", "begin to gather", "table_end",
+                               "end the gathering", begin_fields},
 };
 
 void tp_add_first(struct tp_planner *p)

@@ -53,6 +53,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
     case DR_TC_SPREAD_VERIFY:
     case DR_TC_SWITCH:
     case DR_TC_SWITCH_BACK:
+    case DR_TC_PLAIN:
     case DR_TC_COUNT:
         return DR_OK;
     }
@@ -133,6 +134,7 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
     case DR_TC_SPREAD_VERIFY:
     case DR_TC_SWITCH:
     case DR_TC_SWITCH_BACK:
+    case DR_TC_PLAIN:
         return DR_OK;
     case DR_TC_ENSURE:
     case DR_TC_DROP:

@@ -39,7 +39,8 @@ bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const c
     json_t *record = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
     bool takes_back_in = c->verb == DR_TC_CLEAN || c->verb == DR_TC_FRONT || c->verb == DR_TC_ADOPT;
-    bool looks_itself = c->verb == DR_TC_SWITCH || c->verb == DR_TC_SWITCH_BACK;
+    bool looks_itself =
+        c->verb == DR_TC_SWITCH || c->verb == DR_TC_SWITCH_BACK || c->verb == DR_TC_PLAIN;
     if (c->shard.table == NULL || takes_back_in || looks_itself ||
         fl_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
         return false;

@@ -32,10 +32,17 @@ static void close_oldest(struct fl_fleet *f)
 
 void fl_close_node(struct fl_fleet *f, const char *node)
 {
-    for (uint32_t i = f->node_count; i > 0; i--) {
+    for (uint32_t i = f->node_count; i > 0 && !f->is_lending; i--) {
         if (strcmp(f->node[i - 1].name, node) == 0) {
             close_at(f, i - 1);
         }
+    }
+}
+
+void table_close_nodes(struct fl_fleet *f)
+{
+    while (f->node_count > 0) {
+        close_at(f, 0);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "engine/step/step.h"
 #include "store/shard_admin.h"
+#include "tables/catalog/table.h"
 #include "tables/command.h"
 #include "tables/identity.h"
 #include "tables/port.h"
@@ -39,6 +40,7 @@ struct fl_fleet {
     uint64_t clock;
     struct dr_table_names locked; /* fronts; the names are those of `locked_record` */
     json_t *locked_record;
+    bool is_lending; /* the open stores are in use further up, so none is closed */
     uint32_t node_count;
     struct fl_node node[FL_NODES_OPEN_MAX];
     struct fl_table seen; /* one: the commands of an operation are about one table */
@@ -57,6 +59,7 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
 /* Closes the node if `rc` means that its connection is no longer usable. Returns rc. */
 enum dr_code fl_note(struct fl_fleet *f, const char *node, enum dr_code rc);
 void fl_close_node(struct fl_fleet *f, const char *node);
+void table_close_nodes(struct fl_fleet *f);
 
 /* Tells the writers of a node the version of the map. */
 enum dr_code fl_publish(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
@@ -126,6 +129,14 @@ const char *table_layout_down_node(const json_t *record, const json_t *layout);
 /* The commands switch and switch-back. */
 enum dr_code table_switch_layout(struct fl_fleet *f, const struct dr_table_command *c,
                                  struct dr_err *err);
+
+/* ---- plain.c, plain_survey.c: distribute and undistribute; they pass over other jobs ---- */
+enum dr_code table_plain_run(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+                             struct dr_err *err);
+/* The node that the job's "url" adds; out->name is NULL if there is none. */
+enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, const json_t *record,
+                                  struct dr_table_node *out, struct dr_err *err);
+enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct dr_err *err);
 
 /* ---- agree.c ---- */
 /* Proposes an entry until its outcome is known, for at most five seconds. *is_open_out means that

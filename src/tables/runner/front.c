@@ -32,6 +32,14 @@ static const char *first_holder(const json_t *record, size_t shard)
     return json_string_value(json_array_get(json_object_get(one, "holders"), 0));
 }
 
+static const char *table_of_front(const struct dr_shard_id *id)
+{
+    const size_t bytes = strlen(id->table);
+    const bool is_spare =
+        strncmp(id->name, id->table, bytes) == 0 && strcmp(id->name + bytes, DR_FRONT_SPARE) == 0;
+    return is_spare ? id->name : id->table;
+}
+
 /* The caller releases the three lists, which are NULL when memory is short. */
 static struct dr_front describe(const json_t *record, const struct dr_shard_id *id,
                                 const char *name)
@@ -42,7 +50,7 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
                              .node_urls = json_array(),
                              .is_alone = true};
     const json_t *nodes = json_object_get(record, "nodes");
-    front.id.name = id->table;
+    front.id.name = table_of_front(id);
     for (size_t i = 0; i < json_array_size(json_object_get(record, "shards")); i++) {
         dr_json_push(&front.tables, json_string(shard_name(record, i)));
         dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
@@ -255,7 +263,7 @@ static enum dr_code check_new(struct fl_fleet *f, const json_t *record,
     json_t *facts = NULL;
     json_t *compared = json_object();
     bool is_whole = true;
-    enum dr_code rc = facts_on(f, id, name, id->table, &facts, err);
+    enum dr_code rc = facts_on(f, id, name, table_of_front(id), &facts, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(json_object_get(record, "shards")); i++) {
         const char *node = first_holder(record, i);
         if (dr_record_is_down(record, node)) {

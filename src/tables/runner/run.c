@@ -227,6 +227,8 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_SWITCH:
     case DR_TC_SWITCH_BACK:
         return table_switch_layout(f, c, err);
+    case DR_TC_PLAIN:
+        return table_plain_run(f, c, node, err);
     case DR_TC_HOLD_UNTIL:
         return hold_until(f, c, err);
     case DR_TC_RETIRE:

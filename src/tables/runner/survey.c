@@ -375,13 +375,21 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
     if (rc == DR_OK && !is_made) {
         rc = probe_job(p, "fronts", err);
     }
+    struct dr_table_node home = {0};
+    if (rc == DR_OK) {
+        rc = table_plain_new_node(p->arena, p->request, p->record, &home, err);
+    }
+    if (rc == DR_OK && home.name != NULL) {
+        rc = probe(p, home.name, home.url, true, home.is_front, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
     *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
                      "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
                      "record", copy_record(p->record), "nodes", p->nodes);
-    return *out == NULL ? dr_fail_nomem(err) : fl_fronts_survey(p->request, *out, err);
+    rc = *out == NULL ? dr_fail_nomem(err) : fl_fronts_survey(p->request, *out, err);
+    return rc == DR_OK ? table_plain_survey(p->request, out, err) : rc;
 }
 
 /* {"tables": [the survey of each table that has the node]} */
@@ -412,10 +420,10 @@ static enum dr_code survey_node(struct fl_fleet *f, struct prober *p, json_t **o
 static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **out,
                                struct dr_err *err)
 {
-    p->table = dr_record_text(p->request, "table");
+    p->table = dr_table_without_schema(dr_record_text(p->request, "table"));
     p->kind = dr_record_text(p->request, "kind");
     p->named = dr_record_text(p->request, "node");
-    p->is_create = strcmp(p->kind, "table.create") == 0;
+    p->is_create = strcmp(p->kind, "table.create") == 0 || strcmp(p->kind, "table.distribute") == 0;
     p->is_failover = strcmp(p->kind, "table.node-failover") == 0;
     p->identity = dr_identity_of(f->catalog);
     take_uuid(p->request, "operation", p->operation);

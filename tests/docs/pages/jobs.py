@@ -10,6 +10,8 @@ from page import code_in
 
 UNKNOWN = {"????????": 0}
 WITHOUT_EXAMPLE = {"table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"table": "t"},
+                   "table.distribute": {"table": "t", "url": "mysql://a/b", "nodes": ["mysql://c/d"], "shards": 2},
+                   "table.undistribute": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}
 # The purge of a family shares its parser with sql.purge, and then refuses these.
 REFUSED = {"sql.purge-family": {"mode", "key", "drop_partitions", "allow_no_key", "hold_days", "hold_until",

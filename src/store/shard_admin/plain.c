@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the ordinary table that is distributed or gathered, and looks after what is attached to it.
+ * Runs on the thread that owns the store. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/shard_plain.h"
+#include "store/shard_script.h"
+
+#include <text/store/shard_admin/mariadb_obstacles.sql.h>
+#include <text/store/shard_admin/postgres_indexes_named.sql.h>
+#include <text/store/shard_admin/postgres_likeness.sql.h>
+#include <text/store/shard_admin/postgres_obstacles.sql.h>
+
+#define THIS_TABLE " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'"
+#define THIS_CLASS "'\"{shard}\"'::regclass"
+
+static const struct {
+    const char *obstacles, *columns, *key, *rows, *schema, *index_count;
+} dialects[ADM_DIALECTS] = {
+    [ADM_MARIADB] =
+        {
+            .obstacles = mariadb_obstacles_sql,
+            .columns = "SELECT GROUP_CONCAT(COLUMN_NAME, ' ', COLUMN_TYPE, IFNULL(CONCAT(' COLLATE "
+                       "', COLLATION_NAME), '') ORDER BY ORDINAL_POSITION SEPARATOR ', ') FROM "
+                       "information_schema.COLUMNS" THIS_TABLE,
+            .key = "SELECT COLUMN_NAME FROM information_schema.STATISTICS" THIS_TABLE
+                   " AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
+            .rows = "SELECT TABLE_ROWS FROM information_schema.TABLES" THIS_TABLE,
+            .schema = "SELECT DATABASE()",
+            .index_count =
+                "SELECT COUNT(DISTINCT INDEX_NAME) FROM information_schema.STATISTICS" THIS_TABLE,
+        },
+    [ADM_POSTGRES] =
+        {
+            .obstacles = postgres_obstacles_sql,
+            /* Whether a type is named with its schema depends on the search path. */
+            .columns =
+                "SELECT string_agg(format('%I %s', attname, regexp_replace(format_type(atttypid, "
+                "atttypmod), '^.*[.]', '')), ', ' ORDER BY attnum) FROM pg_attribute WHERE attnum "
+                "> 0 AND "
+                "NOT attisdropped AND attrelid = " THIS_CLASS,
+            .key = "SELECT attname FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = "
+                   "(indrelid, indkey[0]) WHERE indisprimary AND indrelid = " THIS_CLASS,
+            .rows =
+                "SELECT greatest(reltuples::bigint, pg_stat_get_live_tuples(oid)) FROM pg_class "
+                "WHERE oid = " THIS_CLASS,
+            .schema = "SELECT current_schema()",
+            .index_count =
+                "SELECT count(*) FROM pg_index WHERE indisvalid AND indrelid = " THIS_CLASS,
+        },
+};
+
+bool dr_plain_is_named(const struct dr_shard_id *id)
+{
+    size_t bytes = strlen(id->table);
+    return strncmp(id->name, id->table, bytes) == 0 &&
+           (id->name[bytes] == '\0' || strcmp(id->name + bytes, DR_PARKED_PLAIN) == 0);
+}
+
+static const char *ask(struct adm_script *x, const char *query)
+{
+    return adm_at(adm_query(x, adm_fill(x, query)), 0);
+}
+
+static enum dr_code end_with(struct adm_script *x, json_t *result, json_t **out)
+{
+    *out = x->rc == DR_OK ? json_incref(result) : NULL;
+    return adm_end(x);
+}
+
+enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
+                                struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    json_t *all = adm_keep(&x, json_array());
+    const json_t *rows = adm_query(&x, adm_fill(&x, dialects[x.dialect].obstacles));
+    for (size_t i = 0; x.rc == DR_OK && i < json_array_size(rows); i++) {
+        json_t *one = NULL;
+        x.rc = dr_json_parse("an obstacle", adm_at(rows, i), strlen(adm_at(rows, i)), &one, err);
+        if (x.rc == DR_OK && json_array_append_new(all, one) != 0) {
+            x.rc = dr_fail_nomem(err);
+        }
+    }
+    return end_with(&x, all, out);
+}
+
+enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
+                               struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    if (json_array_size(adm_comment(&x, id->name)) == 0 && x.rc == DR_OK) {
+        x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s in %s", id->name,
+                       ask(&x, dialects[x.dialect].schema));
+    }
+    const char *columns = ask(&x, dialects[x.dialect].columns);
+    const char *key = ask(&x, dialects[x.dialect].key);
+    json_int_t rows = strtoll(ask(&x, dialects[x.dialect].rows), NULL, 10);
+    const char *schema = ask(&x, dialects[x.dialect].schema);
+    json_t *facts =
+        json_pack("{s:s,s:s,s:s,s:I,s:[s,s]}", "schema", schema, "columns", columns, "key", key,
+                  "rows", rows, "shape", columns, ask(&x, dialects[x.dialect].index_count));
+    return end_with(&x, adm_keep(&x, facts), out);
+}
+
+enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
+                                 const char *suffix, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    const char *name = adm_format(&x, "%s%s", id->table, suffix);
+    if (json_array_size(adm_comment(&x, name)) > 0) {
+        x.rc = dr_fail(err, DR_EXISTS, "the name %s is needed, and a table has it; rename that one",
+                       name);
+    }
+    return adm_end(&x);
+}
+
+/* --- definitions --- */
+
+/* `stem` is what the names of the indexes begin with; "." matches none. */
+static json_t *ask_about_indexes(struct adm_script *x, const char *query, const char *stem,
+                                 const char *name)
+{
+    const char *text = adm_fill(x, adm_format(x, "%s%s", postgres_indexes_named_sql, query));
+    text = adm_replace(x, adm_replace(x, text, "{stem}", stem), "{new}", name);
+    return adm_query(x, adm_replace(x, text, "{table}", x->id->table));
+}
+
+/* SHOW CREATE TABLE has a line for each column and constraint, and then one for the options. Of two
+ * comments the last one counts. */
+static const char *mariadb_likeness(struct adm_script *x, const char *name, const char *stamp)
+{
+    const char *line = strchr(ask(x, "SHOW CREATE TABLE \"{shard}\""), '\n');
+    const char *comment = adm_at(adm_comment(x, x->id->name), 0);
+    const char *separator = "";
+    struct dr_str out;
+    dr_str_init(&out);
+    dr_str_addf(&out, "CREATE TABLE \"%s\" (", name);
+    for (; line != NULL && line[1] == ' '; line = strchr(line + 1, '\n')) {
+        int bytes = (int)strcspn(line + 1, "\n");
+        const char *text = adm_format(x, "%.*s", bytes - (line[bytes] == ','), line + 1);
+        const char *name_end = strstr(text, "\" ");
+        if (strstr(text, "  CONSTRAINT ") != text || name_end == NULL ||
+            strstr(name_end, "\" FOREIGN KEY (") != name_end) {
+            dr_str_addf(&out, "%s\n%s", separator, text);
+            separator = ",";
+        }
+    }
+    if (strstr(comment, DR_SHARD_STAMP) == comment) {
+        comment += strcspn(comment, " ");
+        comment += *comment == ' ';
+    }
+    comment =
+        adm_format(x, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "", comment);
+    if (line != NULL) {
+        int bytes = 1 + (int)strcspn(line + 1, "\n");
+        dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, adm_literal(x, comment), line + bytes);
+    }
+    return adm_take(x, &out);
+}
+
+enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *id, const char *name,
+                                 json_t **out, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    bool is_shard = dr_plain_is_named(id);
+    const char *stamp = is_shard ? adm_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
+    if (x.dialect == ADM_MARIADB) {
+        const char *create = mariadb_likeness(&x, name, stamp);
+        return end_with(&x, adm_keep(&x, json_pack("[s]", create)), out);
+    }
+    json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
+    if (x.rc == DR_OK && is_shard &&
+        json_array_append_new(all, json_sprintf("COMMENT ON TABLE \"%s\" IS '%s'", name, stamp))) {
+        x.rc = dr_fail_nomem(err);
+    }
+    return end_with(&x, all, out);
+}
+
+enum dr_code dr_plain_try_definition(struct dr_store *s, const json_t *definition,
+                                     struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, NULL, err);
+    if (x.dialect == ADM_POSTGRES) {
+        adm_exec(&x, "BEGIN");
+        adm_exec_all(&x, definition);
+        adm_exec(&x, "ROLLBACK");
+    }
+    return adm_end(&x);
+}
+
+enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id *id,
+                                   struct dr_err *err)
+{
+    static const char renames[] =
+        "SELECT format('DO %L', format('BEGIN COMMENT ON INDEX %1$I IS NULL; ALTER INDEX %1$I "
+        "RENAME TO %2$I; END', relname, original)) FROM i WHERE to_regclass(quote_ident(original)) "
+        "IS NULL";
+    struct adm_script x = adm_begin(s, id, err);
+    if (x.dialect == ADM_POSTGRES) {
+        const char *stem = adm_format(&x, "%s" DR_PARKED_PLAIN, id->table);
+        adm_exec_all(&x, ask_about_indexes(&x, renames, stem, ""));
+    }
+    return adm_end(&x);
+}
+
+/* --- obstacles that were accepted --- */
+
+static void run_briefly(struct adm_script *x, const json_t *obstacle, const char *key)
+{
+    const char *statement = json_string_value(json_object_get(obstacle, key));
+    const char *mode = json_string_value(json_object_get(obstacle, "sql_mode"));
+    uint32_t ms = x->id->lock_ms;
+    if (statement == NULL || statement[0] == '\0') {
+        return;
+    }
+    if (x->dialect == ADM_POSTGRES) {
+        adm_run(x, "SET LOCAL lock_timeout = %u", ms);
+        adm_exec(x, statement);
+    } else { /* without foreign_key_checks, a key is added without copying the table */
+        adm_run(x,
+                "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, sql_mode = %s "
+                "FOR EXECUTE IMMEDIATE %s",
+                ms / 1000, ms % 1000, adm_literal(x, mode == NULL ? "" : mode),
+                adm_literal(x, statement));
+    }
+}
+
+/* Rows that were written while a foreign key was gone may violate it. It then stays NOT VALID. */
+static void validate(struct adm_script *x, const json_t *obstacle)
+{
+    struct adm_script attempt = adm_begin(x->store, x->id, NULL);
+    adm_exec(&attempt, "BEGIN");
+    run_briefly(&attempt, obstacle, "check");
+    adm_exec(&attempt, "COMMIT");
+    if (adm_end(&attempt) == DR_BUSY) {
+        x->rc = dr_fail(x->err, DR_BUSY, "a lock keeps %s from being validated",
+                        json_string_value(json_object_get(obstacle, "name")));
+    }
+}
+
+enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
+                             const json_t *obstacles, bool is_on, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    for (size_t i = 0; x.rc == DR_OK && i < json_array_size(obstacles); i++) {
+        const json_t *one = json_array_get(obstacles, i);
+        adm_exec(&x, "BEGIN");
+        run_briefly(&x, one, "off");
+        if (is_on) {
+            run_briefly(&x, one, "on");
+        }
+        adm_exec(&x, "COMMIT");
+        if (is_on && x.rc == DR_OK) {
+            validate(&x, one);
+        }
+    }
+    return adm_end(&x);
+}

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the way from an ordinary table to shards, and back. To the steps of layout.c, the plain
+ * table is a layout of one shard. store/shard_plain.h explains its names and the swap.
+ *
+ *   distribute     reserve, make the shards and the parked front, transfer, swap, hold,
+ *                  drop the plain table
+ *   undistribute   begin, make the parked plain table, transfer, swap, hold,
+ *                  drop the front and the shards, forget the table */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "store/shard_plain.h"
+#include "tables/plan/plan_private.h"
+#include "tables/record.h"
+
+enum {
+    STAGE_MAKE = 1,
+    STAGE_FRONT,
+    STAGE_DETACH_EARLY,
+    STAGE_TRANSFER,
+    STAGE_DETACH = STAGE_TRANSFER + TABLE_TRANSFER_STAGES,
+    STAGE_SWAP,
+    STAGE_HOLD,
+    STAGE_CLOSE,
+    STAGE_RETIRE_FRONT,
+    STAGE_RETIRE,
+    STAGE_END,
+    STAGE_CLOSE_RECORD,
+    STAGE_FORGET,
+};
+/* Room in a refusal for its list of obstacles. */
+enum { LIST_BYTES_MAX = DR_ERR_BYTES - 300 };
+
+struct course {
+    struct tp_planner *p;
+    const json_t *facts; /* of the survey, see runner/plain_survey.c */
+    const char *home;    /* the node of the plain table */
+    const char *parked_plain, *parked_front;
+};
+
+static struct course course_of(struct tp_planner *p)
+{
+    const json_t *facts = json_object_get(p->plan->extra, "plain");
+    return (struct course){.p = p,
+                           .facts = facts,
+                           .home = dr_record_text(facts, "node"),
+                           .parked_plain = tp_text(p, "%s" DR_PARKED_PLAIN, p->table),
+                           .parked_front = tp_text(p, "%s" DR_FRONT_SPARE, p->table)};
+}
+
+/* --- obstacles --- */
+
+static bool can_be_accepted(const json_t *obstacle)
+{
+    return json_object_get(obstacle, "off") != NULL;
+}
+
+static bool is_accepted(const struct dr_table_job *job, const json_t *obstacle)
+{
+    for (uint32_t i = 0; can_be_accepted(obstacle) && i < job->accept_count; i++) {
+        if (strcmp(job->accept[i], dr_record_text(obstacle, "name")) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Lists the open obstacles as far as they fit, and returns how many do not. */
+static size_t list_open(const struct course *c, bool with_effects, struct dr_str *out)
+{
+    const json_t *all = json_object_get(c->facts, "obstacles");
+    size_t left_out = 0;
+    dr_str_clear(out);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *one = json_array_get(all, i);
+        const bool is_told = with_effects || !can_be_accepted(one);
+        if (is_accepted(c->p->job, one)) {
+            continue;
+        }
+        const char *line = tp_text(c->p, "\n  %s%s%s%s", can_be_accepted(one) ? "--accept " : "",
+                                   dr_record_text(one, "name"), is_told ? "  -- " : "",
+                                   is_told ? dr_record_text(one, "effect") : "");
+        if (out->len + strlen(line) > LIST_BYTES_MAX) {
+            left_out++;
+        } else {
+            dr_str_add(out, line);
+        }
+    }
+    return left_out;
+}
+
+static enum dr_code check_obstacles(const struct course *c, struct dr_err *err)
+{
+    const json_t *all = json_object_get(c->facts, "obstacles");
+    struct dr_str list = {0};
+    size_t left_out = list_open(c, true, &list);
+    if (left_out > 0) {
+        left_out = list_open(c, false, &list);
+    }
+    const char *open = dr_plan_take_text(c->p->plan, &list);
+    if (open[0] != '\0' || left_out > 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: settle each of these, or accept it where the option is shown:%s%s",
+                       c->p->table, open,
+                       left_out == 0 ? "" : tp_text(c->p, "\n  and %zu more", left_out));
+    }
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *one = json_array_get(all, i);
+        dr_plan_add_scope(c->p->plan, "accepted", "%s: %s", dr_record_text(one, "name"),
+                          dr_record_text(one, "effect"));
+    }
+    return DR_OK;
+}
+
+/* --- steps --- */
+
+/* Takes `entry`. */
+static const char *plain_command(const struct course *c, const char *name, json_t *entry)
+{
+    const struct dr_table_command command = {
+        .verb = DR_TC_PLAIN, .entry = entry, .fence_ms = c->p->job->fence_ms};
+    const char *text = table_plan_named(c->p, name, command);
+    json_decref(entry);
+    return text;
+}
+
+static const char *drop_command(const struct course *c, const char *name)
+{
+    return plain_command(c, name, json_pack("{s:s,s:s}", "action", "drop", "home", c->home));
+}
+
+/* Without a model, it only records a name of the plain table. */
+static void add_make(const struct course *c, const char *node, const char *name, const char *model,
+                     const char *model_node)
+{
+    json_t *entry =
+        json_pack("{s:s,s:s*,s:s*}", "action", "make", "model", model, "model_node", model_node);
+    tp_add_command(c->p, STAGE_MAKE, node, plain_command(c, name, entry), drop_command(c, name),
+                   tp_text(c->p, "%s %s on %s", model == NULL ? "record" : "make", name, node));
+}
+
+static void add_drop(const struct course *c, uint32_t stage, const char *node, const char *name,
+                     const char *title)
+{
+    tp_add_command(c->p, stage, node, drop_command(c, name), NULL,
+                   tp_text(c->p, "%s %s on %s", title, name, node));
+}
+
+static void add_detach(const struct course *c, bool is_early)
+{
+    const json_t *all = json_object_get(c->facts, "obstacles");
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *one = json_array_get(all, i);
+        if (dr_record_text(one, "off")[0] != '\0' && dr_record_flag(one, "early") == is_early) {
+            dr_json_push(&list, json_incref(one));
+        }
+    }
+    c->p->plan->is_short |= list == NULL;
+    if (json_array_size(list) > 0) {
+        json_t *off = json_pack("{s:s,s:O}", "action", "detach", "obstacles", list);
+        json_t *on = json_pack("{s:s,s:O}", "action", "attach", "obstacles", list);
+        tp_add_command(c->p, is_early ? STAGE_DETACH_EARLY : STAGE_DETACH, c->home,
+                       plain_command(c, c->p->table, off), plain_command(c, c->p->table, on),
+                       "remove what was accepted");
+    }
+    json_decref(list);
+}
+
+static const char *swap_command(const struct course *c, json_t *shards, bool is_to_plain,
+                                bool is_undo)
+{
+    return plain_command(c, c->p->table,
+                         json_pack("{s:s,s:O,s:b,s:b}", "action", "swap", "shards", shards,
+                                   "to_plain", is_to_plain, "undo", is_undo));
+}
+
+/* From the first copied row to the end of the hold. */
+static void add_passage(const struct course *c, const char *stem, const uint64_t *rows)
+{
+    struct tp_planner *p = c->p;
+    const bool is_to_plain = p->job->what == DR_TABLE_UNDISTRIBUTE;
+    json_t *shards = table_plan_layout(p, stem, &p->to);
+    json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? c->parked_plain : p->table,
+                              "holders", c->home);
+    add_detach(c, true);
+    table_plan_transfer(p, STAGE_TRANSFER, is_to_plain ? shards : plain,
+                        is_to_plain ? plain : shards, rows);
+    add_detach(c, false);
+    tp_add_command(p, STAGE_SWAP, c->home, swap_command(c, shards, is_to_plain, false),
+                   swap_command(c, shards, !is_to_plain, true),
+                   is_to_plain ? "switch to the ordinary table" : "switch to the shards");
+    tp_add_hold(p, STAGE_HOLD, is_to_plain ? "hold the shards" : "hold the ordinary table");
+    json_decref(shards);
+    json_decref(plain);
+}
+
+static const char *front_command(const struct course *c, enum dr_table_verb verb)
+{
+    return table_plan_named(c->p, c->parked_front, (struct dr_table_command){.verb = verb});
+}
+
+static void add_distribution(const struct course *c)
+{
+    struct tp_planner *p = c->p;
+    const uint64_t rows = (uint64_t)json_integer_value(json_object_get(c->facts, "rows"));
+    tp_add_first(p);
+    add_make(c, c->home, p->table, NULL, NULL);
+    add_make(c, c->home, c->parked_plain, NULL, NULL);
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        add_make(c, p->node[p->to.holder[s][0]].name, tp_shard_name(p, s), p->table, c->home);
+    }
+    tp_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
+                   front_command(c, DR_TC_UNFRONT),
+                   tp_text(p, "make the front as %s on %s", c->parked_front, c->home));
+    add_passage(c, p->table, &rows);
+    for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
+        tp_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
+                       tp_command(p, s, .verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms), NULL,
+                       tp_text(p, "stop noting changes of %s", tp_shard_name(p, s)));
+    }
+    add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain, "drop");
+    add_drop(c, STAGE_RETIRE, c->home, p->table, "forget the ordinary table");
+    tp_add_last(p, STAGE_END);
+}
+
+static void add_gathering(const struct course *c)
+{
+    struct tp_planner *p = c->p;
+    const char *first = tp_shard_name(p, 0);
+    uint64_t rows[DR_TABLE_SHARDS_MAX];
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        rows[s] = (uint64_t)json_integer_value(
+            json_object_get(tp_seen(p, s, p->from.holder[s][0]), "rows"));
+    }
+    tp_add_first(p);
+    add_make(c, c->home, c->parked_plain, first, p->node[p->from.holder[0][0]].name);
+    add_make(c, c->home, p->table, NULL, NULL);
+    add_passage(c, tp_text(p, "%.*s", (int)(strlen(first) - strlen("_s0")), first), rows);
+    add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
+    if (p->front_count > 0) {
+        tp_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT), NULL,
+                       tp_text(p, "drop the front on %s", c->home));
+    }
+    add_drop(c, STAGE_RETIRE, c->home, c->parked_plain, "forget the name");
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        for (uint32_t i = 0; i < p->from.count[s]; i++) {
+            add_drop(c, STAGE_RETIRE, p->node[p->from.holder[s][i]].name, tp_shard_name(p, s),
+                     "drop");
+        }
+    }
+    tp_add_last(p, STAGE_END);
+    tp_add_command(p, STAGE_CLOSE_RECORD, DR_TABLE_CATALOG_NODE,
+                   tp_entry(p, "table_drop", json_object()), NULL, "close the sharded table");
+    tp_add_command(p, STAGE_FORGET, DR_TABLE_CATALOG_NODE,
+                   tp_entry(p, "table_remove", json_object()), NULL, "forget the sharded table");
+}
+
+/* --- the kinds --- */
+
+static enum dr_code check_names_free(struct tp_planner *p, struct dr_err *err)
+{
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        if (tp_seen(p, s, p->to.holder[s][0]) != NULL) {
+            return dr_fail(err, DR_EXISTS, "%s: node %s has a table %s already", p->table,
+                           p->node[p->to.holder[s][0]].name, tp_shard_name(p, s));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code table_plan_distribute(struct tp_planner *p, struct dr_err *err)
+{
+    const struct course c = course_of(p);
+    if (p->record != NULL) {
+        return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
+                       dr_record_text(p->record, "state"));
+    }
+    p->columns = dr_record_text(c.facts, "columns");
+    p->extra = "";
+    p->rf = 1;
+    enum dr_code rc = tp_check_alive(p, err);
+    if (rc == DR_OK) {
+        rc = dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                          &p->to, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_names_free(p, err);
+    }
+    if (rc == DR_OK) {
+        dr_plan_add_scope(p->plan, "shard key", "%s", dr_record_text(c.facts, "key"));
+        rc = check_obstacles(&c, err);
+    }
+    if (rc == DR_OK) {
+        add_distribution(&c);
+    }
+    return rc;
+}
+
+enum dr_code table_plan_undistribute(struct tp_planner *p, struct dr_err *err)
+{
+    const struct course c = course_of(p);
+    enum dr_code rc = tp_check_ready(p, err);
+    p->to = p->from;
+    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+        if (p->node[n].is_down) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "%s: node %s is down; take it in with drover table node up, or remove it "
+                         "with drover table rebalance --remove",
+                         p->table, p->node[n].name);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = tp_check_alive(p, err);
+    }
+    if (rc == DR_OK) {
+        dr_plan_add_scope(p->plan, "into", "%s on %s", p->table, c.home);
+        rc = check_obstacles(&c, err);
+    }
+    if (rc == DR_OK) {
+        add_gathering(&c);
+    }
+    return rc;
+}

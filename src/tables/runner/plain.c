@@ -1,0 +1,334 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the command "plain", which has the steps of `table distribute` and `table undistribute` that
+ * concern the ordinary table. The database, not the catalog, knows whether a swap has happened. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "store/shard_plain.h"
+#include "tables/runner/fleet_private.h"
+
+/* A try to get the lock keeps writers waiting for this part of fence_ms. */
+enum { LOCK_SHARE = 4 };
+
+struct task {
+    struct fl_fleet *f;
+    const struct dr_table_command *c;
+    const char *node;
+    json_t *record;
+    struct dr_shard_id id; /* of the application's name */
+    char parked[DR_LAYOUT_NAME_BYTES];
+    bool has_front;
+};
+
+static struct dr_shard_id named(const struct task *t, const char *name)
+{
+    struct dr_shard_id id = t->id;
+    id.name = name;
+    return id;
+}
+
+static enum dr_code open_node(const struct task *t, const char *node, struct dr_store **out,
+                              struct dr_err *err)
+{
+    return fl_open_node(t->f, t->id.table, node, out, err);
+}
+
+/* --- making and dropping --- */
+
+static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
+{
+    const struct dr_shard_id *id = &t->c->shard;
+    const struct dr_shard_id model = named(t, dr_record_text(t->c->entry, "model"));
+    const char *model_node = dr_record_text(t->c->entry, "model_node");
+    const bool is_plain = dr_plain_is_named(id);
+    struct dr_store *source = NULL;
+    json_t *definition = NULL;
+    enum dr_code rc = model_node[0] == '\0' ? DR_OK : open_node(t, model_node, &source, err);
+    if (source != NULL && rc == DR_OK) {
+        rc = fl_note(t->f, model_node,
+                     dr_plain_definition(source, &model, id->name, &definition, err));
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_ensure_as(s, id, dr_record_text(t->record, "columns"),
+                                dr_record_text(t->record, "extra"), definition, err);
+    }
+    if (rc == DR_OK && is_plain && definition != NULL) {
+        rc = dr_plain_name_indexes(s, id, err);
+    }
+    json_decref(definition);
+    return rc;
+}
+
+static enum dr_code fail_in_use(const struct task *t, const char *missing, struct dr_err *err)
+{
+    return dr_fail(err, DR_CONFLICT, "%s is kept, because the %s %s is gone; put that back",
+                   t->c->shard.name, missing, t->id.table);
+}
+
+/* Drops the log and a name of the plain table. Under the application's name the table stays. */
+static enum dr_code drop_plain(struct task *t, struct dr_store *s, bool is_plain,
+                               struct dr_err *err)
+{
+    const struct dr_shard_id table = named(t, is_plain ? t->id.table : t->parked);
+    bool has_successor = is_plain || !t->has_front;
+    enum dr_code rc = has_successor ? DR_OK : dr_front_exists(s, &t->id, &has_successor, err);
+    if (rc == DR_OK && !has_successor) {
+        return fail_in_use(t, "front", err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_capture(s, &table, false, err);
+    }
+    if (rc == DR_OK && is_plain) {
+        rc = dr_plain_name_indexes(s, &table, err);
+    }
+    return rc == DR_OK ? dr_shard_drop(s, &t->c->shard, false, err) : rc;
+}
+
+/* The catalog names the shards as holders, so this asks the plain table's database instead. */
+static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
+{
+    const char *home_node = dr_record_text(t->c->entry, "home");
+    struct dr_store *home = NULL;
+    struct dr_shard_facts facts = {0};
+    bool is_plain = false;
+    enum dr_code rc = dr_shard_facts(s, &t->c->shard, &facts, err);
+    if (rc != DR_OK || !facts.is_owned) {
+        return rc;
+    }
+    rc = open_node(t, home_node, &home, err);
+    if (rc == DR_OK) {
+        rc = fl_note(t->f, home_node, dr_swap_is_plain(home, &t->id, &is_plain, err));
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (dr_plain_is_named(&t->c->shard)) {
+        return drop_plain(t, s, is_plain, err);
+    }
+    return is_plain ? dr_shard_drop(s, &t->c->shard, false, err)
+                    : fail_in_use(t, "ordinary table", err);
+}
+
+static enum dr_code attach(struct task *t, struct dr_store *s, struct dr_err *err)
+{
+    const bool is_on = strcmp(dr_record_text(t->c->entry, "action"), "attach") == 0;
+    return dr_plain_attach(s, &t->id, json_object_get(t->c->entry, "obstacles"), is_on, err);
+}
+
+/* --- the swap --- */
+
+struct passage {
+    struct task *task;
+    struct dr_swap swap;
+    const json_t *shards, *from, *to;
+    char model_name[DR_LAYOUT_NAME_BYTES];
+};
+
+/* Without a front, the writers of the shards are refused from here on. */
+static enum dr_code drain(void *arg, struct dr_err *err)
+{
+    const struct passage *p = arg;
+    const struct task *t = p->task;
+    const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
+    enum dr_code rc = DR_OK;
+    if (!t->has_front && p->swap.is_to_plain) {
+        rc = table_layout_each(t->f, &t->id, p->shards, TABLE_LAYOUT_FENCE, until, err);
+    }
+    return rc == DR_OK ? table_layout_drain(t->f, &t->id, p->from, p->to, until, err) : rc;
+}
+
+/* The copy may have taken hours, in which a migration has run. */
+static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
+{
+    const struct task *t = p->task;
+    const struct dr_shard_id plain = named(t, p->swap.is_to_plain ? t->parked : t->id.table);
+    const struct dr_shard_id shard = named(t, p->model_name);
+    json_t *one = NULL;
+    json_t *other = NULL;
+    json_t *obstacles = NULL;
+    enum dr_code rc = dr_plain_describe(p->swap.store, &plain, &one, err);
+    if (rc == DR_OK) {
+        rc = dr_plain_describe(p->swap.model, &shard, &other, err);
+    }
+    if (rc == DR_OK &&
+        !json_equal(json_object_get(one, "shape"), json_object_get(other, "shape"))) {
+        rc = dr_fail(err, DR_CONFLICT, "the columns or indexes of %s were changed during the copy",
+                     t->id.table);
+    }
+    if (rc == DR_OK && t->has_front) {
+        rc = dr_plain_obstacles(p->swap.store, &t->id, &obstacles, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(obstacles); i++) {
+        const json_t *found = json_array_get(obstacles, i);
+        if (json_string_length(json_object_get(found, "off")) > 0 ||
+            json_object_get(found, "off") == NULL) {
+            rc = dr_fail(err, DR_CONFLICT, "%s has got %s during the copy", t->id.table,
+                         dr_record_text(found, "name"));
+        }
+    }
+    json_decref(one);
+    json_decref(other);
+    json_decref(obstacles);
+    return rc;
+}
+
+/* A node may have failed over since the front was parked. */
+static enum dr_code renew_front(const struct task *t, struct dr_err *err)
+{
+    char name[DR_LAYOUT_NAME_BYTES];
+    (void)snprintf(name, sizeof name, "%s" DR_FRONT_SPARE, t->id.table);
+    const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, name)};
+    return fl_front(t->f, &c, t->node, err);
+}
+
+static enum dr_code open_passage(struct passage *p, struct dr_err *err)
+{
+    const struct task *t = p->task;
+    const char *model_node = json_string_value(json_array_get(dr_layout_holders(p->shards, 0), 0));
+    enum dr_code rc = open_node(t, t->node, &p->swap.store, err);
+    if (rc == DR_OK) {
+        rc = open_node(t, model_node, &p->swap.model, err);
+    }
+    return rc;
+}
+
+static enum dr_code pass(struct passage *p, struct dr_err *err)
+{
+    struct task *t = p->task;
+    enum dr_code rc = t->has_front && !p->swap.is_to_plain ? renew_front(t, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = open_passage(p, err);
+    }
+    if (rc == DR_OK && !dr_record_flag(t->c->entry, "undo")) {
+        rc = check_unchanged(p, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = table_layout_catch_up(t->f, &t->id, p->from, p->to, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_passage(p, err);
+    }
+    if (rc == DR_OK) {
+        t->f->is_lending = true;
+        rc = dr_swap_run(&p->swap, err);
+        t->f->is_lending = false;
+    }
+    dr_store_close(p->swap.second);
+    return rc;
+}
+
+/* Without a front, the shards take writes unless the plain table does. */
+static enum dr_code settle_without_front(struct passage *p, struct dr_err *err)
+{
+    const struct task *t = p->task;
+    bool is_plain = false;
+    enum dr_code rc = open_node(t, t->node, &p->swap.store, err);
+    if (rc == DR_OK) {
+        rc = dr_swap_is_plain(p->swap.store, &t->id, &is_plain, err);
+    }
+    if (rc == DR_OK && !is_plain) {
+        return table_layout_each(t->f, &t->id, p->shards, TABLE_LAYOUT_UNFENCE, 0, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_passage(p, err);
+    }
+    return rc == DR_OK ? dr_swap_copy_grants(&p->swap, err) : rc;
+}
+
+static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
+{
+    const bool is_to_plain = dr_record_flag(t->c->entry, "to_plain");
+    const json_t *shards = json_object_get(t->c->entry, "shards");
+    json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? t->parked : t->id.table,
+                              "holders", t->node);
+    struct passage p = {.task = t,
+                        .swap = {.id = t->id,
+                                 .is_to_plain = is_to_plain,
+                                 .has_front = t->has_front,
+                                 .drain = drain},
+                        .shards = shards,
+                        .from = is_to_plain ? shards : plain,
+                        .to = is_to_plain ? plain : shards};
+    bool is_plain = false;
+    struct dr_err later;
+    p.swap.arg = &p;
+    p.swap.model_name = p.model_name;
+    dr_layout_name(shards, 0, p.model_name);
+    enum dr_code rc =
+        plain == NULL ? dr_fail_nomem(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
+    if (rc == DR_OK && is_plain != is_to_plain) {
+        rc = pass(&p, err);
+    }
+    if (rc != DR_OK) { /* whichever node it was; this also ends its locks */
+        table_close_nodes(t->f);
+    }
+    if (!t->has_front) {
+        enum dr_code settled = settle_without_front(&p, rc == DR_OK ? err : &later);
+        rc = rc != DR_OK ? rc : settled;
+    }
+    json_decref(plain);
+    return rc;
+}
+
+/* --- the command --- */
+
+static const struct action {
+    const char *name;
+    enum dr_code (*run)(struct task *t, struct dr_store *s, struct dr_err *err);
+} actions[] = {
+    {"make", make}, {"drop", drop}, {"detach", attach}, {"attach", attach}, {"swap", swap},
+};
+
+static enum dr_code pass_point(const struct action *a, const char *suffix, struct dr_err *err)
+{
+    char point[64];
+    (void)snprintf(point, sizeof point, "fleet.plain.%s%s", a->name, suffix);
+    return dr_fault_pass(point, err);
+}
+
+static enum dr_code run_action(struct task *t, const struct action *a, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    if (a->run == drop && dr_record_is_down(t->record, t->node)) {
+        return DR_OK;
+    }
+    enum dr_code rc = pass_point(a, "", err);
+    if (rc == DR_OK) {
+        rc = open_node(t, t->node, &s, err);
+    }
+    if (rc == DR_OK) {
+        rc = fl_note(t->f, t->node, a->run(t, s, err));
+    }
+    return rc == DR_OK ? pass_point(a, ".done", err) : rc;
+}
+
+enum dr_code table_plain_run(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+                             struct dr_err *err)
+{
+    struct task t = {.f = f, .c = c, .node = node, .id = c->shard};
+    const struct action *a = NULL;
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+        a = strcmp(actions[i].name, dr_record_text(c->entry, "action")) == 0 ? &actions[i] : a;
+    }
+    if (a == NULL) {
+        return dr_fail(err, DR_INPUT, "command.entry.action is not known");
+    }
+    t.id.name = t.id.table;
+    t.id.lock_ms = (uint32_t)c->fence_ms / LOCK_SHARE;
+    (void)snprintf(t.parked, sizeof t.parked, "%s" DR_PARKED_PLAIN, t.id.table);
+    enum dr_code rc = fl_read_record(f, t.id.table, &t.record, err);
+    if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {
+        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+                     t.id.table);
+    }
+    if (rc == DR_OK) {
+        t.has_front = strcmp(dr_record_text(t.record, "routing"), "front") == 0;
+        rc = run_action(&t, a, err);
+    }
+    json_decref(t.record);
+    return rc;
+}
