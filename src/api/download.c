@@ -46,7 +46,8 @@ static enum dr_code make_piece(struct download *d, struct dr_err *err)
     const void *data = NULL;
     enum dr_code rc = dr_export_next(d->export, &data, &d->unsent_bytes, err);
     const struct dr_rows_gaps gaps = dr_rows_gaps(d->rows);
-    if (rc == DR_OK && !d->allows_damage && gaps.damaged_frames + gaps.damaged_items > 0) {
+    if (rc == DR_OK && !d->allows_damage &&
+        (gaps.damaged_frames + gaps.damaged_items > 0 || gaps.is_unproven)) {
         rc = dr_fail(err, DR_CORRUPT,
                      "the archive of operation %lld is damaged; with \"allow_damage\": true the "
                      "export has the rows that can still be read",

@@ -6,6 +6,7 @@
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -115,8 +116,8 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
     rc = page == NULL || list == NULL ? dr_fail_nomem(err)
                                       : dr_queue_op(queue_of(c), c->op_id, &op, err);
     if (rc == DR_OK) {
-        rc = dr_queue_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count,
-                            err);
+        rc = dr_secrecy_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count,
+                              err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = json_array_append_new(list, dr_show_step_json(&page[i])) != 0 ? dr_fail_nomem(err)

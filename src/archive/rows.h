@@ -127,6 +127,7 @@ struct dr_rows_gaps {
     bool lacks_types;        /* format 1 */
     bool lacks_names;        /* format 1 of SQLite: columns are called column_1 and so on */
     bool lacks_manifest;     /* a missing segment would go unnoticed */
+    bool is_unproven;        /* the same of an encrypted archive, where it counts as damage */
 };
 struct dr_rows_gaps dr_rows_gaps(const struct dr_rows *r);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
 
 enum { FACTS = 128, ROOM_FIRST = 16, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
@@ -191,6 +192,7 @@ static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t
         rc = dr_queue_facts(q, op_id, after, page, FACTS, &count, err);
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
             after = page[i].id;
+            dr_secrecy_reveal(q, op_id, page[i].last_error);
             rc = add_fact(a, &page[i], err);
         }
     } while (rc == DR_OK && count == FACTS);

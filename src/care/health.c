@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "care/health_private.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
 
@@ -186,7 +187,8 @@ static enum dr_code add_failed(struct ops_look *l, const struct dr_op *op,
     if (bad == 0 && count > 0) {
         bad |= json_object_set_new(one, "step", json_integer(l->step[0].id));
         bad |= json_object_set_new(one, "node", json_string(l->step[0].node));
-        bad |= json_object_set_new(one, "error", json_string(l->step[0].last_error));
+        bad |= json_object_set_new(one, "error",
+                                   json_string(dr_secrecy_conceal(l->step[0].last_error)));
     }
     if (bad != 0) {
         json_decref(one);

@@ -258,12 +258,34 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     return rc;
 }
 
+static enum dr_code expect_key(void *has_key, const struct dr_repository_entry *entry,
+                               struct dr_err *err)
+{
+    (void)err;
+    *(bool *)has_key = true;
+    return strcmp(strrchr(entry->name, '/'), "/key") == 0 ? DR_OK : DR_EXISTS;
+}
+
+/* A plan is being stored, or was not. Its key has sealed nothing. */
+static bool holds_only_key(const struct dr_archive_place *place)
+{
+    char folder[DR_REPOSITORY_NAME_BYTES];
+    bool has_key = false;
+    (void)snprintf(folder, sizeof folder, "op-%" PRId64 "/", place->op_id);
+    return place->repository.ops->list(&place->repository, folder, expect_key, &has_key, NULL) ==
+               DR_OK &&
+           has_key;
+}
+
 static void tell_orphan(struct look *l, int64_t op_id)
 {
     static const char *const shown[] = {"kind", "target", "store", "created_at", "expires_at"};
     const struct dr_archive_place place = {.repository = dr_custody_repository(l->queue),
                                            .op_id = op_id};
     struct dr_manifest manifest;
+    if (holds_only_key(&place)) {
+        return;
+    }
     json_t *detail = describe_folder(&place);
     enum dr_code rc = dr_manifest_load(&place, &manifest, NULL);
     for (size_t i = 0; (rc == DR_OK || rc == DR_CONFLICT) && i < sizeof shown / sizeof *shown;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/custody.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 #include "tables/health/manticore.h"
 
@@ -62,11 +63,11 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     struct dr_err failure = {0};
     (void)snprintf(what, sizeof what, "operation %" PRId64 ", step %" PRId64, s->op_id, s->id);
     if (!can_heal(s)) {
-        return ask_person(v, what, s->last_error, err);
+        return ask_person(v, what, dr_secrecy_conceal(s->last_error), err);
     }
     enum dr_code rc = dr_queue_count_events(v->queue, s->op_id, &retry, &retries, err);
     if (rc == DR_OK && retries >= RETRIES_MAX) {
-        return ask_person(v, what, s->last_error, err);
+        return ask_person(v, what, dr_secrecy_conceal(s->last_error), err);
     }
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
     (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);

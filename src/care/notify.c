@@ -11,6 +11,7 @@
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "care/hook.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
@@ -158,7 +159,7 @@ static enum dr_code find_cause(struct dr_notifier *n, const struct dr_op *op, st
     enum dr_code rc = dr_queue_steps(n->queue, op->id, failed, 0, &step, 1, &count, err);
     if (rc == DR_OK && count > 0) {
         out->at = step.updated_at;
-        dr_copy_text(out->text, sizeof out->text, step.last_error);
+        dr_copy_text(out->text, sizeof out->text, dr_secrecy_conceal(step.last_error));
     }
     return rc;
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "care/health.h"
 #include "cli/cli_private.h"
+#include "engine/custody/secrecy.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 
@@ -208,19 +209,20 @@ static json_t *run_json(const struct dr_rollback_run *r)
                      dr_show_when(r->ended_at, ended, WHEN_BYTES), "result", r->result, "steps",
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "first_error",
-                     r->first_error);
+                     dr_secrecy_conceal(r->first_error));
 }
 
 static void print_run(const struct dr_rollback_run *r)
 {
     char when[WHEN_BYTES];
     char took[32];
-    (void)printf(
-        "%5lld  op %-5lld %-20s %-8s %-8s %llu of %llu steps in %s%s%s%s%s\n", (long long)r->id,
-        (long long)r->op_id, dr_show_when(r->started_at, when, sizeof when), r->trigger, r->result,
-        (unsigned long long)r->undone, (unsigned long long)r->steps,
-        dr_human_ms(r->worked_ms, took, sizeof took), r->reason[0] != '\0' ? "; " : "", r->reason,
-        r->first_error[0] != '\0' ? "; could not be undone at once: " : "", r->first_error);
+    (void)printf("%5lld  op %-5lld %-20s %-8s %-8s %llu of %llu steps in %s%s%s%s%s\n",
+                 (long long)r->id, (long long)r->op_id,
+                 dr_show_when(r->started_at, when, sizeof when), r->trigger, r->result,
+                 (unsigned long long)r->undone, (unsigned long long)r->steps,
+                 dr_human_ms(r->worked_ms, took, sizeof took), r->reason[0] != '\0' ? "; " : "",
+                 r->reason, r->first_error[0] != '\0' ? "; could not be undone at once: " : "",
+                 dr_secrecy_conceal(r->first_error));
 }
 
 enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -16,6 +16,7 @@ from mongo_assemble import SETTINGS
 from mongo_bson import Date, Dec, Long, Ts
 from mongo_client import Client
 from ports import reserve_port
+from secrecy import MARK, Vault
 
 NS = f"{TENANT}.c"
 YEAR_2001, YEAR_2200 = Date(10**12), Date(7258118400000)
@@ -396,8 +397,23 @@ def imported(shop):
         lose(shop.drover.folder / "data")
 
 
+def encrypted(shop):
+    """The bounds of chunks are values too."""
+    documents = [{"_id": f"{MARK}{n:02}", "k": f"{MARK}{n:02}", "old": n % 3} for n in range(90)]
+    mongo_tool.shard_by_range(shop.client, NS, {"k": 1}, [{"k": f"{MARK}45"}], [], [])
+    shop.insert(documents)
+    place = "--url", shop.uri, "--database", TENANT
+    jobs = ("purge", "--collection", "c", "--filter", '{"old": 0}', "--allow-scan"), ("drop",)
+    for command, *words in jobs:
+        Vault(shop.drover.program, shop.drover.folder / command).journey(
+            ("mongodb", command, *place, *words), lambda: {d["_id"]: d["old"] for d in shop.client.find(TENANT, "c")},
+            lambda: shop.insert([{**documents[0], "old": "new"}]))
+        shop.run(update="c", updates=[{"q": {"k": f"{MARK}00"}, "u": {"$set": {"old": 0}}}])
+
+
 CASES = {
     "the cluster, its metadata and its status documents may be named stores": on_cluster(named_store),
+    "encrypted purges leave no value behind": on_cluster(encrypted),
     "every byte comes back, also in a second round": on_cluster(every_byte),
     "an empty timestamp is replaced only on request": server_replaces_timestamps,
     "documents that lie among others are read back": on_cluster(among_others),

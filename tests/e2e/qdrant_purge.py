@@ -15,6 +15,7 @@ from ports import reserve_port  # noqa: E402
 from qdrant_cases import (BLOCKED, DROVER, INPUT, KEY, KILLED, NO_ACCESS, NOT_FOUND, PLAIN, REFUSED, Site,  # noqa: E402
                           case, main, make_points, real_case)
 from qdrant_standin import LOSE_REPLY  # noqa: E402
+from secrecy import MARK, Vault  # noqa: E402
 
 ACME = {"must": [{"key": "tenant", "match": {"value": "acme"}}]}
 
@@ -56,6 +57,17 @@ def every_kind_of_point_comes_back_equal(s):
     assert s.erased() == len(ids) - 1
     s.roll_back()
     assert s.points() == before
+
+
+@case
+def an_encrypted_purge_leaves_no_value_behind(s):
+    prefix = "5ec2e7aa-5ec2-47aa"
+    points = [{**point, "id": f"{prefix}-8000-{n:012}", "payload": {**point["payload"], "name": f"{MARK}{n}"}}
+              for n, point in enumerate(make_points(90))]
+    s.create(points=points)
+    vault = Vault(DROVER, s.data, marks=(MARK, prefix, bytes.fromhex(prefix.replace("-", ""))), QDRANT_API_KEY=KEY)
+    vault.journey(("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter", json.dumps(ACME)),
+                  s.points, lambda: s.put([{**points[0], "payload": {"tenant": "new"}}]))
 
 
 @real_case

@@ -17,6 +17,7 @@ sys.path.insert(0, str(SUPPORT.parent / "released"))
 import snapshot  # noqa: E402
 from redis_cases import cases  # noqa: E402
 from redis_site import pairs  # noqa: E402
+from secrecy import MARK, Vault  # noqa: E402
 
 cases.clear()  # those of the rollback
 INPUT, DAMAGED = 4, 7
@@ -301,6 +302,22 @@ def a_killed_restore_goes_on(site):
     same((site.run("run", 2, "--yes")["items"]["done"], server("DBSIZE")), (40, 0))
     server("SELECT", 1)
     assert_equal_keys(held_by(server), {name: value for name, value in before.items() if int(value[1]) < 40})
+
+
+@case(REDIS)
+def encrypted_purges_leave_no_value_behind(site):
+    server = site.server()
+    names = [f"stats/{{service:7}}/metric:{MARK}{n}/eternity" for n in range(60)]
+    listed = Path(site.folder, "keys.txt")
+    listed.write_text("\n".join(names))
+    jobs = (("purge", "--match", "stats/*", "--allow-scan"), ("purge", "--keys-from", listed),
+            ("purge-stats", "--service", "7", "--allow-scan"))
+    for number, (command, *words) in enumerate(jobs):
+        server.many(("SET", name, MARK * (40000 if name == names[9] else 1)) for name in names)
+        server("SET", f"stats/{{service:7}}/{MARK}", "does not fit the layout of statistics")
+        vault = Vault(site.drover, Path(site.folder, str(number)))
+        vault.journey(("redis", command, "--url", server.url, *words), server.contents,
+                      lambda: server("SET", names[0], "new"))
 
 
 @case(REDIS)

@@ -4,16 +4,23 @@ import json
 import pathlib
 import tempfile
 
-from read_archive import checksum
+from read_archive import checksum, keyed_hash, open_data_key
 
 
-def edit_manifest(folder, change):
-    """Calls `change` with the manifest, and stores it with a valid checksum."""
+def compact(manifest):
+    return json.dumps(manifest, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+
+
+def edit_manifest(folder, change, key_file=None):
+    """Calls `change` with the manifest, and stores it with a valid checksum, and with `key_file` a valid MAC."""
     path = pathlib.Path(folder, "manifest.json")
     manifest = json.loads(path.read_bytes())
     del manifest["checksum"]
     change(manifest)
-    text = json.dumps(manifest, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+    if key_file:
+        del manifest["mac"]
+        manifest["mac"] = keyed_hash(open_data_key(path.parent, key_file), compact(manifest))
+    text = compact(manifest)
     path.write_text(json.dumps({**manifest, "checksum": f"{checksum(text.encode()):016x}"}))
 
 

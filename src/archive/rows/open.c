@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens an archive: finds its segments, its tables, and the frames that give no rows. A frame is
  * unpacked only if its index is missing or names a new form. Runs on the reader's thread. */
+#include "archive/keys.h"
 #include "archive/rows/rows_private.h"
 
 #include <stdlib.h>
@@ -246,6 +247,7 @@ static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_ob
     enum dr_code rc = load_manifest(r, err);
     if (rc == DR_OK) {
         r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
+        r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->place.op_uid);
         rc = list_segments(r, known, err);
     }
     for (size_t i = 0; rc == DR_OK && i < r->segment_count; i++) {

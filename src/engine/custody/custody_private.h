@@ -14,4 +14,11 @@ DR_MUST enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op
 void custody_lock(void);
 void custody_unlock(void);
 
+/* For secrecy.c. Free *out with dr_free. */
+DR_MUST enum dr_code custody_seal_request(const struct dr_cipher_key *key, const char *request,
+                                          char **out, struct dr_err *err);
+/* Returns f->error or `stored`. */
+const char *custody_seal_error(const struct dr_cipher_key *key, const struct dr_finish *f,
+                               char stored[DR_REASON_BYTES]);
+
 #endif

@@ -337,7 +337,11 @@ json_t *dr_look_gaps(const struct dr_rows *rows)
                 json_string("an archive of format 1 has no column names for SQLite, so columns "
                             "are numbered in the table's order"));
     }
-    if (gaps.lacks_manifest) {
+    if (gaps.is_unproven) {
+        add_gap(&list, DR_LOOK_DAMAGED,
+                json_string("the manifest of this encrypted archive is missing or was changed, so "
+                            "rows may be missing too; restore it from a backup"));
+    } else if (gaps.lacks_manifest) {
         add_gap(&list, "no_manifest",
                 json_string("the folder has no valid manifest, so a missing file would not be "
                             "noticed"));

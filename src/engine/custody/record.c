@@ -32,8 +32,8 @@ void custody_unlock(void)
 /* A rollback after an import needs these exactly, even if they look like a login. */
 static bool is_name(const char *key, const json_t *value)
 {
-    static const char *const keys[] = {"table", "database", "target", "dest_table",
-                                       "dest_database"};
+    static const char *const keys[] = {"table",      "database",      "target",
+                                       "dest_table", "dest_database", "sealed"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (strcmp(key, keys[i]) == 0) {
             return json_is_string(value) && strstr(json_string_value(value), "://") == NULL;

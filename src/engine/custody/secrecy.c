@@ -7,7 +7,7 @@
 
 #include "base/fault.h"
 #include "base/spool.h"
-#include "engine/custody/custody.h"
+#include "engine/custody/custody_private.h"
 
 enum { LABEL_BYTES = 48, ARENA_BLOCK_BYTES = 16 * 1024 };
 
@@ -124,6 +124,7 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put, dr_
     struct sealing_feed feed = {
         .next = next, .arg = arg, .arena = dr_arena_create(ARENA_BLOCK_BYTES)};
     struct dr_spool *slices = dr_spool_create();
+    char *request = NULL;
     struct dr_put sealed = *put;
     sealed.uid = uid;
     sealed.slices = slices;
@@ -132,8 +133,13 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put, dr_
                           ? dr_fail_nomem(err)
                           : seal_slices(&feed.key, put->slices, slices, err);
     if (rc == DR_OK) {
+        rc = custody_seal_request(&feed.key, put->request_json, &request, err);
+    }
+    if (rc == DR_OK) {
+        sealed.request_json = request;
         rc = put_with_key(q, sealed, &feed, op_id_out, err);
     }
+    dr_free(request);
     dr_cipher_key_wipe(&feed.key);
     dr_arena_destroy(feed.arena);
     dr_spool_destroy(slices);
@@ -287,5 +293,8 @@ enum dr_code dr_secrecy_save(struct dr_queue *q, struct dr_lease *l, uint32_t le
 enum dr_code dr_secrecy_finish(struct dr_queue *q, struct dr_lease *l, const struct dr_finish *f,
                                bool is_durable, struct dr_err *err)
 {
-    return hand_over(q, l, 0, f, is_durable, err);
+    char error[DR_REASON_BYTES];
+    struct dr_finish sealed = *f;
+    sealed.error = custody_seal_error(&l->key, f, error);
+    return hand_over(q, l, 0, &sealed, is_durable, err);
 }

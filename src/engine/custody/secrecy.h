@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides which operations are encrypted, and keeps the values of their rows out of the queue: the
- * commands of erase and verify steps, slices and cursors are sealed with the operation's data key
- * on their way in, and opened on their way out. The queue knows nothing of it, and for a plain
- * operation every call only passes things on. Calls block; any thread. */
+ * commands of erase and verify steps, slices, cursors, errors and the surveyed part of the request
+ * are sealed with the operation's data key on their way in, and opened on their way out. The queue
+ * knows nothing of it, and for a plain operation every call only passes things on. Calls block; any
+ * thread. */
 #ifndef DR_ENGINE_CUSTODY_SECRECY_H
 #define DR_ENGINE_CUSTODY_SECRECY_H
 
@@ -47,5 +48,21 @@ DR_MUST enum dr_code dr_secrecy_save(struct dr_queue *q, struct dr_lease *l, uin
 DR_MUST enum dr_code dr_secrecy_finish(struct dr_queue *q, struct dr_lease *l,
                                        const struct dr_finish *f, bool is_durable,
                                        struct dr_err *err);
+DR_MUST enum dr_code dr_secrecy_steps(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
+                                      int64_t after, struct dr_step *step, uint32_t max,
+                                      uint32_t *count_out, struct dr_err *err);
+/* The whole request, as a step needs it. Free it with dr_free. */
+DR_MUST enum dr_code dr_secrecy_request(struct dr_queue *q, int64_t op_id, char **out,
+                                        struct dr_err *err);
+/* dr_data_key_load by an operation's number. */
+DR_MUST enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr_cipher_key *out,
+                                    struct dr_err *err);
+
+/* --- a step's stored error -------------------------------------------------------------------- */
+
+/* Opens it in place for somebody who asks, or else conceals it. */
+void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_BYTES]);
+/* For alerts and other texts that are sent or stored: a sentence in place of a sealed one. Pure. */
+const char *dr_secrecy_conceal(const char *error);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "engine/custody/secrecy.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
@@ -124,7 +125,7 @@ enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status
         return dr_fail_nomem(err);
     }
     do {
-        rc = dr_queue_steps(q, op_id, status, after, page, DR_PAGE, &count, err);
+        rc = dr_secrecy_steps(q, op_id, status, after, page, DR_PAGE, &count, err);
         for (uint32_t i = 0; rc == DR_OK && more && i < count; i++) {
             after = page[i].id;
             rc = each(arg, &page[i], &more, err);

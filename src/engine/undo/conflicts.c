@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/custody/custody.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
@@ -110,26 +110,13 @@ void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
     take_lines(&(struct dr_cipher_key){0}, list, text, count_max);
 }
 
-static enum dr_code load_key(struct dr_queue *q, int64_t op_id, bool *is_encrypted_out,
-                             struct dr_cipher_key *out, struct dr_err *err)
-{
-    struct dr_op op;
-    *out = (struct dr_cipher_key){0};
-    const enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    const struct dr_archive_place place = dr_custody_place(q, &op);
-    *is_encrypted_out = dr_uid_is_encrypted(op.uid);
-    return dr_data_key_load(&place, out, err);
-}
-
 /* A report is still worth having without the key. */
 static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path, const char *head)
 {
     struct dr_cipher_key key;
-    bool is_encrypted = false;
-    json_t *lines = load_key(q, op_id, &is_encrypted, &key, NULL) == DR_NOMEM ? NULL : json_array();
+    const enum dr_code rc = dr_secrecy_key(q, op_id, &key, NULL);
+    const bool is_encrypted = key.is_set || rc == DR_REFUSED || rc == DR_CORRUPT;
+    json_t *lines = rc == DR_NOMEM ? NULL : json_array();
     take_lines(&key, lines, head, DR_CONFLICTS_SHOWN_MAX);
     dr_cipher_key_wipe(&key);
     return json_pack("{s:o, s:b, s:o}", "path",
@@ -233,14 +220,13 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                struct dr_err *err)
 {
     struct dr_cipher_key key;
-    bool is_encrypted = false;
     json_t *head = NULL;
     enum dr_code rc = dr_conflicts_read(q, op_id, &head, err);
     if (head == NULL) { /* without a list, the key may be gone */
         return rc;
     }
     json_decref(head);
-    rc = load_key(q, op_id, &is_encrypted, &key, err);
+    rc = dr_secrecy_key(q, op_id, &key, err);
     if (rc == DR_OK) {
         const struct dr_conflicts_visit v = {.key = &key, .visit = visit, .arg = arg};
         rc = dr_conflicts_walk(dr_queue_is_shared(q) ? q : NULL, dr_queue_data_dir(q), op_id, &v,

@@ -35,9 +35,8 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
     if (p->request == NULL && r->job != NULL && (p->request = dr_json_text(r->job)) == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = p->request != NULL
-                          ? DR_OK
-                          : dr_queue_texts(r->queue, r->op.id, &p->request, NULL, NULL, err);
+    enum dr_code rc =
+        p->request != NULL ? DR_OK : dr_secrecy_request(r->queue, r->op.id, &p->request, err);
     *text_out = p->request;
     return rc;
 }

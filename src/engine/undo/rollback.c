@@ -153,7 +153,7 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
                        request->keeps_dest ? "cannot be used with keep_dest"
                                            : "an SQLite file needs its full path");
     }
-    enum dr_code rc = dr_queue_texts(r->queue, r->op.id, &text, NULL, NULL, err);
+    enum dr_code rc = dr_secrecy_request(r->queue, r->op.id, &text, err);
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
     }

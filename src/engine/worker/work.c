@@ -165,7 +165,7 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
         dr_free(w->request);
         w->request = NULL;
         enum dr_code rc =
-            dr_queue_texts(w->pool->config->queue, a->lease->op_id, &w->request, NULL, NULL, err);
+            dr_secrecy_request(w->pool->config->queue, a->lease->op_id, &w->request, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -340,6 +340,9 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
         report->late > 0 ? dr_queue_note_late(q, l->op_id, l->step_id, report->late, err) : DR_OK;
     if (rc == DR_OK && l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
         rc = dr_queue_note(q, l->op_id, report->note_code, report->note, err);
+    }
+    if (l->key.is_set && w->batch->unclear > 0) {
+        w->batch->unclear_example = "(not stored, because the operation is encrypted)";
     }
     if (rc == DR_OK && !l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
         rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);

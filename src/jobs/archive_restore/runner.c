@@ -119,7 +119,7 @@ static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
         rc = restore_select(q, x->request, &x->selection, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_texts(q, x->request->source_op, &x->source_request, NULL, NULL, err);
+        rc = dr_secrecy_request(q, x->request->source_op, &x->source_request, err);
     }
     json_decref(x->selection.choice.counts);
     x->selection.choice.counts = NULL;
