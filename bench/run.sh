@@ -35,6 +35,8 @@ python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 echo "== several daemons"
 python3 bench/bench_daemons.py build/bench/drover "$dir" "${BENCH_DAEMON_OPERATIONS:-60}"
+echo "== encryption"
+python3 bench/bench_encryption.py build/bench/drover "$dir/encryption" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_ROUNDS:-5}"
 echo "== finding an archived row"
 python3 bench/bench_archive_find.py build/bench/drover "$dir" "${BENCH_ARCHIVED_ROWS:-10000000}" 3
 echo "== moving a shard"

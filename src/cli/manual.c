@@ -33,6 +33,7 @@ static const struct {
     const char *text;
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
+    {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
     {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
     {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
     {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},

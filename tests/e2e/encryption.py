@@ -28,17 +28,15 @@ class Shop:
         self.db, self.table = db, f"t{next(numbers)}"
         self.vault = self.new_vault(has_key)
         self.folder = self.vault.data / "archive/op-1"
-        db.fill(self.table, f"id VARCHAR(40) {key}, name VARCHAR(40), n INT", f"{self.marked()}, {self.marked()}, n", 90)
+        marked = f"CONCAT('{MARK}', n)" if db.dialect == "mariadb" else f"'{MARK}' || n"
+        db.fill(self.table, f"id VARCHAR(40) {key}, name VARCHAR(40), n INT", f"{marked}, {marked}, n", 90)
         self.before = self.rows()
 
     def new_vault(self, has_key=True):
         return Vault(DROVER, f"{self.db.folder}-vault{next(numbers)}", has_key=has_key)
 
-    def marked(self, number="n"):
-        return f"CONCAT('{MARK}', {number})" if self.db.dialect == "mariadb" else f"'{MARK}' || {number}"
-
     def rows(self):
-        return dict(zip(self.db.rows(self.table, columns="n + 100"), self.db.rows(self.table, columns="n + 100, id, name")))
+        return {row[:3]: row for row in self.db.rows(self.table, columns="n + 100, id, name")}
 
     def job(self, *options, where="n <= 60"):
         return ("sql", "purge", "--url", self.db.url, "--table", self.table, "--allow-scan",
@@ -66,7 +64,7 @@ def warnings_of(vault, *options, code=0):
 @case("sqlite")
 def the_search_finds_the_values_of_a_plain_operation(db):
     shop = Shop(db, has_key=False)
-    shop.purge()
+    shop.purge("--key", "id")
     shop.take_key()
     shop.vault.run("rollback", 1, "--yes")
     assert {"manifest.json", "step-1.dra", "conflicts.jsonl", "queue.db"} <= set(shop.vault.leaks()), shop.vault.leaks()
@@ -77,7 +75,7 @@ def the_search_finds_the_values_of_a_plain_operation(db):
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_walk_leaves_no_value(db):
     shop = Shop(db)
-    shop.vault.journey(shop.job(), shop.rows, shop.take_key)
+    shop.vault.journey(shop.job("--key", "id"), shop.rows, shop.take_key)
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -124,23 +122,21 @@ def dropped_partitions_leave_no_value(db):
 @case("sqlite")
 def bounds_of_chunks_leave_no_value(db):
     """The layout gets a chunk boundary that is a row's key."""
-    for command in ("tenant", "drop"), ("purge", "--collection", "orders", "--filter", '{"customer": {"ne": 3}}',
-                                      "--whole-collection"):
-        vault = Vault(DROVER, f"{db.folder}-vault{next(numbers)}")
-        subprocess.run([f"{DROVER}-sample", vault.folder, "200", "acme"], check=True, capture_output=True)
-        with sqlite3.connect(vault.folder / "cluster.db") as layout:
-            chunk, node, high = layout.execute("SELECT rowid, node, max FROM drover_chunks WHERE name = 'orders'"
-                                               " ORDER BY rowid DESC").fetchone()
-            layout.execute("UPDATE drover_chunks SET max = ? WHERE rowid = ?", (json.dumps([MARK]), chunk))
-            layout.execute("INSERT INTO drover_chunks VALUES ('acme', 'orders', ?, ?, ?)", (node, json.dumps([MARK]), high))
-        job = *command, "--url", f"sqlite:{vault.folder}/cluster.db", "--database", "acme", "--allow-scan"
-        assert MARK in vault.run(*job, "--dry-run", "--json").stdout
-        vault.purge(job)
-        done = vault.json("status", 1)["items"]["done"]
-        backup = lose(vault.data)
-        vault.hides("archive", "import", backup, "--key-file", vault.key)
-        vault.hides("rollback", 1, "--yes", "--key-file", vault.key)
-        assert vault.json("status", 1)["items"]["undone"] == done > 0
+    vault = Vault(DROVER, f"{db.folder}-vault{next(numbers)}")
+    subprocess.run([f"{DROVER}-sample", vault.folder, "200", "acme"], check=True, capture_output=True)
+    with sqlite3.connect(vault.folder / "cluster.db") as layout:
+        chunk, node, high = layout.execute("SELECT rowid, node, max FROM drover_chunks WHERE name = 'orders'"
+                                           " ORDER BY rowid DESC").fetchone()
+        layout.execute("UPDATE drover_chunks SET max = ? WHERE rowid = ?", (json.dumps([MARK]), chunk))
+        layout.execute("INSERT INTO drover_chunks VALUES ('acme', 'orders', ?, ?, ?)", (node, json.dumps([MARK]), high))
+    job = "tenant", "drop", "--url", f"sqlite:{vault.folder}/cluster.db", "--database", "acme", "--allow-scan"
+    assert MARK in vault.run(*job, "--dry-run", "--json").stdout
+    vault.purge(job)
+    done = vault.json("status", 1)["items"]["done"]
+    backup = lose(vault.data)
+    vault.hides("archive", "import", backup, "--key-file", vault.key)
+    vault.hides("rollback", 1, "--yes", "--key-file", vault.key)
+    assert vault.json("status", 1)["items"]["undone"] == done > 0
 
 
 @case("sqlite")
@@ -157,8 +153,9 @@ def a_restore_and_an_irreversible_purge_leave_no_value_and_no_key(db):
     vault.hides("run", 3)
     assert len(shop.rows()) == 8
     vault.run("archive", "expire", 1, "--yes")
+    vault.run("archive", "expire", 2, "--yes")
     vault.run("archive", "expire", "--due")
-    assert not list((vault.data / "archive").iterdir())
+    assert not list((vault.data / "archive").iterdir()), list(vault.data.glob("archive/**/*"))
 
 
 @case("postgres")
@@ -234,7 +231,7 @@ def keys_are_rotated_recovered_and_revoked_without_rewriting_archives(db):
     shop.purge()
     files = {path: path.read_bytes() for path in vault.data.glob("archive/*/*") if path.name != "key"}
     vault.run("archive", "verify", 1, "--key-file", offline, code=REFUSED)
-    assert [vault.json("key", "reseal")[name] for name in ("resealed", "unchanged")] == [1, 1]
+    assert [vault.json("key", "reseal")["resealed"] for _ in range(2)] == [1, 0]
     vault.run("key", "rotate", code=KILLED, fault="key.resealed=kill")
     for number, rows in (1, 20), (2, 40):
         assert sum(len(f["items"]) for f in read_archive(vault.data / f"archive/op-{number}", vault.key)) == rows

@@ -104,22 +104,14 @@ static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
            json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
 }
 
-/* An operation without an archive has a key for its cursors and lists, or a journal in a bucket. A
- * restore's list names rows of its source, and is kept as long as they are. */
+/* An operation without an archive has a key for its progress, or a journal in a bucket. */
 static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
 {
-    struct dr_op source;
     const bool has_remains =
         op->origin.archive_url[0] != '\0' ||
         (dr_uid_is_encrypted(op->uid) && dr_archive_objects_find(&s->folders, op->id) != NULL);
-    if (!has_remains || op->archive_until != 0 || op->is_archive_expired) {
-        return false;
-    }
-    if (op->source_op == 0) {
-        return op->status == DR_O_DONE;
-    }
-    const enum dr_code rc = dr_queue_op(s->queue, op->source_op, &source, NULL);
-    return rc == DR_NOT_FOUND || (rc == DR_OK && source.is_archive_expired);
+    return has_remains && op->archive_until == 0 && !op->is_archive_expired &&
+           op->status == DR_O_DONE;
 }
 
 static enum dr_code remove_spent_key(const struct sweep *s, const struct dr_op *op,

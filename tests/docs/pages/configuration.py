@@ -7,7 +7,8 @@ from host import same
 from page import ROOT
 
 UNKNOWN = {"????????": 0}
-SECTIONS = {"Configuration": UNKNOWN, "`notify`": {"notify": UNKNOWN}, "`alerts`": {"alerts": UNKNOWN},
+SECTIONS = {"`encryption`": {"encryption": UNKNOWN},
+            "Configuration": UNKNOWN, "`notify`": {"notify": UNKNOWN}, "`alerts`": {"alerts": UNKNOWN},
             "`tend`": {"tend": UNKNOWN}, "`ages`": {"tend": {"ages": UNKNOWN}}}
 
 
