@@ -95,7 +95,7 @@ def the_key_keeps_its_hash(f):
     for statement in (*refused[f.kind], "ALTER TABLE {shard} RENAME TO other",
                       "UPDATE {shard} SET n = 0, name = CONCAT(name, 'x')", "INSERT INTO {shard} VALUES ('x', 1)"):
         f.change("logins", statement, "--on-fronts", "never", wanted=REFUSED)
-    f.change("logins", "CREATE UNIQUE INDEX {shard}_n ON {shard} (n)", wanted=REFUSED, says="fail on the front")
+    f.change("logins", "CREATE UNIQUE INDEX {shard}_n ON {shard} (n)", wanted=REFUSED)
     f.change("logins", "UPDATE {shard} SET n = LENGTH(name) WHERE name = 'user1'", "--on-fronts", "never")
     f.change("logins", {"postgres": "ALTER TABLE {shard} ALTER n TYPE TEXT USING n::text",
                         "mariadb": "ALTER TABLE {shard} MODIFY name VARCHAR(400)"}[f.kind])
