@@ -109,6 +109,7 @@ void dr_front_unlock(struct dr_store *s);
  *   rules      indexes and checks, which work only if the shards have them
  *   key, hash  the name of the shard key, and what its hash depends on
  *   numbered   the columns that are numbered automatically
+ *   shards     those that a PostgreSQL front has as partitions
  *   flaws      why a front cannot carry the table
  *   loose      unique indexes without the shard key
  *   cautions   what works differently through a front

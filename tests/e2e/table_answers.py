@@ -99,6 +99,10 @@ def the_key_keeps_its_hash(f):
     f.change("logins", "UPDATE {shard} SET n = LENGTH(name) WHERE name = 'user1'", "--on-fronts", "never")
     f.change("logins", {"postgres": "ALTER TABLE {shard} ALTER n TYPE TEXT USING n::text",
                         "mariadb": "ALTER TABLE {shard} MODIFY name VARCHAR(400)"}[f.kind])
+    if f.kind == "mariadb":
+        block = "BEGIN NOT ATOMIC ALTER TABLE {shard} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_%s; END"
+        f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % "general_ci", "--on-fronts", "last",
+               *YES, wanted=ROLLED_BACK)
     found = f.ask(";".join(f"SELECT n FROM logins WHERE name = 'user{i}'" for i in range(1, 31)))
     must(len(found) == 30, "rows are no longer found by their keys")
 
@@ -138,6 +142,12 @@ def a_migration_is_noticed(f):
     f.ask(migration)
     f.must("health", wanted=UNHEALTHY, says="column age*table exec users")
     f.change("users", "ALTER TABLE {shard} ADD age INT", "--on-fronts", "never")
+    if f.kind == "postgres":
+        f.ask("ALTER TYPE mood ADD VALUE 'glad'; DROP FOREIGN TABLE drover_part_users_s1")
+        must({d["table"] for d in f.case.drover.findings("table_mismatch")} == {"typed", "users"}, "not noticed")
+        for node in f.case.nodes.all[:2]:
+            node.ask("ALTER TYPE mood ADD VALUE 'glad'")
+        f.must("table", "node", "up", "f1", *YES)
     must(not f.case.drover.findings("table_mismatch"), "the shards have caught up")
 
 

@@ -102,12 +102,17 @@ static void change_in_block(struct adm_script *x, const char *statement, bool is
     }
     if ((strcmp(state, "done") == 0) == is_undo) {
         need_own_table(x);
+        /* The plan cannot try a block. Failing here rolls the whole change back. */
+        const json_t *before = adm_is_front(x) && !is_undo ? adm_facts(x, x->id->name) : NULL;
         adm_run(x,
                 "BEGIN NOT ATOMIC EXECUTE IMMEDIATE %s; REPLACE INTO drover_changes VALUES ('%s', "
                 "'%s', '%s'); END",
                 adm_literal(x, adm_in_strict_mode(x, statement, wait_s)), x->id->name,
                 x->id->operation, is_undo ? "undone" : "done");
         restore_stamp(x);
+        if (before != NULL) {
+            adm_need_same_hash(x, before);
+        }
     }
     struct adm_script release = adm_begin(x->store, NULL, NULL);
     adm_run(&release, "DO RELEASE_LOCK(%s)", lock);

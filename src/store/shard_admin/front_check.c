@@ -19,9 +19,9 @@ const json_t *adm_facts(struct adm_script *x, const char *table)
 {
     const char *query = x->dialect == ADM_POSTGRES ? postgres_facts_sql : mariadb_facts_sql;
     const json_t *lines = adm_query(x, adm_replace(x, query, "{shard}", table));
-    json_t *facts =
-        adm_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}", "columns", "rules",
-                              "key", "hash", "numbered", "flaws", "loose", "cautions", "outdated"));
+    json_t *facts = adm_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
+                                          "columns", "rules", "key", "hash", "numbered", "flaws",
+                                          "loose", "cautions", "outdated", "shards"));
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(lines); i++) {
         const char *line = adm_at(lines, i);
         const size_t bytes = strcspn(line, " ");
@@ -170,6 +170,15 @@ static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
                    "the shard key %s decides where each row lives, so its values, type and "
                    "collation cannot be changed, and rows must be inserted through a front",
                    adm_at(json_object_get(before, "key"), 0));
+}
+
+void adm_need_same_hash(struct adm_script *x, const json_t *before)
+{
+    const json_t *now = adm_facts(x, x->id->name);
+    if (x->rc == DR_OK &&
+        !json_equal(json_object_get(before, "hash"), json_object_get(now, "hash"))) {
+        x->rc = refuse_new_key(before, x->err);
+    }
 }
 
 static enum dr_code judge_change(const struct adm_script *x, const json_t *before,

@@ -48,6 +48,8 @@ void adm_change_postgres_front(struct adm_script *x, const char *statement);
 const char *adm_in_strict_mode(struct adm_script *x, const char *statement, uint32_t wait_s);
 /* front_check.c: as dr_front_describe. */
 const json_t *adm_facts(struct adm_script *x, const char *table);
+/* Fails the script if the shard key is hashed differently than these facts say. */
+void adm_need_same_hash(struct adm_script *x, const json_t *before);
 
 /* --- statement.c --- */
 

@@ -2,6 +2,8 @@
 -- It selects only what the server knows without opening the table, which would make Spider ask the nodes.
 WITH i AS (SELECT INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME, SUB_PART FROM information_schema.STATISTICS
            WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
+t AS (SELECT ENGINE, TABLE_COMMENT FROM information_schema.TABLES
+      WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND TABLE_COMMENT LIKE 'table "drover:%'),
 k AS (SELECT COLUMN_NAME AS name, SUB_PART FROM i WHERE INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1),
 c AS (SELECT COLUMN_NAME AS name, DATA_TYPE, COLUMN_TYPE, COLLATION_NAME, IS_NULLABLE, EXTRA
       FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}')
@@ -10,6 +12,7 @@ SELECT CONCAT_WS(' ', 'columns column', name, COLUMN_TYPE, COLLATION_NAME, IF(IS
 UNION ALL SELECT CONCAT('columns the shard key ', name) FROM k
 UNION ALL SELECT CONCAT('rules ', sort, ' index on ', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX SEPARATOR ', '))
     FROM i JOIN (SELECT 'an' AS sort UNION SELECT 'a unique') s ON sort = 'an' OR NOT NON_UNIQUE GROUP BY INDEX_NAME, sort
+UNION ALL SELECT CONCAT('rules the engine ', ENGINE, ' in place of Spider') FROM t WHERE ENGINE <> 'SPIDER'
 UNION ALL SELECT CONCAT('key ', name) FROM k
 UNION ALL SELECT CONCAT_WS(' ', 'hash', name, COLLATION_NAME, IF(DATA_TYPE REGEXP '^var|int$', DATA_TYPE, COLUMN_TYPE),
                            INSTR(COLUMN_TYPE, 'unsigned') > 0) FROM k JOIN c USING (name)
@@ -27,6 +30,5 @@ UNION ALL SELECT CONCAT('loose (', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDE
 UNION ALL SELECT CONCAT('cautions Spider evaluates MIN, MAX and functions of TIMESTAMP columns (', GROUP_CONCAT(name SEPARATOR ', '),
                         ') in UTC; sessions on the front must use that time zone')
     FROM c WHERE DATA_TYPE = 'timestamp' HAVING COUNT(*) > 0
-UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM information_schema.TABLES
-    WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND TABLE_COMMENT LIKE 'table "drover:%'
-    AND NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))
+UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM t
+    WHERE NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))

@@ -24,6 +24,11 @@ parts(attnum, type, collation_id) AS (
         UNION SELECT atttypid, attcollation FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0) part)
 SELECT 'columns column ' || name || ' ' || type || locale || CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END FROM a
 UNION ALL SELECT 'columns the shard key ' || name FROM a WHERE is_key
+UNION ALL SELECT format('columns the enum type %s (%s)', typname, string_agg(enumlabel, ', ' ORDER BY enumsortorder))
+    FROM pg_type y JOIN pg_enum ON enumtypid = y.oid WHERE y.oid IN (SELECT type FROM parts) GROUP BY y.oid, typname
+UNION ALL SELECT 'shards ' || option_value
+    FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_foreign_table ON ftrelid = inhrelid, pg_options_to_table(ftoptions)
+    WHERE option_name = 'table_name'
 UNION ALL SELECT 'rules ' || pg_get_constraintdef(k.oid)
     FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN ('p', 'c')
 UNION ALL SELECT 'rules an index ' || substring(pg_get_indexdef(indexrelid) FROM 'USING .*')

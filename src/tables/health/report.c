@@ -96,6 +96,13 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
             json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
         const json_t *facts = facts_of(seen, table, holder, dr_record_text(shard, "table"));
         struct dr_err difference = {0};
+        if (strcmp(dr_record_text(table, "engine"), "postgres") == 0 &&
+            !dr_record_lists(front, "shards", dr_record_text(shard, "table"))) {
+            tell(h->missing, table, node,
+                 json_sprintf("the front leaves out the rows of %s: run drover table node up %s",
+                              dr_record_text(shard, "table"), node));
+            break;
+        }
         if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
             tell(h->missing, table, node,
                  json_sprintf(
