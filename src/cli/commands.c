@@ -220,6 +220,11 @@ static const struct dr_option cleanup_options[] = {
 };
 static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {0}};
 static const struct dr_option archive_restore_options[] = {DR_OPTIONS_RESTORE, OPT_ROLLBACK, {0}};
+static const struct dr_option migrate_options[] = {
+    {"dry-run", NULL, "check the state and the bucket, and show what would be moved",
+     .type = DR_OPT_FLAG},
+    {0},
+};
 static const struct dr_option health_options[] = {
     {"recover", NULL, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
     {0},
@@ -363,6 +368,11 @@ static const struct dr_command other_commands[] = {
     {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
      "Shows who started each one, how much it undid, how long it took and what failed.", no_options,
      .action = dr_cli_rollbacks},
+    {"state migrate", "", 0, 0, "move a data folder into shared state",
+     "Copies the operations, their history, the audit log and the certificates to --state, and the "
+     "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
+     "nothing runs twice. It can be interrupted and repeated (docs/shared-state.md).",
+     migrate_options, .action = dr_cli_state_migrate},
     {"health", "", 0, 0, "find problems and suggest remedies",
      "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
      "13 if there is an issue.",

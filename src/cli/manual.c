@@ -46,6 +46,7 @@ static const struct {
 } config_keys[] = {
     {"protect", "further names that no job may erase, as patterns with * and ?"},
     {"threads", "number of concurrent steps"},
+    {"state", "the PostgreSQL database of shared state, as a URL or the name of a store"},
     {"log_level", "error, warn, info or debug"},
     {"log_file", "append the log here instead of writing it to standard error"},
     {"defaults", "default tuning for jobs, such as {\"rate\": 5000}"},

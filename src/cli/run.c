@@ -73,7 +73,12 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
 static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
                             struct dr_prepared *out, struct dr_err *err)
 {
+    const bool is_dry_run =
+        c->is_dry_run || (c->command->action == dr_cli_plan && !dr_args_has(c->args, "save"));
     enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_check_state(c, is_dry_run, err);
+    }
     if (rc == DR_OK && needs_catalog(out->job)) {
         rc = dr_cli_open_catalog(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
     }
@@ -86,8 +91,7 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
         (void)ignored;
     }
     if (rc == DR_OK) {
-        out->request->is_dry_run =
-            c->is_dry_run || (c->command->action == dr_cli_plan && !dr_args_has(c->args, "save"));
+        out->request->is_dry_run = is_dry_run;
         rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
     }
     if (rc == DR_OK) {

@@ -19,7 +19,7 @@ static struct dr_archive_place make_place(const struct dr_queue *q, int64_t op_i
                                      .written_op_id = origin->op_id,
                                      .step_shift = origin->step_shift};
     dr_copy_text(place.installation, sizeof place.installation,
-                 origin->op_id != 0 ? origin->installation : dr_queue_installation(q));
+                 origin->installation[0] != '\0' ? origin->installation : dr_queue_installation(q));
     dr_copy_text(place.op_uid, sizeof place.op_uid, uid);
     if (origin->archive_url[0] != '\0') {
         place.repository = dr_remote_repository(origin->archive_url, &place);

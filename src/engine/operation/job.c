@@ -130,6 +130,22 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
     return rc;
 }
 
+/* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
+static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
+{
+    if (r->kind->runner != NULL && r->kind->runner->needs_folder) {
+        return dr_request_warn(r, err,
+                               "this job keeps records in the data folder, which is not shared; "
+                               "only a drover with this folder can run it or roll it back");
+    }
+    return strncmp(r->store_url, "sqlite:", strlen("sqlite:")) != 0 &&
+                   json_object_get(r->json, "log_deleted") == NULL
+               ? DR_OK
+               : dr_request_warn(r, err,
+                                 "this job uses files of this host; daemons on other hosts will "
+                                 "not run it or roll it back");
+}
+
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_place *place_out, struct dr_err *err)
@@ -138,6 +154,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     *place_out = DR_AT_STORE;
     const struct dr_kind *kind = p->request->kind;
     enum dr_code rc = kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err);
+    if (rc == DR_OK && context != NULL && context->queue != NULL &&
+        dr_queue_is_shared(context->queue)) {
+        rc = warn_of_files(p->request, err);
+    }
     if (rc == DR_OK) {
         rc = dr_session_open(context, kind->runner, p->request->store_url, &p->session, err);
     }

@@ -37,8 +37,9 @@ DR_MUST enum dr_code dr_queue_drop_conflicts(struct dr_queue *q, int64_t op_id, 
 DR_MUST enum dr_code dr_queue_conflicts(struct dr_queue *q, int64_t op_id, int64_t *position,
                                         struct dr_str *out, struct dr_err *err);
 
-/* Copies the documents and conflict lists of a data folder into shared state. */
+/* Copies the documents and conflict lists of a data folder into shared state, where the numbers of
+ * its operations are higher by `op_shift`. */
 DR_MUST enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to,
-                                             struct dr_err *err);
+                                             int64_t op_shift, struct dr_err *err);
 
 #endif

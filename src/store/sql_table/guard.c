@@ -42,7 +42,7 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
         const char *text;
     } reasons[] = {
         {t->is_view || t->is_special, DR_OBSTACLE_UNFIT, "it is not an ordinary table"},
-        {t->is_system, DR_OBSTACLE_UNFIT, "it belongs to the database system"},
+        {t->is_system, DR_OBSTACLE_UNFIT, "it belongs to the database system or to drover"},
         {t->has_unreadable_column, DR_OBSTACLE_ARCHIVE,
          "this login may not read all of its columns, so the archive would lack some; grant SELECT "
          "on the whole table"},

@@ -7,6 +7,7 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -209,69 +210,94 @@ enum dr_code dr_q_drop_lists(struct dr_queue *q, int64_t op_id, struct dr_err *e
 /* ---- from a data folder ---- */
 
 /* With an `op_id`, the file is its list of conflicts. */
-static enum dr_code copy_file(const char *data_dir, const char *name, int64_t op_id,
-                              struct dr_queue *to, struct dr_err *err)
+struct document_copy {
+    const char *data_dir;
+    struct dr_queue *to;
+    int64_t op_shift;
+};
+
+/* A certificate names its operation. */
+static enum dr_code copy_document(const struct document_copy *c, const char *name,
+                                  const char *new_name, struct dr_err *err)
 {
+    json_t *document = NULL;
+    enum dr_code rc = dr_document_load(c->data_dir, name, &document, err);
+    if (rc != DR_OK || document == NULL) {
+        return rc;
+    }
+    json_t *op_id = json_object_get(document, "operation");
+    (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
+    char *text = dr_json_text_in_order(document);
+    rc = text == NULL ? dr_fail_nomem(err) : dr_queue_save_document(c->to, new_name, text, err);
+    dr_free(text);
+    json_decref(document);
+    return rc;
+}
+
+static enum dr_code copy_conflicts(const struct document_copy *c, long long op_id,
+                                   struct dr_err *err)
+{
+    char name[NAME_MAX];
     char path[PATH_MAX];
     char *text = NULL;
     size_t bytes = 0;
-    if (access(path_of(data_dir, name, path), F_OK) != 0) {
+    (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "conflicts.jsonl", op_id);
+    if (access(path_of(c->data_dir, name, path), F_OK) != 0) {
         return DR_OK;
     }
     enum dr_code rc = dr_file_load(path, COPY_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK && op_id != 0) { /* no round has that number, so a second copy starts anew */
-        rc = dr_queue_drop_conflicts(to, op_id, UINT32_MAX, 0, 0, err);
+    if (rc == DR_OK) { /* no round has that number, so a second copy starts anew */
+        rc = dr_queue_drop_conflicts(c->to, op_id + c->op_shift, UINT32_MAX, 0, 0, err);
     }
     if (rc == DR_OK) {
-        rc = op_id != 0 ? dr_queue_add_conflicts(to, op_id, text, err)
-                        : dr_queue_save_document(to, name, text, err);
+        rc = dr_queue_add_conflicts(c->to, op_id + c->op_shift, text, err);
     }
     dr_free(text);
     return rc;
 }
 
-static enum dr_code copy_entry(const char *data_dir, const char *folder, const char *entry,
-                               struct dr_queue *to, struct dr_err *err)
+static enum dr_code copy_entry(const struct document_copy *c, const char *folder, const char *entry,
+                               struct dr_err *err)
 {
     char name[2 * NAME_MAX];
-    int64_t op_id = 0;
-    if (fnmatch("op-*.json", entry, 0) == 0) {
-        (void)snprintf(name, sizeof name, "%s/%s", folder, entry);
-        return copy_file(data_dir, name, 0, to, err);
-    }
-    if (strncmp(entry, "op-", 3) != 0 || !dr_parse_i64(entry + 3, &op_id)) {
+    char new_name[2 * NAME_MAX];
+    char *rest = NULL;
+    const long long op_id = fnmatch("op-[1-9]*", entry, 0) == 0 ? strtoll(entry + 3, &rest, 10) : 0;
+    if (op_id == 0 || op_id > INT64_MAX / 2 || (rest[0] != '\0' && strcmp(rest, ".json") != 0)) {
         return DR_OK;
     }
-    (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "twins.json", (long long)op_id);
-    enum dr_code rc = copy_file(data_dir, name, 0, to, err);
-    (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "conflicts.jsonl", (long long)op_id);
-    return rc == DR_OK ? copy_file(data_dir, name, op_id, to, err) : rc;
+    const char *tail = rest[0] != '\0' ? rest : "/twins.json";
+    (void)snprintf(name, sizeof name, "%s/op-%lld%s", folder, op_id, tail);
+    (void)snprintf(new_name, sizeof new_name, "%s/op-%lld%s", folder, op_id + c->op_shift, tail);
+    enum dr_code rc = copy_document(c, name, new_name, err);
+    return rc == DR_OK && rest[0] == '\0' ? copy_conflicts(c, op_id, err) : rc;
 }
 
-static enum dr_code copy_folder(const char *data_dir, const char *folder, struct dr_queue *to,
+static enum dr_code copy_folder(const struct document_copy *c, const char *folder,
                                 struct dr_err *err)
 {
     char path[PATH_MAX];
     enum dr_code rc = DR_OK;
-    DIR *dir = opendir(path_of(data_dir, folder, path));
+    DIR *dir = opendir(path_of(c->data_dir, folder, path));
     if (dir == NULL) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
     }
     for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != NULL;) {
-        rc = copy_entry(data_dir, folder, entry->d_name, to, err);
+        rc = copy_entry(c, folder, entry->d_name, err);
     }
     (void)closedir(dir);
     return rc;
 }
 
-enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, struct dr_err *err)
+enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, int64_t op_shift,
+                                     struct dr_err *err)
 {
-    enum dr_code rc = copy_file(data_dir, DR_DOCUMENT_ALERTS, 0, to, err);
-    if (rc == DR_OK) {
-        rc = copy_file(data_dir, DR_DOCUMENT_NOTIFICATIONS, 0, to, err);
+    static const char *const own[] = {DR_DOCUMENT_ALERTS, DR_DOCUMENT_NOTIFICATIONS};
+    const struct document_copy c = {.data_dir = data_dir, .to = to, .op_shift = op_shift};
+    enum dr_code rc = copy_folder(&c, "certificates", err);
+    /* A state that is already in use has its own. */
+    for (size_t i = 0; rc == DR_OK && op_shift == 0 && i < sizeof own / sizeof own[0]; i++) {
+        rc = copy_document(&c, own[i], own[i], err);
     }
-    if (rc == DR_OK) {
-        rc = copy_folder(data_dir, "certificates", to, err);
-    }
-    return rc == DR_OK ? copy_folder(data_dir, "archive", to, err) : rc;
+    return rc == DR_OK ? copy_folder(&c, "archive", err) : rc;
 }

@@ -12,7 +12,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "base/file.h"
+
 #include "base/text.h"
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
@@ -399,7 +399,7 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
         rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);
     }
     dr_sqldb_url_fini(&u);
-    return rc == DR_OK ? dr_dir_make(q->dir, err) : rc;
+    return rc;
 }
 
 static const struct queue_word words[] = {

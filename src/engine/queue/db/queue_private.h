@@ -15,6 +15,7 @@
 enum {
     QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
     QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
+    QUEUE_CLOSED = 1000000, /* added to the version of a file that has moved to shared state */
     QUEUE_POSTED_MAX = 8192,
     QUEUE_LOST_MAX = 256,
     QUEUE_WAITS_MAX = 64,
@@ -58,6 +59,7 @@ struct dr_queue {
     int64_t token_floor;
     char *db_path; /* shared: host and database, for messages */
     char *lock_path;
+    bool may_be_closed, is_closed; /* by a migration */
     /* It works on the operations of this owner: 0 in a data folder; shared: -1 until it has joined.
      */
     _Atomic int64_t owner;
@@ -189,6 +191,17 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
 /* rollback.c: begins a partial rollback. */
 DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                       const char *by, const char *reason, struct dr_err *err);
+
+/* ---- migrate.c, migrate_rows.c ---- */
+
+struct queue_copy {
+    struct dr_queue *from, *to;
+    int64_t op_shift, step_shift;
+    const json_t *replacements;
+};
+DR_MUST enum dr_code dr_q_copy_rows(const struct queue_copy *copy, struct dr_err *err);
+/* DR_REFUSED, naming where the operations are now. */
+DR_MUST enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err);
 
 /* ---- put.c ---- */
 

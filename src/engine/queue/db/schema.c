@@ -15,7 +15,10 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/migrate.h"
 #include "engine/queue/shared.h"
+
+enum opening { MAY_CREATE, MUST_EXIST, MAY_BE_CLOSED };
 
 const char *dr_q_migration(int64_t version)
 {
@@ -62,7 +65,7 @@ static enum dr_code open_all(struct dr_queue *q, const char *url, const char *da
     return rc == DR_OK ? dr_q_start(q, err) : rc;
 }
 
-static enum dr_code open_queue(const char *url, const char *data_dir, bool must_exist,
+static enum dr_code open_queue(const char *url, const char *data_dir, enum opening opening,
                                struct dr_queue **out, struct dr_err *err)
 {
     const struct queue_dialect *dialect = url == NULL ? &dr_q_sqlite : &dr_q_postgres;
@@ -73,6 +76,7 @@ static enum dr_code open_queue(const char *url, const char *data_dir, bool must_
         return dr_fail_nomem(err);
     }
     q->owner_fd = -1;
+    q->may_be_closed = opening == MAY_BE_CLOSED;
     q->owner = url == NULL ? 0 : -1;
     q->w = (struct queue_conn){.dialect = dialect, .queue = q};
     q->r = (struct queue_conn){.dialect = dialect, .queue = q, .mutex = &q->r_mutex};
@@ -83,7 +87,7 @@ static enum dr_code open_queue(const char *url, const char *data_dir, bool must_
     (void)pthread_mutexattr_destroy(&recursive);
     (void)pthread_cond_init(&q->has_work, NULL);
     (void)pthread_cond_init(&q->has_result, NULL);
-    enum dr_code rc = open_all(q, url, data_dir, must_exist, err);
+    enum dr_code rc = open_all(q, url, data_dir, opening != MAY_CREATE, err);
     if (rc != DR_OK) {
         dr_queue_close(q);
         return rc;
@@ -95,13 +99,19 @@ static enum dr_code open_queue(const char *url, const char *data_dir, bool must_
 enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queue **out,
                            struct dr_err *err)
 {
-    return open_queue(NULL, data_dir, must_exist, out, err);
+    return open_queue(NULL, data_dir, must_exist ? MUST_EXIST : MAY_CREATE, out, err);
 }
 
 enum dr_code dr_queue_open_shared(const char *url, const char *data_dir, bool must_exist,
                                   struct dr_queue **out, struct dr_err *err)
 {
-    return open_queue(url, data_dir, must_exist, out, err);
+    return open_queue(url, data_dir, must_exist ? MUST_EXIST : MAY_CREATE, out, err);
+}
+
+enum dr_code dr_queue_open_to_migrate(const char *data_dir, struct dr_queue **out,
+                                      struct dr_err *err)
+{
+    return open_queue(NULL, data_dir, MAY_BE_CLOSED, out, err);
 }
 
 void dr_queue_close(struct dr_queue *q)

@@ -29,6 +29,11 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
     if (rc != DR_OK) {
         return rc;
     }
+    q->is_closed = application == QUEUE_APPLICATION_ID && *version_out > QUEUE_CLOSED;
+    if (q->is_closed && !q->may_be_closed) {
+        return dr_q_refuse_closed(q, err);
+    }
+    *version_out -= q->is_closed ? QUEUE_CLOSED : 0;
     if (application == QUEUE_APPLICATION_ID && *version_out > DR_QUEUE_SCHEMA) {
         return dr_q_refuse_newer(q, *version_out, err);
     }
@@ -60,7 +65,8 @@ static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_e
         }
     }
     return dr_sql_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
-                        (int)QUEUE_APPLICATION_ID, (int)DR_QUEUE_SCHEMA);
+                        (int)QUEUE_APPLICATION_ID,
+                        DR_QUEUE_SCHEMA + (q->is_closed ? QUEUE_CLOSED : 0));
 }
 
 /* Under the write lock, because two processes may open a new folder at the same moment. */

@@ -6,7 +6,10 @@ policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true'
            WHERE polrelid = (SELECT oid FROM t) AND polcmd IN ('*', 'r', 'd')
              AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END))
 SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
-       c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$)', true, c.relkind = 'p', false,
+       c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$)'
+           OR EXISTS (SELECT FROM pg_class s JOIN pg_attribute a ON a.attrelid = s.oid -- drover's shared state
+                      WHERE s.relname = 'shared_state' AND s.relnamespace = c.relnamespace AND a.attname = 'token_floor'),
+       true, c.relkind = 'p', false,
        row_security_active(c.oid),
        row_security_active(c.oid) AND (
            SELECT (bool_or(polpermissive AND is_open AND polcmd <> 'd') AND bool_or(polpermissive AND is_open AND polcmd <> 'r')

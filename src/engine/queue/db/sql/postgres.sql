@@ -29,3 +29,7 @@ CREATE FUNCTION read_timeline() RETURNS text LANGUAGE plpgsql AS
 EXCEPTION WHEN OTHERS THEN
     RETURN '''';
 END';
+
+-- The data folders that `drover state migrate` has brought here.
+CREATE TABLE migrations(folder TEXT PRIMARY KEY, id TEXT NOT NULL, op_shift INTEGER NOT NULL,
+    is_complete INTEGER NOT NULL DEFAULT 0);
