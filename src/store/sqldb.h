@@ -144,17 +144,19 @@ struct dr_sqldb_pipe {
     const char *select;  /* read at the source; no parameters */
     const char *columns; /* of the targets, in that order: "a", "b" */
     bool is_binary;      /* PostgreSQL: every type's binary form means the same on both sides */
+    bool has_generated;  /* the targets compute columns, perhaps with a warning */
     uint64_t bytes_max;  /* above this it sets is_over and stops; roll back then */
     /* Instead of targets: gets the rows as text for dr_sqldb_feed, a line each. */
     struct dr_str *lines;
 };
 struct dr_sqldb_piped {
     uint64_t rows, bytes;
-    uint64_t empty_enums; /* MariaDB: the error value of an ENUM, which is stored with a warning */
+    /* MariaDB: storing the rows may cause so many, for values that only a lax sql_mode allows. */
+    uint64_t warnings_max;
     bool is_over;
 };
 enum { DR_SQLDB_PIPE_MAX = 16 };
-/* MariaDB: before a statement that writes an ENUM's error value. */
+/* MariaDB: before a statement that may cause such warnings. */
 #define DR_SQLDB_LAX                                                                               \
     "/*M! SET STATEMENT sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES' FOR "   \
     "*/ "

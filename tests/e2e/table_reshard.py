@@ -89,6 +89,41 @@ def a_killed_run_is_rolled_back(case):
         case.check_all()
 
 
+def a_dropped_old_copy_is_rebuilt(case):
+    case.create(2, 1, (1, 2)).fill(200).write(1, pause=0.01)
+    for change in (reshard("--shards", 3, hold="1h"), case.rebalance_args(add=(3,), remove=(1,), hold="1h")):
+        op = leave_held(case, *change)
+        case.nodes.all[0].ask("DROP TABLE drover_held_users_s0")
+        kill_at(case, "fleet.rebuild.made", "rollback", op, *YES)
+        must(case.settle(op) == "rolled back", "it was not rolled back")
+    case.stop_writing()
+    case.check_all()
+
+
+def lax_values_move(case):
+    def rows():
+        shards = case.drover.table("users")["shards"]
+        return sorted(row for shard in shards for row in case.nodes.by_name(shard["holders"][0]).ask(
+            f"SELECT id, e + 0, d, t, g, HEX(b), f, u, HEX(x) FROM {shard['table']}"))
+
+    columns = ("id INT PRIMARY KEY, e ENUM('a', 'b') NOT NULL, d DATE, t TIMESTAMP NULL, b BIT(9), f FLOAT, u UUID, "
+               "x BLOB, n INT, g TINYINT AS (n * 100) STORED")
+    case.drover.must("table", "create", "users", "--columns", columns, "--shards", 1, "--rf", 1, "--node",
+                     case.nodes.all[0].option, *YES)
+    case.nodes.all[0].ask("SET sql_mode = ALLOW_INVALID_DATES", "INSERT INTO users_s0 (id, e, d, t, b, f, u, x, n) VALUES "
+                          "(1, 'z', '2020-02-31', 0, 300, 1.2345678, UUID(), x'00095C0A4EFF', 9), "
+                          "(2, 'b', 0, NULL, 0, NULL, NULL, '', 1)")
+    before, server = rows(), case.nodes.all[0].server
+    try:
+        for is_local_on, here, there in ((1, 1, 2), (0, 2, 1)):
+            ask(server, "drover", f"SET GLOBAL local_infile = {is_local_on}")
+            case.drover.must(*case.rebalance_args(add=(there,), remove=(here,)))
+            case.drover.must(*reshard("--shards", there))
+            must(rows() == before, "the rows have changed")
+    finally:
+        ask(server, "drover", "SET GLOBAL local_infile = 1")
+
+
 def the_table_stays_manageable(case):
     index = ("CREATE INDEX {shard}_v ON {shard} (v)", "DROP INDEX {shard}_v" + " ON {shard}" * (case.kind == "mariadb"))
     case.create(2, 1, (1, 2)).fill(50)
@@ -265,6 +300,7 @@ def under_pgbench(case):
 CASES = ((up_and_down_with_kills, KINDS), (a_rollback_keeps_new_rows, KINDS),
          (a_killed_run_is_rolled_back, KINDS if IS_LONG else ("sqlite",)),
          (the_table_stays_manageable, KINDS if IS_LONG else ("sqlite", "postgres")), (nothing_is_lost_in_silence, KINDS),
+         (a_dropped_old_copy_is_rebuilt, KINDS if IS_LONG else ("sqlite", "mariadb")), (lax_values_move, ("mariadb",)),
          (writers_get_no_error, SERVERS), (the_front_finds_every_key, SERVERS), (a_truncate_is_repeated, ("postgres",)),
          (under_pgbench, ("postgres",) if IS_LONG else ()))
 

@@ -79,8 +79,8 @@ static MYSQL_ROW read_row(struct feed *f, const unsigned long **bytes)
     if (row != NULL) {
         *bytes = mysql_fetch_lengths(f->result);
         f->out->rows++;
-        for (unsigned i = 0; i < f->columns; i++) {
-            f->out->empty_enums +=
+        for (unsigned i = 0; i < f->columns; i++) { /* an ENUM's error value reads as '' */
+            f->out->warnings_max +=
                 (*bytes)[i] == 0 && row[i] != NULL && (f->field[i].flags & ENUM_FLAG) != 0;
         }
         return row;
@@ -204,7 +204,8 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
 {
     uint64_t affected = 0;
     enum dr_code rc = DR_OK;
-    char *sql = dr_asprintf("LOAD DATA LOCAL INFILE 'drover' REPLACE INTO TABLE %s CHARACTER SET "
+    char *sql = dr_asprintf(DR_SQLDB_LAX
+                            "LOAD DATA LOCAL INFILE 'drover' REPLACE INTO TABLE %s CHARACTER SET "
                             "binary (%s)",
                             into, columns);
     if (sql == NULL) {
@@ -220,7 +221,7 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     if (f->rc != DR_OK) {
         return f->rc;
     }
-    return rc == DR_OK ? check_warnings(c, f->out->empty_enums, err) : rc;
+    return rc == DR_OK ? check_warnings(c, f->out->warnings_max, err) : rc;
 }
 
 enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
@@ -296,11 +297,11 @@ static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
         uint64_t affected = 0;
         char *sql =
             dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
-                        f->out->empty_enums > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
+                        f->out->warnings_max > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
         rc = sql == NULL ? dr_fail_nomem(err)
                          : md_run_text(target[i], sql, &affected, NULL, NULL, err);
         if (rc == DR_OK) {
-            rc = check_warnings(target[i], f->out->empty_enums, err);
+            rc = check_warnings(target[i], f->out->warnings_max, err);
         }
         dr_free(sql);
     }
@@ -399,6 +400,7 @@ enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
     if (rc != DR_OK) {
         return rc;
     }
+    out->warnings_max = pipe->has_generated ? UINT32_MAX : 0;
     dr_str_init(&f.text);
     if (mysql_real_query(f.source->mysql, pipe->select, (unsigned long)strlen(pipe->select)) != 0 ||
         (f.result = mysql_use_result(f.source->mysql)) == NULL) {

@@ -156,14 +156,15 @@ static enum dr_code load_mariadb(struct sh_move *m, struct sa_store *to, const c
     }
     enum dr_code rc = feed(
         to,
-        dr_asprintf("LOAD DATA LOCAL INFILE 'drover' %s INTO TABLE %s CHARACTER SET binary (%s)",
+        dr_asprintf(DR_SQLDB_LAX
+                    "LOAD DATA LOCAL INFILE 'drover' %s INTO TABLE %s CHARACTER SET binary (%s)",
                     displace ? "REPLACE" : "", place, m->table.columns),
-        first, rows->piped.empty_enums, &affected, err);
+        first, rows->piped.warnings_max, &affected, err);
     if (rc == DR_UNSUPPORTED) {
         dr_err_clear(err);
         return insert_values(to,
                              dr_arena_printf(m->arena, "%s%s INTO %s (%s) VALUES ",
-                                             rows->piped.empty_enums > 0 ? DR_SQLDB_LAX : "",
+                                             rows->piped.warnings_max > 0 ? DR_SQLDB_LAX : "",
                                              displace ? "REPLACE" : "INSERT", place,
                                              m->table.columns),
                              first, err);

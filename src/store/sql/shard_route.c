@@ -244,8 +244,10 @@ enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sh_
     char *select = route == NULL
                        ? NULL
                        : dr_asprintf("SELECT %s AS drover_route, %s FROM %s", route, fields, from);
-    const struct dr_sqldb_pipe pipe = {
-        .select = select, .bytes_max = bytes_max, .lines = &out->text};
+    const struct dr_sqldb_pipe pipe = {.select = select,
+                                       .has_generated = m->table.has_generated,
+                                       .bytes_max = bytes_max,
+                                       .lines = &out->text};
     enum dr_code rc = select == NULL
                           ? dr_fail_nomem(err)
                           : dr_sqldb_pipe(m->source->db, NULL, NULL, 0, &pipe, &out->piped, err);

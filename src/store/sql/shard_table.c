@@ -48,6 +48,7 @@ static enum dr_code make_lists(struct sh_table *t, struct dr_err *err)
             t->key[c->key_at - 1] = c;
             t->key_count = c->key_at > t->key_count ? c->key_at : t->key_count;
         }
+        t->has_generated |= c->is_generated;
         if (!c->is_generated) {
             dr_str_addf(&columns, "%s%s", columns.len > 0 ? ", " : "", c->quoted);
             dr_str_addf(&select, "%s%s", select.len > 0 ? ", " : "", c->select);

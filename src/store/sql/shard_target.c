@@ -121,6 +121,7 @@ enum dr_code sh_pipe(struct sh_move *m, const char *select, const char *columns,
     struct dr_sqldb_pipe pipe = {.select = select,
                                  .columns = columns,
                                  .is_binary = m->table.is_binary,
+                                 .has_generated = m->table.has_generated,
                                  .bytes_max = bytes_max};
     for (uint32_t i = 0; i < m->target_count; i++) {
         to[i] = m->target[i]->db;

@@ -657,8 +657,7 @@ static enum dr_code settle_back(struct turn *t, struct dr_err *err)
     return pass(rc, "fleet.cutback.uncaptured", err);
 }
 
-/* The switch has not been taken back: the new holders go on. */
-static void let_go_back(struct turn *t, struct dr_err *err)
+static void unfence_new_holders(struct turn *t, struct dr_err *err)
 {
     struct dr_err other;
     enum dr_code rc = DR_OK;
@@ -668,17 +667,21 @@ static void let_go_back(struct turn *t, struct dr_err *err)
     }
     fl_fronts_unlock(t->f);
     t->until = 0;
-    for (uint32_t i = 0; i < t->c->from.count; i++) {
-        if (is_leaving(t, t->c->from.name[i]) && !is_gone(t, t->c->from.name[i])) {
-            enum dr_code one = capture(t, t->c->from.name[i], false, &other);
-            if (one == DR_OK) {
-                one = hold(t, t->c->from.name[i], true, &other);
-            }
-            rc = one == DR_OK || one == DR_NOT_FOUND ? rc : one;
-        }
-    }
     if (rc != DR_OK) {
         dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
+    }
+}
+
+/* The switch has not been taken back: the new holders go on. */
+static void let_go_back(struct turn *t, struct dr_err *err)
+{
+    struct dr_err other;
+    unfence_new_holders(t, err);
+    for (uint32_t i = 0; i < t->c->from.count; i++) {
+        const char *node = t->c->from.name[i];
+        if (is_leaving(t, node) && !is_gone(t, node) && capture(t, node, false, &other) == DR_OK) {
+            (void)hold(t, node, true, &other); /* it is fenced under either name */
+        }
     }
 }
 
@@ -712,6 +715,27 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
     return rc == DR_OK ? restore_log(t, err) : rc;
 }
 
+/* If this fails, let_go_back must not follow, because it would hold a half-filled copy. */
+static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
+{
+    const struct dr_table_command *c = t->c;
+    struct dr_table_names left = {0};
+    for (uint32_t i = 0; i < c->from.count; i++) {
+        if (is_leaving(t, c->from.name[i]) && !dr_table_names_has(&c->dead, c->from.name[i])) {
+            left.name[left.count++] = c->from.name[i];
+        }
+    }
+    json_t *current = json_pack("{s:s, s:[[s]]}", "table", c->shard.name, "holders", c->to.name[0]);
+    json_t *old =
+        json_pack("{s:s, s:[o]}", "table", c->shard.name, "holders", dr_table_names_json(&left));
+    enum dr_code rc = current == NULL || old == NULL
+                          ? dr_fail_nomem(err)
+                          : table_rebuild_missing(t->f, &c->shard, current, old, err);
+    json_decref(current);
+    json_decref(old);
+    return rc;
+}
+
 enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                         struct dr_err *err)
 {
@@ -725,6 +749,11 @@ enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, co
     }
     if (place == PLACE_FROM) {
         return settle_back(&t, err);
+    }
+    rc = rebuild_missing(&t, err);
+    if (rc != DR_OK) {
+        unfence_new_holders(&t, err); /* an earlier try may have died with the fences up */
+        return rc;
     }
     rc = meet(&t, err);
     if (rc == DR_OK) {

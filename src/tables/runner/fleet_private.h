@@ -115,7 +115,8 @@ enum table_layout_action {
     TABLE_LAYOUT_HOLD,
     TABLE_LAYOUT_UNHOLD,
     TABLE_LAYOUT_ANALYZE,
-    TABLE_LAYOUT_ARM, /* makes a later TABLE_LAYOUT_FENCE quick */
+    TABLE_LAYOUT_CHECK_LOG, /* DR_CONFLICT unless changes are being logged */
+    TABLE_LAYOUT_ARM,       /* makes a later TABLE_LAYOUT_FENCE quick */
 };
 /* Leaves out nodes that are down. DR_BUSY at `until`, unless that is 0. TABLE_LAYOUT_UNFENCE goes
  * on after a failure. */
@@ -124,6 +125,16 @@ enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
                                dr_mono_ms until, struct dr_err *err);
 /* The first node of the layout that the record has as down, or NULL. */
 const char *table_layout_down_node(const json_t *record, const json_t *layout);
+
+/* Copies the rows that belong to one shard of `to` to one of its nodes, all in this call. */
+enum dr_code table_layout_fill(struct fl_fleet *f, const struct dr_shard_id *id, const json_t *from,
+                               const json_t *to, uint32_t shard, size_t copy, struct dr_err *err);
+
+/* ---- rebuild.c ---- */
+/* Before a switch is taken back: makes the tables of `old` again that somebody has dropped during
+ * the hold, from the rows of `current`, whose logs must be running. */
+enum dr_code table_rebuild_missing(struct fl_fleet *f, const struct dr_shard_id *id,
+                                   const json_t *current, const json_t *old, struct dr_err *err);
 
 /* ---- switch.c ---- */
 /* The commands switch and switch-back. */
@@ -177,6 +188,9 @@ enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, co
                         struct dr_err *err);
 enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err);
+/* Whether the shard or its held form is on record there as made by id->operation. */
+enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                              struct dr_err *err);
 /* Whether a copy that the map does not name is a holder's all the same, under another URL. */
 enum dr_code fl_is_in_use(struct dr_store *s, const struct dr_table_command *c,
                           const json_t *record, bool *out, struct dr_err *err);

@@ -285,7 +285,38 @@ enum dr_code table_layout_batch(struct fl_fleet *f, const struct dr_table_comman
     return rc;
 }
 
+enum dr_code table_layout_fill(struct fl_fleet *f, const struct dr_shard_id *id, const json_t *from,
+                               const json_t *to, uint32_t shard, size_t copy, struct dr_err *err)
+{
+    const struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
+    struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
+    enum dr_code rc = open_transfer(&t, err);
+    for (uint32_t s = 0; rc == DR_OK && s < t.to.shard_count; s++) {
+        t.to.shard[s].count = s == shard;
+        t.to.shard[s].place += s == shard ? copy : 0;
+    }
+    for (uint32_t s = 0; rc == DR_OK && s < t.from.shard_count; s++) {
+        struct dr_cursor cursor = {0};
+        struct dr_shard_spread x = {.from = &t.from, .to = &t.to, .shard = s, .budget = &budget};
+        while (rc == DR_OK && !x.is_end) {
+            rc = dr_shard_spread(&x, &cursor, err);
+        }
+    }
+    return close_transfer(&t, rc);
+}
+
 /* ---- every table of a layout ---- */
+
+static enum dr_code check_log(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+{
+    struct dr_shard_facts facts;
+    enum dr_code rc = dr_shard_facts(s, id, &facts, err);
+    return rc != DR_OK || facts.is_captured ? rc
+                                            : dr_fail(err, DR_CONFLICT,
+                                                      "the log or the triggers of %s are gone, so "
+                                                      "the other tables may lack its changes",
+                                                      id->name);
+}
 
 static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
                         enum table_layout_action action, struct dr_err *err)
@@ -303,6 +334,8 @@ static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
         return dr_shard_hold(s, id, action == TABLE_LAYOUT_HOLD, err);
     case TABLE_LAYOUT_ARM:
         return dr_shard_arm_fence(s, id, err);
+    case TABLE_LAYOUT_CHECK_LOG:
+        return check_log(s, id, err);
     case TABLE_LAYOUT_ANALYZE:
         break;
     }
@@ -329,7 +362,8 @@ enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
                                const json_t *layout, enum table_layout_action action,
                                dr_mono_ms until, struct dr_err *err)
 {
-    const bool is_log = action == TABLE_LAYOUT_CAPTURE || action == TABLE_LAYOUT_UNCAPTURE;
+    const bool is_log = action == TABLE_LAYOUT_CAPTURE || action == TABLE_LAYOUT_UNCAPTURE ||
+                        action == TABLE_LAYOUT_CHECK_LOG;
     const bool goes_on = action == TABLE_LAYOUT_UNFENCE;
     char name[DR_LAYOUT_NAME_BYTES];
     struct dr_shard_id one = *id;

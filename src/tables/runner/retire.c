@@ -19,9 +19,8 @@ static bool is_dropping(const json_t *record, const struct dr_table_command *c)
     return is_of(record, "state", "dropping") && is_of(record, "operation", c->shard.operation);
 }
 
-/* Is the thing on record there, and by this operation? */
-static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command *c, bool *out,
-                               struct dr_err *err)
+enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                              struct dr_err *err)
 {
     struct dr_shard_record *r = NULL;
     uint32_t count = 0;
@@ -29,9 +28,9 @@ static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command
     *out = false;
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &r, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        *out = *out ||
-               (strcmp(r[i].name, c->shard.name) == 0 && strcmp(r[i].owner, c->shard.owner) == 0 &&
-                strcmp(r[i].operation, c->shard.operation) == 0 && strcmp(r[i].role, "log") != 0);
+        *out =
+            *out || (strcmp(r[i].name, id->name) == 0 && strcmp(r[i].owner, id->owner) == 0 &&
+                     strcmp(r[i].operation, id->operation) == 0 && strcmp(r[i].role, "log") != 0);
     }
     dr_arena_destroy(a);
     return rc;
@@ -43,7 +42,7 @@ enum dr_code fl_is_in_use(struct dr_store *s, const struct dr_table_command *c,
     struct dr_shard_facts facts = {0};
     bool is_new = false;
     *out = false;
-    enum dr_code rc = is_made_by(s, c, &is_new, err);
+    enum dr_code rc = table_is_made_by(s, &c->shard, &is_new, err);
     if (rc != DR_OK || is_new || is_dropping(record, c)) {
         return rc;
     }
@@ -218,7 +217,7 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
     if (is_holder) {
         return is_quiet ? reopen(s, c, record, err) : DR_OK;
     }
-    enum dr_code rc = is_made_by(s, c, &is_ours, err);
+    enum dr_code rc = table_is_made_by(s, &c->shard, &is_ours, err);
     if (rc != DR_OK || (!is_ours && !is_quiet)) {
         return rc;
     }

@@ -73,7 +73,13 @@ static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
 /* Old tables are held without their logs, and stay fenced until the catalog names them. */
 static enum dr_code prepare(const struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = t->is_back ? each(t, t->to, TABLE_LAYOUT_UNHOLD, err) : DR_OK;
+    enum dr_code rc = each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err);
+    if (rc == DR_OK && t->is_back) {
+        rc = table_rebuild_missing(t->f, &t->c->shard, t->from, t->to, err);
+    }
+    if (rc == DR_OK && t->is_back) {
+        rc = each(t, t->to, TABLE_LAYOUT_UNHOLD, err);
+    }
     if (rc == DR_OK) {
         rc = each(t, t->to, TABLE_LAYOUT_CAPTURE, err);
     }

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes an old copy again that was dropped during the hold, so that a rollback can go on.
+ *
+ * While it is filled, the node's record names REBUILDING as its operation. Only the final rename to
+ * the held name ends that, so a table that a crash left half filled is never taken for complete. */
+#include "base/fault.h"
+#include "tables/runner/fleet_private.h"
+
+#define REBUILDING "rebuilding"
+
+struct rebuild {
+    struct fl_fleet *f;
+    struct dr_shard_id id;
+    const json_t *current, *old;
+    uint32_t shard;
+    size_t copy;
+};
+
+static enum dr_code make_table(const struct rebuild *r, struct dr_store *s,
+                               const struct dr_shard_id *marked, struct dr_err *err)
+{
+    char name[DR_LAYOUT_NAME_BYTES];
+    struct dr_shard_id model = r->id;
+    struct dr_store *source = NULL;
+    json_t *definition = NULL;
+    const char *node = json_string_value(json_array_get(dr_layout_holders(r->current, 0), 0));
+    dr_layout_name(r->current, 0, name);
+    model.name = name;
+    enum dr_code rc = fl_open_node(r->f, r->id.table, node, &source, err);
+    if (rc == DR_OK) {
+        rc = fl_note(r->f, node,
+                     dr_shard_definition_as(source, &model, r->id.name, &definition, err));
+    }
+    if (rc == DR_OK) {
+        const json_t *record = r->f->seen.record;
+        rc = dr_shard_ensure_as(s, marked, dr_record_text(record, "columns"),
+                                dr_record_text(record, "extra"), definition, err);
+    }
+    json_decref(definition);
+    return rc == DR_OK ? dr_shard_fence(s, &r->id, true, DR_SHARD_FENCE_WAIT_MS, err) : rc;
+}
+
+static enum dr_code rebuild(const struct rebuild *r, struct dr_store *s,
+                            const struct dr_shard_id *marked, struct dr_err *err)
+{
+    enum dr_code rc = dr_shard_drop(s, &r->id, false, err);
+    if (rc == DR_OK) { /* its record may be left */
+        rc = dr_shard_drop(s, &r->id, true, err);
+    }
+    if (rc == DR_OK) {
+        rc = make_table(r, s, marked, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("fleet.rebuild.made", err);
+    }
+    if (rc == DR_OK) {
+        rc = table_layout_fill(r->f, &r->id, r->current, r->old, r->shard, r->copy, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_analyze(s, &r->id, err);
+    }
+    return rc == DR_OK ? dr_shard_hold(s, &r->id, true, err) : rc;
+}
+
+static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node,
+                                       struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    struct dr_shard_facts facts = {0};
+    struct dr_shard_id marked = r->id;
+    bool is_partial = false;
+    marked.operation = REBUILDING;
+    enum dr_code rc = fl_open_node(r->f, r->id.table, node, &s, err);
+    if (rc == DR_OK) {
+        rc = dr_shard_facts(s, &r->id, &facts, err);
+    }
+    if (rc == DR_OK && facts.exists) {
+        rc = table_is_made_by(s, &marked, &is_partial, err);
+    }
+    if (rc == DR_OK && !facts.is_held && (!facts.exists || is_partial)) {
+        rc = fl_publish(r->f, &r->id, node, err); /* writers with the old map must not use it */
+        if (rc == DR_OK) {
+            rc = rebuild(r, s, &marked, err);
+        }
+    }
+    return fl_note(r->f, node, rc);
+}
+
+enum dr_code table_rebuild_missing(struct fl_fleet *f, const struct dr_shard_id *id,
+                                   const json_t *current, const json_t *old, struct dr_err *err)
+{
+    char name[DR_LAYOUT_NAME_BYTES];
+    struct rebuild r = {.f = f, .id = *id, .current = current, .old = old};
+    enum dr_code rc = DR_OK;
+    r.id.name = name;
+    for (; r.shard < dr_layout_count(old); r.shard++) {
+        const json_t *holders = dr_layout_holders(old, r.shard);
+        dr_layout_name(old, r.shard, name);
+        for (r.copy = 0; rc == DR_OK && r.copy < json_array_size(holders); r.copy++) {
+            rc = rebuild_if_missing(&r, json_string_value(json_array_get(holders, r.copy)), err);
+        }
+    }
+    return rc;
+}
