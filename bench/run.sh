@@ -33,6 +33,7 @@ python3 bench/bench_export.py build/bench/drover "$dir/export" "${BENCH_SQL_ROWS
 python3 bench/bench_sql_keys.py build/bench/drover "$dir/keys" "${BENCH_SQL_ROWS:-2000000}"
 python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
+python3 bench/bench_bucket.py build/bench/drover "$dir/bucket" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 echo "== several daemons"
 python3 bench/bench_daemons.py build/bench/drover "$dir" "${BENCH_DAEMON_OPERATIONS:-60}"
 echo "== encryption"

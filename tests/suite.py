@@ -38,6 +38,7 @@ THREADS = {
     "src/care/schedule.c": "test_alerts",
     "src/collections/peer/cluster.c": "test_cluster test_consistency test_promotions test_shard_store",
     "src/engine/queue/db/committer.c": "test_queue",
+    "src/engine/step/ahead.c": "test_move_threads",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
     "src/engine/worker/member.c": "",
@@ -64,7 +65,7 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "test_daemons", "test_export",
-                  "test_encryption", "test_mongodb_purge",
+                  "test_bucket", "test_encryption", "test_mongodb_purge",
                   "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
                   "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
                   "test_restore", "test_rollback_model",

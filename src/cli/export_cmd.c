@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `drover archive export`: writes an archive's rows to standard output, or to a folder. Main
- * thread. */
+/* `drover archive export`: writes an archive's rows to standard output, a folder or a bucket.
+ * Main thread. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -11,25 +11,30 @@
 #include <unistd.h>
 
 #include "archive/export.h"
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "cli/look_cmd.h"
+#include "store/s3.h"
 
-enum { PARTIAL_NAME_BYTES_MAX = 240 };
+enum { PARTIAL_NAME_BYTES_MAX = 240, DAY_BYTES = sizeof "2026-01-01", OPERATION_BYTES = 48 };
 
 struct job {
     struct dr_cli *c;
     struct dr_cli_rows archive;
     struct dr_rows_query query;
     struct dr_export_options options;
-    const char *folder; /* NULL: standard output */
+    const char *folder;                              /* NULL: standard output */
+    struct dr_s3 *bucket;                            /* instead of the folder, or NULL */
+    char day[DAY_BYTES], operation[OPERATION_BYTES]; /* in the names there */
     json_t *files, *companions, *warnings;
     uint64_t rows;
 };
 
 struct sink {
     int fd;
+    struct dr_s3_upload *upload; /* instead of `fd` */
     const char *name;
     bool is_terminal;
     uint64_t rows, bytes; /* written */
@@ -71,7 +76,7 @@ static void warn_of_missing_key(struct job *job)
 /* Makes an error of the output give the exit code for files, and not that for a database. */
 static enum dr_code at_output(struct job *job, enum dr_code rc)
 {
-    if (rc != DR_OK) {
+    if (rc != DR_OK && job->bucket == NULL) {
         job->c->place = DR_AT_DATA;
     }
     return rc == DR_NOT_FOUND ? DR_IO : rc;
@@ -87,7 +92,9 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
         bytes = shown.len;
     }
     enum dr_code rc = shown.is_short ? dr_fail_nomem(err)
-                                     : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
+                      : sink->upload != NULL
+                          ? dr_s3_upload_write(sink->upload, data, bytes, err)
+                          : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
     sink->bytes += bytes;
     dr_str_fini(&shown);
     return rc;
@@ -153,10 +160,41 @@ static enum dr_code rename_to_new(const char *from, const char *to, struct dr_er
     return errno == EEXIST ? refuse_existing(to, err) : dr_fail_errno(err, errno, "create", to);
 }
 
+static enum dr_code fill_file(struct job *job, struct dr_export *x, struct sink *sink,
+                              struct dr_err *err)
+{
+    return sink->text == NULL
+               ? write_export(job, x, sink, err)
+               : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
+}
+
+static const char *name_in_bucket(const struct job *job, const char *url)
+{
+    return url + strlen(dr_s3_url(job->bucket)) + 1;
+}
+
+static enum dr_code write_object(struct job *job, struct dr_export *x, struct sink *sink,
+                                 struct dr_err *err)
+{
+    enum dr_code rc =
+        dr_s3_upload_create(job->bucket, name_in_bucket(job, sink->name), &sink->upload, err);
+    if (rc == DR_OK) {
+        rc = fill_file(job, x, sink, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_s3_upload_finish(sink->upload, err);
+    }
+    dr_s3_upload_destroy(sink->upload);
+    return rc;
+}
+
 /* The file gets its name only when it is complete and synced. */
 static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink *sink,
                                struct dr_err *err)
 {
+    if (job->bucket != NULL) {
+        return write_object(job, x, sink, err);
+    }
     const char *name = strrchr(sink->name, '/') + 1;
     char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
     char *partial =
@@ -171,9 +209,7 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
         rc = at_output(job, dr_fail_errno(err, errno, "create", sink->name));
         goto out;
     }
-    rc = sink->text == NULL
-             ? write_export(job, x, sink, err)
-             : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
+    rc = fill_file(job, x, sink, err);
     if (rc == DR_OK) {
         rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
     }
@@ -191,12 +227,20 @@ out:
     return rc;
 }
 
-static enum dr_code check_free(struct job *job DR_UNUSED,
-                               const struct dr_archived_table *table DR_UNUSED, const char *path,
-                               struct dr_err *err)
+static enum dr_code check_free(struct job *job, const struct dr_archived_table *table DR_UNUSED,
+                               const char *path, struct dr_err *err)
 {
     struct stat found;
-    return lstat(path, &found) == 0 ? refuse_existing(path, err) : DR_OK;
+    uint64_t bytes = 0;
+    if (job->bucket == NULL) {
+        return lstat(path, &found) == 0 ? refuse_existing(path, err) : DR_OK;
+    }
+    enum dr_code rc = dr_s3_stat(job->bucket, name_in_bucket(job, path), 0, &bytes, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc == DR_OK ? refuse_existing(path, err) : rc;
 }
 
 static enum dr_code export_table(struct job *job, const struct dr_archived_table *table,
@@ -231,6 +275,32 @@ static enum dr_code export_table(struct job *job, const struct dr_archived_table
 typedef enum dr_code file_fn(struct job *job, const struct dr_archived_table *table,
                              const char *path, struct dr_err *err);
 
+/* In a bucket, each table has a folder with one folder a day, as query engines expect. Files that
+ * come with companions stay together instead. */
+static void add_folder(const struct job *job, struct dr_str *path)
+{
+    if (job->bucket == NULL) {
+        dr_str_add(path, job->folder);
+        dr_str_add(path, job->folder[strlen(job->folder) - 1] == '/' ? "" : "/");
+    } else if (json_object_size(job->companions) > 0) {
+        dr_str_addf(path, "%s/day=%s/%s/", dr_s3_url(job->bucket), job->day, job->operation);
+    } else {
+        dr_str_addf(path, "%s/", dr_s3_url(job->bucket));
+    }
+}
+
+static void add_path(const struct job *job, const struct dr_archived_table *table,
+                     struct dr_str *path)
+{
+    const char *format = job->options.format;
+    add_folder(job, path);
+    dr_export_add_path(job->archive.rows, table, format, path);
+    if (job->bucket != NULL && json_object_size(job->companions) == 0 && !path->is_short) {
+        path->len -= strlen(format) + 1;
+        dr_str_addf(path, "/day=%s/%s.%s", job->day, job->operation, format);
+    }
+}
+
 static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
 {
     const struct dr_rows *rows = job->archive.rows;
@@ -240,9 +310,7 @@ static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         if (dr_export_has_table(&job->query, table)) {
             dr_str_clear(&path);
-            dr_str_add(&path, job->folder);
-            dr_str_add(&path, job->folder[strlen(job->folder) - 1] == '/' ? "" : "/");
-            dr_export_add_path(rows, table, job->options.format, &path);
+            add_path(job, table, &path);
             rc = path.is_short ? dr_fail_nomem(err) : visit(job, table, path.data, err);
         }
     }
@@ -256,7 +324,10 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
     json_t *text = NULL;
     json_object_foreach(job->companions, name, text)
     {
-        char *path = dr_asprintf("%s/%s", job->folder, name);
+        struct dr_str made = {0};
+        add_folder(job, &made);
+        dr_str_add(&made, name);
+        char *path = dr_str_take(&made);
         struct sink sink = {.fd = -1, .name = path, .text = json_string_value(text)};
         enum dr_code rc = path == NULL ? dr_fail_nomem(err)
                           : is_check   ? check_free(job, NULL, path, err)
@@ -269,9 +340,32 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
     return DR_OK;
 }
 
+/* The day is that on which the operation was stored, so every machine chooses the same names. */
+static enum dr_code open_bucket(struct job *job, struct dr_err *err)
+{
+    struct dr_manifest manifest;
+    const struct dr_archive_place *place = dr_rows_place(job->archive.rows);
+    enum dr_code rc = dr_manifest_load(place, &manifest, err);
+    const char *created = json_string_value(json_object_get(manifest.facts, "created_at"));
+    const bool has_day = created != NULL && strspn(created, "0123456789-") == DAY_BYTES - 1;
+    dr_copy_text(job->day, sizeof job->day, has_day ? created : "unknown");
+    (void)snprintf(job->operation, sizeof job->operation, "op-%" PRId64 "-%.12s",
+                   place->written_op_id != 0 ? place->written_op_id : place->op_id,
+                   place->op_uid[0] != '\0' ? place->op_uid : place->installation);
+    dr_manifest_fini(&manifest);
+    if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return dr_s3_create(job->folder, &job->bucket, err);
+}
+
 static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
 {
-    enum dr_code rc = dr_rows_select(job->archive.rows, &job->query, err);
+    enum dr_code rc = dr_remote_is_url(job->folder) ? open_bucket(job, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_rows_select(job->archive.rows, &job->query, err);
+    }
     if (rc == DR_OK) {
         rc = dr_export_companions(job->archive.rows, &job->query, &job->options, &job->companions,
                                   err);
@@ -351,6 +445,7 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out DR_UNUSED, st
         rc = dr_cli_report_gaps(dr_look_gaps(job.archive.rows), err);
     }
 out:
+    dr_s3_destroy(job.bucket);
     dr_look_query_fini(&job.query);
     dr_cli_close_rows(&job.archive);
     json_decref(job.files);

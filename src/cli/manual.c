@@ -34,6 +34,7 @@ static const struct {
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
     {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
+    {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
     {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
     {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
     {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},
@@ -44,6 +45,7 @@ static const struct {
     const char *name;
     const char *text;
 } config_keys[] = {
+    {"archive", "a bucket for archives, as s3://BUCKET/PREFIX"},
     {"protect", "further names that no job may erase, as patterns with * and ?"},
     {"threads", "number of concurrent steps"},
     {"state", "the PostgreSQL database of shared state, as a URL or the name of a store"},

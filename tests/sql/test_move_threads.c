@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A move writes its history table in a second thread while it deletes, and a partition is read in
- * one while it is archived. This runs under TSan. */
+/* A move writes its history table in a second thread while it deletes. A partition is read in one
+ * while it is archived, and so are the batches for a bucket. This runs under TSan. */
 #include "engine/operation/job.h"
+#include "s3_server.h"
 #include "sql/sql_help.h"
 #include "worker/pool_help.h"
 
 static struct sql_server server;
 static struct dr_sqldb *db;
+static struct dr_context context;
 
 static int64_t run_job(struct bed *b, json_t *job)
 {
@@ -15,7 +17,7 @@ static int64_t run_job(struct bed *b, json_t *job)
     struct dr_prepared p;
     enum dr_place place;
     int64_t op = 0;
-    MUST(b, dr_job_prepare(&rules, NULL, job, "job", &p, &place, &b->err));
+    MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &place, &b->err));
     MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &place, &b->err));
     dr_prepared_fini(&p);
     run_op(b, op);
@@ -46,6 +48,31 @@ static void test_quick_slow_and_refused_copies_lose_nothing(DR_UNUSED void **sta
     assert_int_equal(sql_number(db, "SELECT count(*) FROM history"), 0);
     assert_int_equal(sql_number(db, "SELECT count(*) FROM t"), 500);
     free_bed(&b);
+}
+
+static void test_batches_that_are_sent_ahead_come_back(void **state)
+{
+    struct bed b;
+    if (!s3_server_is_available()) {
+        skip();
+    }
+    assert_int_equal(s3_server_start(state), 0);
+    make_bed(&b, "", 1, 1, 1);
+    sql_do(db, "CREATE TABLE sent (id int PRIMARY KEY)");
+    sql_do(db, "INSERT INTO sent SELECT generate_series(1, 1000)");
+
+    context.archive_url = "s3://drover/x";
+    int64_t op = run_job(&b, json_pack("{s:s, s:s, s:s, s:s, s:b, s:{s:i}}", "kind", "sql.purge",
+                                       "store", server.url, "table", "sent", "where", "id <= 900",
+                                       "allow_scan", 1, "tuning", "batch_items_max", 50));
+    context.archive_url = NULL;
+
+    assert_int_equal(op_now(&b, op).items_done, 900);
+    wish(&b, op, DR_WISH_ROLLBACK);
+    run_op(&b, op);
+    assert_int_equal(sql_number(db, "SELECT count(*) FROM sent"), 1000);
+    free_bed(&b);
+    assert_int_equal(s3_server_stop(state), 0);
 }
 
 static void test_a_partition_that_is_read_ahead_comes_back_whole(DR_UNUSED void **state)
@@ -89,6 +116,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_quick_slow_and_refused_copies_lose_nothing),
+        cmocka_unit_test(test_batches_that_are_sent_ahead_come_back),
         cmocka_unit_test(test_a_partition_that_is_read_ahead_comes_back_whole)};
     return cmocka_run_group_tests(tests, start_server, stop_server);
 }

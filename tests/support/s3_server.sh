@@ -52,7 +52,8 @@ JSON
 
 is_writable() { # BUCKET
     request "/$1" -X PUT || true
-    request "/$1/ready" -X PUT --data x && request "/$1/ready" -X DELETE
+    # The second write waits until the server has made its volumes, which can take 15 seconds.
+    request "/$1/ready" -X PUT --data x && request "/$1/ready" -X PUT --data y && request "/$1/ready" -X DELETE
 }
 
 start() { # BUCKET...

@@ -42,16 +42,13 @@ enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES],
 
 /* ---- rights ---- */
 
-static enum dr_code read_back(struct dr_s3 *s3, const char *key, const char **right_out,
-                              struct dr_err *err)
+static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *err)
 {
     char data[REMOTE_NAME_BYTES];
     struct remote_objects list = {0};
     size_t got = 0;
-    *right_out = "read";
     enum dr_code rc = dr_s3_get(s3, key, 0, data, sizeof data, remote_limit_ms(0), &got, err);
     if (rc == DR_OK) {
-        *right_out = "list";
         (void)snprintf(data, sizeof data, "%.*s", (int)strlen(key) - 1, key);
         rc = remote_list(s3, data, true, &list, err);
     }
@@ -67,22 +64,24 @@ enum dr_code dr_remote_check(const char *url, struct dr_err *err)
 {
     char key[REMOTE_NAME_BYTES];
     const char *const keys[] = {key};
-    const char *right = "write";
     struct dr_s3 *s3 = NULL;
-    enum dr_code rc = remote_client(remote_bucket_of(url), &s3, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    struct remote_objects list = {0};
     (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
-    rc = dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err);
+    enum dr_code rc = remote_client(remote_bucket_of(url), &s3, err);
+    if (rc == DR_OK) { /* first, because some servers create a mistyped bucket when it is written */
+        rc = remote_list(s3, key, true, &list, err);
+    }
+    remote_objects_fini(&list);
     if (rc == DR_OK) {
-        const enum dr_code read = read_back(s3, key, &right, err);
+        rc = dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err);
+    }
+    if (rc == DR_OK) {
+        const enum dr_code read = read_back(s3, key, err);
         rc = dr_s3_remove(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
-        right = read == DR_OK ? "delete" : right;
         rc = read == DR_OK ? rc : read;
     }
     if (rc != DR_OK) {
-        dr_wrap(err, "cannot %s archives", right);
+        dr_wrap(err, "the bucket for archives");
     }
     return rc;
 }

@@ -29,6 +29,9 @@ DR_MUST enum dr_code dr_custody_begin(struct dr_queue *q, const struct dr_lease 
 /* Brings the manifests up to date of all operations that have ended or resumed since theirs was
  * written. Goes on after a failure, and returns the first. */
 DR_MUST enum dr_code dr_custody_record(struct dr_queue *q, struct dr_err *err);
+/* Call after a certificate has changed: a manifest in a bucket has a copy of it. */
+DR_MUST enum dr_code dr_custody_record_certificate(struct dr_queue *q, const struct dr_op *op,
+                                                   struct dr_err *err);
 /* Writes a manifest again that is missing or damaged. */
 DR_MUST enum dr_code dr_custody_repair(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 

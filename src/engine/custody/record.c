@@ -281,6 +281,15 @@ enum dr_code dr_custody_record(struct dr_queue *q, struct dr_err *err)
     return first;
 }
 
+enum dr_code dr_custody_record_certificate(struct dr_queue *q, const struct dr_op *op,
+                                           struct dr_err *err)
+{
+    custody_lock();
+    enum dr_code rc = op->origin.archive_url[0] == '\0' ? DR_OK : record(q, op->id, WHEN_DUE, err);
+    custody_unlock();
+    return rc;
+}
+
 enum dr_code dr_custody_repair(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     custody_lock();

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Archives batches in a bucket. While one is on its way there, the next ones are read and sent, so
- * that a batch is usually acknowledged when its turn comes. Runs on the step's thread. */
+ * that a batch is usually acknowledged when its turn comes. Runs on the step's thread. With a
+ * second connection, a second thread reads and sends while the first erases. */
+#include <pthread.h>
+#include <string.h>
+
 #include "archive/remote.h"
 #include "engine/step/step_private.h"
 
 enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
+enum { BATCHES_ALONE = 3 };
 
 struct early_batch {
     struct dr_batch *batch;
@@ -17,7 +22,10 @@ struct ahead {
     struct early_batch ring[DEPTH_MAX];
     uint64_t from, upto;
     uint64_t depth;
-    uint64_t last_items_max;
+    struct dr_budget budget; /* of the last turn */
+    struct dr_store *store;  /* the second connection, or NULL */
+    bool has_tried_store, has_thread;
+    pthread_t thread;
 };
 
 static struct early_batch *at(struct ahead *a, uint64_t n)
@@ -27,7 +35,7 @@ static struct early_batch *at(struct ahead *a, uint64_t n)
 
 static void discard(struct dr_step_run *run)
 {
-    for (struct ahead *a = run->early; a != NULL && a->from < a->upto; a->from++) {
+    for (struct ahead *a = run->early; a->from < a->upto; a->from++) {
         if (at(a, a->from)->batch->count > 0) {
             dr_archive_note_all(run->writer, at(a, a->from)->frame.number, DR_ARCHIVE_CERTAIN,
                                 DR_ARCHIVE_STAYED);
@@ -35,12 +43,25 @@ static void discard(struct dr_step_run *run)
     }
 }
 
+void dr_ahead_join(struct dr_step_run *run)
+{
+    if (run->early != NULL && run->early->has_thread) {
+        (void)pthread_join(run->early->thread, NULL);
+        run->early->has_thread = false;
+    }
+}
+
 void dr_ahead_end(struct dr_step_run *run)
 {
+    if (run->early == NULL) {
+        return;
+    }
+    dr_ahead_join(run);
     discard(run);
-    for (size_t i = 0; run->early != NULL && i < DEPTH_MAX; i++) {
+    for (size_t i = 0; i < DEPTH_MAX; i++) {
         dr_batch_destroy(run->early->ring[i].batch);
     }
+    dr_store_close(run->early->store);
     dr_free(run->early);
     run->early = NULL;
 }
@@ -74,32 +95,46 @@ static enum dr_code send_batch(struct dr_step_run *run, const struct dr_batch *b
     return rc;
 }
 
-/* A batch that cannot be read now is read again in its turn. */
-static enum dr_code read_on(struct dr_step_run *run, const struct dr_budget *budget,
-                            struct dr_err *err)
+/* A batch that cannot be read or sent now is tried again in its turn. */
+static void *read_on(void *arg)
 {
+    struct dr_step_run *run = arg;
     struct ahead *a = run->early;
+    struct dr_store *store = a->store != NULL ? a->store : run->env->session.store;
     const struct open_frame current = run->frame;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && a->upto - a->from < a->depth) {
+    for (; a->upto - a->from < a->depth; a->upto++) {
         const struct dr_batch *last =
             a->from == a->upto ? run->env->batch : at(a, a->upto - 1)->batch;
         struct early_batch *e = at(a, a->upto);
         struct dr_err ignored = {0};
         if (!last->may_read_on || last->is_layered || last->is_end ||
             (e->batch == NULL && dr_batch_create(&e->batch, &ignored) != DR_OK) ||
-            dr_store_scan(run->env->session.store, &run->spec.range, budget, &last->after, e->batch,
-                          &ignored) != DR_OK) {
+            dr_store_scan(store, &run->spec.range, &a->budget, &last->after, e->batch, &ignored) !=
+                DR_OK ||
+            (e->batch->count > 0 && send_batch(run, e->batch, &ignored) != DR_OK)) {
             break;
         }
-        rc = e->batch->count > 0 ? send_batch(run, e->batch, err) : DR_OK;
         e->frame = run->frame;
         e->epoch = run->spec.range.epoch;
-        e->is_full = e->batch->count >= budget->items_max || e->batch->looked >= budget->items_max;
-        a->upto += rc == DR_OK;
+        e->is_full =
+            e->batch->count >= a->budget.items_max || e->batch->looked >= a->budget.items_max;
     }
     run->frame = current;
-    return rc;
+    return NULL;
+}
+
+/* Short steps do without, and so do logins that get no second connection. In SQLite a reader can
+ * hold up the writer. */
+static void open_second_store(struct dr_step_run *run)
+{
+    struct ahead *a = run->early;
+    struct dr_err ignored = {0};
+    if (a->store == NULL && !a->has_tried_store && a->from >= BATCHES_ALONE &&
+        strncmp(run->lease->store_url, "sqlite:", strlen("sqlite:")) != 0) {
+        a->has_tried_store = true;
+        a->store =
+            dr_store_open(run->lease->store_url, &a->store, &ignored) == DR_OK ? a->store : NULL;
+    }
 }
 
 enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget, bool is_sent,
@@ -111,17 +146,20 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     struct ahead *a = run->early;
     /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. */
     const bool is_worthwhile =
-        budget->looked_max == 0 && (budget->may_exceed || budget->items_max == a->last_items_max);
-    a->last_items_max = budget->items_max;
+        budget->looked_max == 0 && (budget->may_exceed || budget->items_max == a->budget.items_max);
+    a->budget = *budget;
     a->depth += a->depth == 0;
+    open_second_store(run);
+    const bool is_beside = is_worthwhile && is_sent && a->store != NULL;
     enum dr_code rc = is_sent ? DR_OK : send_batch(run, run->env->batch, err);
-    if (rc == DR_OK && is_worthwhile) {
-        rc = read_on(run, budget, err);
+    if (rc == DR_OK && is_worthwhile && !is_beside) {
+        (void)read_on(run);
     }
     const int64_t begin_us = dr_mono_us();
     if (rc == DR_OK) {
         rc = dr_remote_await(run->writer, run->frame.upto, err);
     }
     a->depth += a->depth < DEPTH_MAX && dr_mono_us() - begin_us > LONG_WAIT_US;
+    a->has_thread = rc == DR_OK && is_beside && pthread_create(&a->thread, NULL, read_on, run) == 0;
     return rc;
 }

@@ -113,10 +113,11 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
 {
     struct dr_tally tally = {0};
     enum dr_code rc = secure_batch(run, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (rc == DR_OK) {
+        rc =
+            dr_store_erase(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
     }
-    rc = dr_store_erase(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
+    dr_ahead_join(run);
     /* Generated keys need not have been there: their absence says nothing. */
     if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
         await_outcome(run);

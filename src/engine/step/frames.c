@@ -225,7 +225,9 @@ void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
 void dr_step_seal(struct dr_step_run *run)
 {
     dr_archive_seal(run->writer);
-    if (dr_archive_frames(run->writer) > 0) {
-        run->lease->mark.archive_bytes = dr_archive_length(run->writer);
+    const uint64_t bytes =
+        dr_archive_length(run->writer); /* it counts frames that were sent ahead */
+    if (dr_archive_frames(run->writer) > 0 && dr_remote_await(run->writer, bytes, NULL) == DR_OK) {
+        run->lease->mark.archive_bytes = bytes;
     }
 }

@@ -177,6 +177,8 @@ bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
 /* Reads on, and waits until the environment's batch is durable. `is_sent`: it came from above. */
 DR_MUST enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget,
                                      bool is_sent, struct dr_err *err);
+/* That call may leave a thread that uses the writer and run->frame. This one waits for it. */
+void dr_ahead_join(struct dr_step_run *run);
 /* Notes that their items have stayed. Call it before the writer is closed. */
 void dr_ahead_end(struct dr_step_run *run);
 

@@ -159,6 +159,9 @@ static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err 
                           ? dr_fail_nomem(err)
                           : dr_certificate_amend(x->env->queue, source, entry, is_copy, err);
     json_decref(entry);
+    if (rc == DR_OK) {
+        rc = dr_custody_record_certificate(x->context->queue, &x->selection.source, err);
+    }
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
                    x->op_id, is_copy ? "copies" : "restores", restore_string(x->command, "rows"));
     dr_fault_mark("restore.amended");

@@ -1,0 +1,305 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cases of test_bucket.sh: archives in SeaweedFS, behind a proxy that delays and cuts."""
+import contextlib
+import glob
+import itertools
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+
+from sql_site import DROVER, KILLED, REFUSED, SUPPORT, open_site, running, until
+from sql_cases import ALL, SERVERS, case, cases, run_cases
+from redis_site import Site as RedisSite
+from tcp_proxy import Rule, TcpProxy
+
+INPUT, STORE, DAMAGED, BLOCKED = 4, 5, 7, 9
+PIECE = rb"^PUT [^ ]*\.dra/[0-9a-f]+-"
+numbers = itertools.count()
+
+
+def s3(path, *options):
+    return subprocess.check_output([SUPPORT / "s3_server.sh", "curl", os.environ["S3_DIR"], path, *options])
+
+
+def objects():
+    prefix = os.environ["DROVER_ARCHIVE"].removeprefix("s3://drover/")
+    return re.findall("<Key>([^<]*)", s3(f"/drover?list-type=2&prefix={prefix}%2F").decode())
+
+
+def begin(db, columns="id int PRIMARY KEY, v varchar(20)", values="n, 'x'"):
+    """A new table and a new prefix. Returns the table's name and its rows."""
+    table = f"t{next(numbers)}"
+    os.environ["DROVER_ARCHIVE"] = f"s3://drover/{db.kind}-{table}"
+    db.fill(table, columns, values)
+    return table, db.rows(table)
+
+
+def ask(db, *words, **expected):
+    return json.JSONDecoder().raw_decode(db.drover("--json", *words, **expected))[0]
+
+
+def roll_back_elsewhere(db):
+    shutil.rmtree(db.data)
+    assert ask(db, "archive", "import")["imported"] == 1
+    db.drover("rollback", "1", "--yes", "--url", db.url)
+    db.drover("archive", "verify", "1")
+
+
+@contextlib.contextmanager
+def variables(**values):
+    before = dict(os.environ)
+    os.environ.update(values)
+    try:
+        yield
+    finally:
+        os.environ.clear()
+        os.environ.update(before)
+
+
+@contextlib.contextmanager
+def proxy_with(*rules):
+    with contextlib.closing(TcpProxy(urllib.parse.urlsplit(os.environ["AWS_ENDPOINT_URL"]).port)) as proxy:
+        proxy.set(*rules)
+        with variables(AWS_ENDPOINT_URL=f"http://127.0.0.1:{proxy.port}", AWS_MAX_ATTEMPTS="1"):
+            yield proxy
+
+
+def is_braked(db):
+    with contextlib.suppress(AssertionError):
+        return ask(db, "status", "1")["brake"] == "archive" and "s3://" in db.drover("explain", "1")
+    return False
+
+
+def family(db):
+    table, _ = begin(db)
+    db.fill(f"{table}c", f"id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES {table} (id)", "n, n")
+    return table, lambda: (db.rows(table), db.rows(f"{table}c"))
+
+
+@case("sqlite")
+def a_new_machine_needs_only_the_bucket_and_the_key(db):
+    table, whole = begin(db, values="n, 'secret' || n")
+    url, key = os.environ["DROVER_ARCHIVE"], db.folder + ".key"
+    db.drover("key", "create", "--key-file", key)
+    with variables(DROVER_KEY_FILE=key):
+        db.purge(table, "id <= 500")
+        assert not glob.glob(f"{db.data}/archive/*/*")
+        shutil.rmtree(db.data)
+        [found] = ask(db, "archive", "list")
+        assert (found["items"], found["known"], found["encrypted"], found["damaged"]) == (500, False, True, 0)
+        assert len(ask(db, "archive", "show", found["path"], "--limit", "0")["rows"]) == 500
+        assert len(ask(db, "archive", "find", "--table", table, "--key", "77")["found"]) == 1
+        [file] = ask(db, "archive", "export", "1", "--format", "parquet", "--output", f"{url}-out")["files"]
+        assert re.fullmatch(rf"{url}-out/{table}/day=\d{{4}}-\d\d-\d\d/op-1-\w+\.parquet", file["path"])
+        db.drover("archive", "export", "1", "--format", "parquet", "--output", f"{url}-out", code=REFUSED)
+        db.drover("archive", "export", "1", "--format", "parquet", "--output", db.folder + "-out")
+        with open(f"{db.folder}-out/{table}.parquet", "rb") as local:
+            assert s3(urllib.parse.quote(file["path"][4:])) == local.read()
+        assert not os.path.exists(db.data)
+        stored = objects()
+        assert [ask(db, "archive", "import", url)[result] for result in ("imported", "known")] == [1, 1]
+        assert objects() == stored
+        with variables(DROVER_ARCHIVE=""):  # the operation knows its place
+            db.drover("restore", "1", "--key", "77", "--yes")
+            assert len(db.rows(table)) == 101
+            db.drover("rollback", "1", "--yes")
+            assert db.rows(table) == whole
+            db.drover("health")
+            db.drover("archive", "expire", "1", "--yes")
+        assert objects() == []
+
+
+@case("sqlite")
+def a_wrong_bucket_or_login_stops_the_plan(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 500", "--archive", "s3://missing/x", code=INPUT)
+    db.purge(table, "id <= 500", "--archive", "/tmp", code=INPUT)
+    with variables(AWS_SECRET_ACCESS_KEY="wrong"):
+        db.purge(table, "id <= 500", code=STORE)
+    for request in rb"^PUT", rb"^GET [^ ?]*check-", rb"^GET [^ ]*list-type", rb"^DELETE|^POST":
+        with proxy_with(Rule("cut_before", request, times=99)):
+            db.purge(table, "id <= 500", code=STORE)
+    assert db.rows(table) == whole and not os.path.exists(db.data)
+    db.purge(table, "id <= 500", "--archive", "s3://missing/x", "--irreversible")
+
+
+@case("postgres", long=ALL)
+def a_killed_purge_is_resumed_or_rolled_back_elsewhere(db):
+    table, whole = begin(db)
+    points = "remote.put.before@5", "remote.put.after@6", "erase.before@3", "erase.after@3", "worker.saved@2"
+    for n, point in enumerate(points):
+        os.environ["DROVER_ARCHIVE"] += "x"
+        db.purge(table, "id <= 500", batch=50, fault=f"{point}=kill", code=KILLED)
+        if n % 2:
+            db.drover("run", "1", "--yes")
+            assert len(db.rows(table)) == 100 and db.items()["done"] == 500
+        roll_back_elsewhere(db)
+        assert db.rows(table) == whole, point
+
+
+@case("postgres", long=SERVERS)
+def batches_are_sent_ahead_but_erased_only_when_acknowledged(db):
+    table, whole = begin(db)
+    held = Rule("hang", PIECE, nth=2)  # the first has the header
+    later = Rule("delay", PIECE, nth=2, times=999, seconds=0)
+    with proxy_with(held, later), running(DROVER, "--data", db.data, *db.job(table, "id <= 500"), "--batch-max", "50"):
+        until(lambda: is_braked(db))
+        assert later.seen > 1 or held.seen > 2
+        assert len(db.rows(table)) in (600, 550)  # the first two uploads may overtake each other
+        db.sql(f"UPDATE {table} SET v = 'changed' WHERE id = 75;")  # would wait for a lock
+        whole = db.rows(table, "id > 50") + [row for row in whole if int(row.split()[0].split("|")[0]) <= 50]
+    db.drover("run", "1", "--yes")
+    roll_back_elsewhere(db)
+    assert db.rows(table) == sorted(whole)
+
+
+@case("sqlite", long=ALL)
+def an_absent_bucket_is_a_brake_and_lost_replies_lose_nothing(db):
+    table, whole = begin(db)
+    with proxy_with(Rule("cut_after", PIECE, nth=4, times=999)) as proxy:
+        with running(DROVER, "--data", db.data, *db.job(table, "id <= 500"), "--batch-max", "50") as purge:
+            until(lambda: is_braked(db))
+            proxy.set(Rule("cut_before", rb"^GET", times=999))
+            assert "unreachable_archives" in subprocess.run([DROVER, "--data", db.data, "--json", "health"], text=True,
+                                                            stdout=subprocess.PIPE, check=False).stdout
+            proxy.set()
+            assert purge.wait(120) == 0
+    assert len(db.rows(table)) == 100 and db.items()["done"] == 500
+    assert [found["items"] >= 500 for found in ask(db, "archive", "list")] == [True]
+    roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def identical_rows_of_a_table_without_a_key_come_back(db):
+    table, whole = begin(db, "a int, b int", "n % 7, 1")
+    db.purge(table, "a < 5", batch=50)
+    roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def a_lost_piece_costs_one_frame(db):
+    table, _ = begin(db)
+    db.purge(table, "id <= 500")
+    s3("/drover/" + [name for name in objects() if name.count("-") > 5][2], "-X", "DELETE")
+    db.drover("archive", "verify", "1", code=DAMAGED)
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
+    assert len(db.rows(table)) == 500
+
+
+@case("postgres", long=SERVERS)
+def a_purge_with_children_gives_up_its_locks_and_keeps_its_certificate(db):
+    table, rows = family(db)
+    whole = rows()
+    held = Rule("hang", rb"^PUT [^ ]*step-2\.dra/[0-9a-f]+-", nth=2, times=999)
+    with proxy_with(held) as proxy:
+        with running(DROVER, "--data", db.data, *db.job(table, "id <= 500"), "--with-children") as purge:
+            until(lambda: held.done > 0)
+            begun = time.monotonic()
+            db.sql(f"UPDATE {table} SET v = 'x' WHERE id = 1;")
+            assert time.monotonic() - begun < 8 and rows() == whole  # an ordinary request may take 10 s
+            proxy.set()
+            assert purge.wait(120) == 0
+    assert [len(found) for found in rows()] == [100, 100]
+    shutil.rmtree(db.data)
+    db.drover("archive", "import")
+    assert ask(db, "report", "1")["certificate"]["deleted"] == 1000
+    roll_back_elsewhere(db)
+    assert rows() == whole
+
+
+@case("sqlite", long=ALL)
+def a_killed_purge_with_children_is_rolled_back_elsewhere(db):
+    table, rows = family(db)
+    whole = rows()
+    for point in "family.committed@3", "remote.put.after@9":
+        os.environ["DROVER_ARCHIVE"] += "x"
+        db.purge(table, "id <= 500", "--with-children", fault=f"{point}=kill", code=KILLED)
+        assert rows() != whole
+        roll_back_elsewhere(db)
+        assert rows() == whole
+    os.environ["DROVER_ARCHIVE"] += "x"
+    db.purge(table, "id <= 500", "--with-children", "--irreversible")
+    db.drover("archive", "expire", "--due")
+    assert objects() == []
+
+
+@case("postgres")
+def a_dropped_partition_comes_back(db):
+    table, _ = begin(db)
+    db.sql(f"CREATE TABLE parted (id int PRIMARY KEY, v text) PARTITION BY RANGE (id);"
+           f" CREATE TABLE old PARTITION OF parted FOR VALUES FROM (0) TO (400);"
+           f" CREATE TABLE new PARTITION OF parted FOR VALUES FROM (400) TO (900); INSERT INTO parted TABLE {table};")
+    for point in "partition.secured", "partition.dropped":
+        os.environ["DROVER_ARCHIVE"] += "x"
+        db.purge("parted", "id < 400", "--drop-partitions", fault=f"{point}=kill", code=KILLED)
+        roll_back_elsewhere(db)
+        assert db.rows("parted") == db.rows(table)
+
+
+@case("sqlite")
+def a_move_is_taken_back(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 500", "--dest", db.url + "-history", fault="erase.after@2=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def a_row_that_changes_after_it_was_sent_comes_back_changed(db):
+    table, whole = begin(db)
+    with running(DROVER, "--data", db.data, *db.job(table, "id <= 500"), "--batch-max", "50", "--max-items", "500",
+                 env=dict(os.environ, DROVER_FAULT="erase.after@3=stop")) as purge:
+        os.waitpid(purge.pid, os.WUNTRACED)
+        db.sql(f"UPDATE {table} SET v = 'changed' WHERE id = 175;")  # archived already, in its old form
+        whole = sorted(db.rows(table) + [row for row in whole if int(row.split("|")[0]) <= 150])
+        purge.send_signal(signal.SIGCONT)
+        assert purge.wait(120) == 0
+    roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
+@case(long=("sqlite",))
+def keys_of_redis_come_back(db):
+    begin(db)
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(RedisSite(DROVER, "redis-server", folder)) as site:
+        server = site.server()
+        server.many(("SET", f"old:{n}", n) for n in range(3000))
+        server.many(("RPUSH", "old:big", "x" * 1000) for _ in range(20000))
+        whole = server.contents()
+        site.run("redis", "purge", "--url", server.url, "--match", "old:*", "--allow-scan", "--yes")
+        assert server.contents() == {}
+        shutil.rmtree(f"{folder}/data")
+        site.run("archive", "import")
+        site.run("rollback", "1", "--yes")
+        assert server.contents() == whole
+
+
+def main():
+    why = subprocess.run([SUPPORT / "s3_server.sh", "available"], stdout=subprocess.PIPE, text=True, check=False)
+    if why.returncode != 0:
+        print(f"SKIP S3: {why.stdout}0 passed, 0 failed, {sum(map(len, cases.values()))} skipped")
+        return 0
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+    with tempfile.TemporaryDirectory() as folder:
+        settings = subprocess.check_output([SUPPORT / "s3_server.sh", "start", folder], text=True)
+        os.environ.update((line.split("=", 1) for line in settings.splitlines()), S3_DIR=folder,
+                          AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+        try:
+            return run_cases(open_site)
+        finally:
+            subprocess.run([SUPPORT / "s3_server.sh", "stop", folder], check=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
