@@ -5,12 +5,20 @@ import sys
 import urllib.parse
 
 import django
+from django.apps import AppConfig
 from django.conf import settings
 from django.db import DatabaseError, connection, models, transaction
 
 URL, PHASE = urllib.parse.urlsplit(sys.argv[1]), sys.argv[2]
 IS_POSTGRES = URL.scheme == "postgres"
-settings.configure(USE_TZ=True, DEFAULT_AUTO_FIELD="django.db.models.BigAutoField", DATABASES={"default": {
+
+
+class Shop(AppConfig):
+    name, label, path = "__main__", "shop", "."
+    default_auto_field = "django.db.models.BigAutoField"
+
+
+settings.configure(INSTALLED_APPS=["__main__.Shop"], USE_TZ=True, DATABASES={"default": {
     "ENGINE": "django.db.backends." + ("postgresql" if IS_POSTGRES else "mysql"), "NAME": URL.path[1:],
     "HOST": URL.hostname, "PORT": URL.port, "USER": URL.username, "PASSWORD": urllib.parse.unquote(URL.password)}})
 django.setup()
