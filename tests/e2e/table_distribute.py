@@ -214,7 +214,7 @@ def a_duplicate_is_not_lost_on_the_way_back(site):
     keys = [site.ask(f"SELECT min(id) FROM users_s{n}", database=f"n{n + 1}")[0][0] for n in (0, 1)]
     site.ask(f"UPDATE users SET email = 'same' WHERE id IN ({keys[0]}, {keys[1]})")
     run = site.drover.start(*rollback(op))
-    site.until(lambda: site.drover.has_step_error(op, "BUSY", "email"), 120, pause=0.2)
+    site.until(lambda: site.drover.has_step_error(op, "BUSY", "unique"), 120, pause=0.2)
     site.ask(f"UPDATE users SET email = 'other' WHERE id = {keys[1]}")
     must(site.drover.finish(run)[0] == 0 and not site.is_front("users"), "the rollback did not go on")
     must(site.ask("SELECT count(*), count(email) FROM users") == [("150", "2")], "a row is lost")

@@ -259,6 +259,7 @@ static void lock_mariadb(struct exchange *e)
             return;
         }
         x->rc = DR_OK;
+        dr_err_clear(x->err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
     adm_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000, lock);
