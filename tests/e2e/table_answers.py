@@ -103,13 +103,16 @@ def the_key_keeps_its_hash(f):
         block = "BEGIN NOT ATOMIC ALTER TABLE {shard} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_%s; END"
         f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % "general_ci", "--on-fronts", "last",
                *YES, wanted=ROLLED_BACK)
+    f.change("logins", "ALTER TABLE {shard} ADD twice INT GENERATED ALWAYS AS (LENGTH(name) * 2) STORED")
+    f.ask("INSERT INTO logins (name) VALUES ('new')")
+    must(f.value("SELECT twice FROM logins WHERE name = 'new'") == "6", "the generated column is wrong")
     found = f.ask(";".join(f"SELECT n FROM logins WHERE name = 'user{i}'" for i in range(1, 31)))
     must(len(found) == 30, "rows are no longer found by their keys")
 
     first, second = f.case.nodes.all[:2]
     stray = first.ask("SELECT min(name) FROM logins_s0")[0][0]
     first.ask(f"DELETE FROM logins_s0 WHERE name = '{stray}'")
-    second.ask(f"INSERT INTO logins_s1 VALUES ('{stray}', 0)")
+    second.ask(f"INSERT INTO logins_s1 (name, n) VALUES ('{stray}', 0)")
     f.rebalance("logins", *f.option("f2"), wanted=ROLLED_BACK, says="logins_s1")
     second.ask(f"DELETE FROM logins_s1 WHERE name = '{stray}'")
     f.rebalance("logins", *f.option("f2"))

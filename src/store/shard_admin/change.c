@@ -114,6 +114,9 @@ static void change_in_block(struct adm_script *x, const char *statement, bool is
             adm_need_same_hash(x, before);
         }
     }
+    if (adm_is_front(x) && adm_is_stamped(x)) {
+        adm_plain_spider_columns(x, wait_s);
+    }
     struct adm_script release = adm_begin(x->store, NULL, NULL);
     adm_run(&release, "DO RELEASE_LOCK(%s)", lock);
     (void)adm_end(&release); /* a lost connection releases it too */

@@ -127,7 +127,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
     }
-    if (x.rc != DR_OK || (exists && (model == NULL || engine_of(&x)->update == NULL))) {
+    if (x.rc != DR_OK || (exists && model == NULL)) {
         return adm_end(&x);
     }
     if (model == NULL) {

@@ -17,7 +17,7 @@
     "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p' AND conrelid = "      \
     "'\"%s\"'::regclass"
 
-enum { DEFAULT_PORT = 5432, UPDATE_WAIT_MS = 20000 };
+enum { DEFAULT_PORT = 5432 };
 
 static void prepare(struct adm_script *x)
 {
@@ -177,7 +177,7 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
 static void update(struct adm_script *x, struct adm_script *model)
 {
     adm_exec(x, "BEGIN");
-    adm_run(x, "SET LOCAL lock_timeout = %d", UPDATE_WAIT_MS);
+    adm_run(x, "SET LOCAL lock_timeout = '%ds'", ADM_UPDATE_WAIT_S);
     declare_key(x, model);
     adm_exec(x, postgres_guard_sql);
     adm_exec(x, "COMMIT");

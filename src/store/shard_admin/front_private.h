@@ -10,6 +10,8 @@
 
 #define ADM_PARTITION "drover_part_" /* and the shard's name: a partition on PostgreSQL */
 
+enum { ADM_UPDATE_WAIT_S = 20 }; /* for the lock of a front that is brought up to date */
+
 struct adm_layout {
     const json_t *tables, *servers; /* the names for each shard */
 };
@@ -28,7 +30,7 @@ struct adm_front {
     void (*ask_server)(struct adm_script *x, const char *server); /* fails if it does not answer */
     void (*drop_server)(struct adm_script *x, const char *server);
     void (*make)(struct adm_script *x, struct adm_script *model, struct adm_layout layout);
-    /* Adds what a front of an earlier release lacks, unless `point` does. May be NULL. */
+    /* Adds what a front of an earlier release lacks, unless `point` does. */
     void (*update)(struct adm_script *x, struct adm_script *model);
     /* The server ends the lock if it hears nothing from drover for `silence_ms`. */
     void (*lock)(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms);
@@ -44,6 +46,8 @@ char *adm_url_at(const char *url, struct dr_url_part host, const char *option);
 
 /* front_postgres.c: runs a user's statement in the open transaction. */
 void adm_change_postgres_front(struct adm_script *x, const char *statement);
+/* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill. */
+void adm_plain_spider_columns(struct adm_script *x, uint32_t wait_s);
 /* change.c: a user's statement as MariaDB is to run it. */
 const char *adm_in_strict_mode(struct adm_script *x, const char *statement, uint32_t wait_s);
 /* front_check.c: as dr_front_describe. */

@@ -5,6 +5,8 @@
 
 #include "store/shard_admin/front_private.h"
 
+#include <text/store/shard_admin/mariadb_generated.sql.h>
+
 #define OWN_COUNTER "auto_increment_mode \"1\""
 
 enum { COUNTER_WAIT_S = 2 };
@@ -148,6 +150,20 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
     }
 }
 
+void adm_plain_spider_columns(struct adm_script *x, uint32_t wait_s)
+{
+    const char *statement = adm_at(adm_query(x, adm_fill(x, mariadb_generated_sql)), 0);
+    if (statement[0] != '\0') {
+        adm_exec(x, adm_in_strict_mode(x, statement, wait_s));
+    }
+}
+
+static void update(struct adm_script *x, struct adm_script *model)
+{
+    (void)model;
+    adm_plain_spider_columns(x, ADM_UPDATE_WAIT_S);
+}
+
 /* By default Spider would lock the shards as well, and drover could not fence them. */
 static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
@@ -208,6 +224,7 @@ const struct adm_front adm_front_spider = {
     .ask_server = ask_server,
     .drop_server = drop_server,
     .make = make,
+    .update = update,
     .lock = lock,
     .unlock = unlock,
     .point = point,

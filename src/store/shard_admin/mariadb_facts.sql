@@ -30,5 +30,6 @@ UNION ALL SELECT CONCAT('loose (', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDE
 UNION ALL SELECT CONCAT('cautions Spider evaluates MIN, MAX and functions of TIMESTAMP columns (', GROUP_CONCAT(name SEPARATOR ', '),
                         ') in UTC; sessions on the front must use that time zone')
     FROM c WHERE DATA_TYPE = 'timestamp' HAVING COUNT(*) > 0
+UNION ALL SELECT CONCAT('outdated inserts fail on the generated column ', name) FROM t, c WHERE INSTR(EXTRA, 'GENERATED')
 UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM t
     WHERE NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))
