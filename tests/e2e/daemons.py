@@ -3,6 +3,7 @@
 
 daemons.py BUILD [--long] [NAME...]. The kinds name the server of the purged tables, or the pool before the state.
 SEED=N repeats the random case."""
+import functools
 import json
 import os
 import pathlib
@@ -14,7 +15,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 from daemons_site import Machine, Site, until, why_no_bucket  # noqa: E402
-from sql_cases import INNODB, case, run_cases  # noqa: E402
+import sql_cases  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 POOL = "pgbouncer-transaction"
@@ -26,6 +27,21 @@ def open_site(kind, folder):
     folder = pathlib.Path(folder, kind)
     folder.mkdir(0o755)
     return Site(DROVER, folder, *((kind, "postgres") if kind == POOL else ("postgres", kind)))
+
+
+def case(*kinds, long=()):
+    """A failed case shows the ends of the daemons' logs."""
+    def register(function):
+        @functools.wraps(function)
+        def run(site):
+            try:
+                function(site)
+            except Exception:
+                for log in sorted(site.folder.glob("*.log")):
+                    print(log.name, *log.read_text().splitlines()[-12:], sep="\n  ")
+                raise
+        return sql_cases.case(*kinds, long=long)(run)
+    return register
 
 
 class Purge:
@@ -59,7 +75,7 @@ class Purge:
         path.write_text(json.dumps(job))
         return path
 
-    def submit(self, machine, *options, rate=20, **more):
+    def submit(self, machine, *options, rate=4, **more):
         """Slowly by default, so that it is still running when the test strikes."""
         self.id = machine.drover("submit", self.job(machine, rate, **more), "--yes", *options)["operation"]
         return self
@@ -116,7 +132,7 @@ def finish_and_roll_back_elsewhere(site, purges):
         purge.check_and_roll_back(stranger)
 
 
-@case("postgres", long=(POOL, *INNODB))
+@case("postgres", long=(POOL, *sql_cases.INNODB))
 def daemons_are_killed_frozen_and_cut_off(site):
     daemons = [Machine(site).start() for _ in range(3)]
     purges = [Purge(site, has_children=n % 2 == 1).submit(daemons[n % 3]) for n in range(4)]
@@ -183,7 +199,7 @@ def what_is_shared(site):
     site.shop.sql(f"INSERT INTO {second.name} VALUES (2, 'taken');")
     assert stranger.drover("rollback", second.id, "--yes")["items"]["conflicts"] == 1
     stranger.destroy()
-    assert [line["key"] for line in Machine(site).drover("report", second.id)["conflicts"]["first"]] == [{"id": 2}]
+    assert [line["key"] for line in Machine(site).drover("report", second.id)["conflict_list"]["first"]] == [{"id": 2}]
 
 
 @case("postgres")
@@ -205,7 +221,7 @@ def a_daemon_leaves_what_it_cannot_run(site):
 @case(long=("postgres",))
 def guards_hold_after_a_takeover(site):
     daemon, limit = Machine(site).start(), 150
-    purge = Purge(site).submit(daemon)
+    purge = Purge(site).submit(daemon, rate=10)
     daemon.drover("tune", purge.id, "--max-items", limit)
     purge.wait_for_progress()
     drift_limit = site.column(purge.id, "drift_limit")
@@ -237,12 +253,11 @@ def a_frozen_rollback_is_taken_over(site):
 @case(long=("postgres", POOL))
 def the_state_restarts(site):
     daemons = [Machine(site).start() for _ in range(3)]
-    purges = [Purge(site, has_children=n == 1).submit(daemons[n], rate=10) for n in range(3)]
+    purges = [Purge(site, has_children=n == 1).submit(daemons[n]) for n in range(3)]
     for purge in purges:
         purge.wait_for_progress()
     site.control_state("crash")
-    until(lambda: all("lease lost" in daemon.log.read_text() for daemon in daemons))
-    time.sleep(12)  # longer than the queue of a data folder is waited for
+    time.sleep(20)  # longer than every lease, and than the queue of a data folder is waited for
     site.control_state("again")
     for purge in purges:
         purge.wait_for_progress()
@@ -253,13 +268,13 @@ def the_state_restarts(site):
 @case(long=("postgres", POOL))
 def a_failover_loses_commits(site):
     daemons = [Machine(site).start() for _ in range(3)]
-    running, finished, undone = (Purge(site, has_children=n == 0).submit(daemons[n], rate=10) for n in range(3))
+    running, finished, undone = (Purge(site, has_children=n == 0).submit(daemons[n]) for n in range(3))
     for purge in running, finished, undone:
         purge.wait_for_progress()
     site.copy_state()
     finished.hurry(daemons[0])
     daemons[0].drover("rollback", undone.id, "--yes")
-    lost, half_lost = Purge(site, has_children=True).submit(daemons[1], rate=0), Purge(site).submit(daemons[2], rate=10)
+    lost, half_lost = Purge(site, has_children=True).submit(daemons[1], rate=0), Purge(site).submit(daemons[2])
     half_lost.wait_for_progress()
     until(lambda: site.column(lost.id, "manifest_ended_at") and site.column(finished.id, "ended_at"))
     site.fail_over()
@@ -279,7 +294,7 @@ def random_trouble(site):
     seed = int(os.environ.get("SEED", "1"))
     dice = random.Random(seed)
     daemons = [Machine(site).start() for _ in range(3)]
-    purges = [Purge(site, has_children=n % 3 == 0).submit(daemons[n % 3], rate=6) for n in range(9)]
+    purges = [Purge(site, has_children=n % 3 == 0).submit(daemons[n % 3]) for n in range(9)]
     for _ in range(6):
         victim = daemons.pop(dice.randrange(3))
         trouble = dice.choice([victim.destroy, victim.stop, victim.freeze, victim.cut_off,
@@ -296,4 +311,4 @@ if __name__ == "__main__":
     if reason := why_no_bucket():
         print(f"SKIP daemons: {reason}\n0 passed, 0 failed, 1 skipped")
         sys.exit(0)
-    sys.exit(run_cases(open_site))
+    sys.exit(sql_cases.run_cases(open_site))

@@ -45,9 +45,24 @@ static void end_with(struct pool *p, const struct dr_err *err)
     atomic_store(&p->is_stopping, true);
 }
 
+static void note_shared(struct pool *p, enum dr_code rc, const struct dr_err *err)
+{
+    const bool has_failed = rc != DR_OK && rc != DR_LOST;
+    const bool had_failed = atomic_exchange(&p->failing_since, has_failed) != 0;
+    if (has_failed && !had_failed) {
+        dr_log_err(p->config->log, DR_LOG_WARN, "waiting for the shared state", err);
+    } else if (had_failed && !has_failed) {
+        dr_log_event(p->config->log, DR_LOG_INFO, "the shared state answers again");
+    }
+}
+
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err)
 {
     dr_mono_ms now = dr_mono_now();
+    if (p->control->is_shared) {
+        note_shared(p, rc, err);
+        return;
+    }
     if (rc == DR_OK || rc == DR_LOST) {
         atomic_store(&p->failing_since, 0);
         return;
@@ -56,9 +71,6 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err)
     bool is_first = atomic_compare_exchange_strong(&p->failing_since, &none, (int_fast64_t)now);
     if (is_first) {
         dr_log_err(p->config->log, DR_LOG_WARN, "the queue cannot be written", err);
-    }
-    if (p->control->is_shared) {
-        return;
     }
     bool heals = dr_code_retry(rc) == DR_RETRY_LATER;
     if (!heals || (!is_first && now - (dr_mono_ms)none > QUEUE_PATIENCE_MS)) {
@@ -308,7 +320,9 @@ static void wait_for_end(struct pool *p)
     while (!dr_pool_is_over(p)) {
         bool is_end = false;
         enum dr_code rc = is_end_reached(p, &is_end, &err);
-        dr_pool_note(p, rc, &err);
+        if (!p->config->is_forever || !p->control->is_shared) { /* or nothing was asked */
+            dr_pool_note(p, rc, &err);
+        }
         if (rc == DR_OK && is_end) {
             return;
         }
