@@ -31,6 +31,8 @@ DR_MUST enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shar
  * "shape": equal for the plain table and its shards}. DR_NOT_FOUND without such a table. */
 DR_MUST enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
                                        json_t **out, struct dr_err *err);
+/* DR_REFUSED if the server cannot take part in a swap, or cannot become a front. */
+DR_MUST enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_err *err);
 /* DR_EXISTS if the database has a table with id->table and this suffix as its name. */
 DR_MUST enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
                                          const char *suffix, struct dr_err *err);
@@ -50,6 +52,9 @@ DR_MUST enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_s
                                            struct dr_err *err);
 
 /* --- shard_admin/swap.c --- */
+
+/* A try to get a lock keeps writers waiting for this part of the time that a switch may take. */
+enum { DR_SWAP_LOCK_SHARE = 4 };
 
 struct dr_swap {
     struct dr_shard_id id;

@@ -103,6 +103,33 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
     return end_with(&x, adm_keep(&x, facts), out);
 }
 
+enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_err *err)
+{
+    static const char *const flaws[ADM_DIALECTS][2] = {
+        [ADM_MARIADB] =
+            {"SELECT 'this needs MariaDB' FROM DUAL WHERE @@version NOT LIKE '%MariaDB%'",
+             "SELECT 'a front needs MariaDB with mariadb-plugin-spider' FROM DUAL WHERE NOT EXISTS "
+             "(SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> "
+             "'NO')"},
+        [ADM_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
+                          "current_setting('server_version_num')::int < 140000",
+                          "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
+                          "USAGE on its wrapper' "
+                          "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
+                          "FROM pg_foreign_data_wrapper "
+                          "WHERE fdwname = 'postgres_fdw' AND "
+                          "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
+    };
+    struct adm_script x = adm_begin(s, NULL, err);
+    for (int i = 0; i <= is_front; i++) {
+        const char *flaw = adm_at(adm_query(&x, flaws[x.dialect][i]), 0);
+        if (flaw[0] != '\0') {
+            x.rc = dr_fail(err, DR_REFUSED, "%s", flaw);
+        }
+    }
+    return adm_end(&x);
+}
+
 enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
                                  const char *suffix, struct dr_err *err)
 {
@@ -132,6 +159,8 @@ static const char *mariadb_likeness(struct adm_script *x, const char *name, cons
 {
     const char *line = strchr(ask(x, "SHOW CREATE TABLE \"{shard}\""), '\n');
     const char *comment = adm_at(adm_comment(x, x->id->name), 0);
+    const char *of_shard = adm_format(x, " \"%s_", x->id->name); /* begins names of indexes */
+    const char *of_table = adm_format(x, " \"%s_", x->id->table);
     const char *separator = "";
     struct dr_str out;
     dr_str_init(&out);
@@ -142,7 +171,9 @@ static const char *mariadb_likeness(struct adm_script *x, const char *name, cons
         const char *name_end = strstr(text, "\" ");
         if (strstr(text, "  CONSTRAINT ") != text || name_end == NULL ||
             strstr(name_end, "\" FOREIGN KEY (") != name_end) {
-            dr_str_addf(&out, "%s\n%s", separator, text);
+            const bool is_column = strstr(text, "  \"") == text;
+            dr_str_addf(&out, "%s\n%s", separator,
+                        is_column ? text : adm_replace(x, text, of_shard, of_table));
             separator = ",";
         }
     }

@@ -19,7 +19,8 @@ k AS (SELECT k.* FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN 
 SELECT 1, format('CREATE %s TABLE "{new}" (%s) %s', CASE relpersistence WHEN 'u' THEN 'UNLOGGED' END,
                  (SELECT string_agg(definition, ', ' ORDER BY attnum) FROM a),
                  'WITH (' || array_to_string(reloptions, ', ') || ')') FROM t
-UNION ALL SELECT 2, format('ALTER TABLE "{new}" ADD CONSTRAINT %I %s', coalesce(renamed, conname), pg_get_constraintdef(k.oid))
+UNION ALL SELECT 2, format('ALTER TABLE "{new}" ADD CONSTRAINT %I %s',
+                           coalesce(renamed, regexp_replace(conname, '^{shard}_', '{table}_')), pg_get_constraintdef(k.oid))
     FROM k LEFT JOIN i ON indexrelid = conindid
 UNION ALL SELECT 3, format('CREATE %s INDEX %I ON "{new}" %s', CASE WHEN indisunique THEN 'UNIQUE' END, renamed,
                            substring(replace(pg_get_indexdef(indexrelid), 'INDEX ' || quote_ident(relname), '') FROM ' USING .*'))

@@ -18,6 +18,7 @@ SELECT unnest(ARRAY[format(
         RETURN NULL;
     END$body$, format('%I."{new}"', current_schema()), string_agg(name, ', '), string_agg('NEW.' || name, ', '),
     string_agg(format('drover_t.%1$s = OLD.%1$s', name), ' AND ') FILTER (WHERE is_key))),
+    'REVOKE ALL ON FUNCTION "drover_mirror_{shard}"() FROM PUBLIC',
     'CREATE TRIGGER drover_mirror AFTER INSERT OR UPDATE OR DELETE ON "{shard}" FOR EACH ROW EXECUTE FUNCTION "drover_mirror_{shard}"()',
     'CREATE TRIGGER drover_mirror_truncate AFTER TRUNCATE ON "{shard}" EXECUTE FUNCTION "drover_mirror_{shard}"()',
     'ALTER TABLE "{shard}" ENABLE ALWAYS TRIGGER drover_mirror, ENABLE ALWAYS TRIGGER drover_mirror_truncate'])

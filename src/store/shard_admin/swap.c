@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Exchanges the plain table and the front under the application's name.
  *
- * PostgreSQL does it in one transaction. MariaDB cannot rename a table that the session has locked,
+ * PostgreSQL renames in one transaction. MariaDB cannot rename a table that the session has locked,
  * so this follows gh-ost's cut-over: a second connection, on a thread of its own, queues the
  * RENAME, which the server serves before the waiting statements. Until that is certain, a sentry
  * table has the name that the RENAME needs, so it fails if the lock is lost too early. */
@@ -19,6 +19,7 @@
 #include <text/store/shard_admin/postgres_numbers.sql.h>
 
 #define SENTRY "drover sentry"
+#define MIRROR "\"drover_mirror_%s\"()"
 
 enum {
     SILENCE_MS = 10000,     /* after which the server ends the lock of a drover that hangs */
@@ -106,9 +107,11 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
     adm_exec(&x, "ENCLOSE");
     take_turn(&x);
     *out = is_plain(&x);
-    if (x.dialect == ADM_POSTGRES) { /* which a failed swap has left */
+    if (x.dialect == ADM_POSTGRES && /* a failed swap has left its mirror */
+        adm_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", id->table)[0] != '\0') {
         adm_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
-        adm_run(&x, "DROP FUNCTION IF EXISTS \"drover_mirror_%s\"() CASCADE", id->table);
+        adm_run(&x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
+        adm_run(&x, "DROP FUNCTION " MIRROR " CASCADE", id->table);
         adm_exec(&x, "DISCLOSE");
         adm_exec(&x, "COMMIT");
     }
@@ -209,7 +212,7 @@ static void swap_postgres(struct exchange *e)
     check_turn(e, x);
     lock_postgres(e);
     if (has_mirror) { /* without IF EXISTS: another try may have removed it */
-        adm_run(x, "DROP FUNCTION \"drover_mirror_%s\"() CASCADE", x->id->table);
+        adm_run(x, "DROP FUNCTION " MIRROR " CASCADE", x->id->table);
     } else {
         drain(e);
     }

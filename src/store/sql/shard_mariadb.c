@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "store/sql/shard_private.h"
 
 #include <xxhash.h>
@@ -152,7 +153,7 @@ enum dr_code sh_flaw_mariadb(struct sa_store *s, const char *table, struct dr_ar
 /* ---- triggers ---- */
 
 static const char *const event_of[] = {"INSERT", "UPDATE", "DELETE"};
-enum { EVENTS = 3 };
+enum { EVENTS = 3, LOOK_MS_MAX = 250 };
 
 /* Trigger names are unique in a schema. The hash includes the operation, so that a held copy and a
  * new one do not collide. Triggers are looked up by their table. */
@@ -292,6 +293,24 @@ static void forget_made(struct sa_store *s, const char *table, enum sh_trigger w
     }
 }
 
+/* While a lock request waits, MariaDB ends transactions that have read the table and then write to
+ * it with a deadlock. Where writers are not held yet, this first looks for an idle moment. */
+static enum dr_code lock_table(struct sa_store *s, const char *place, enum sh_trigger what,
+                               uint32_t wait_ms, struct dr_err *err)
+{
+    const bool may_look = what == SH_CAPTURE && !s->info->is_mysql;
+    const dr_mono_ms until = dr_mono_now() + (wait_ms < LOOK_MS_MAX ? wait_ms : LOOK_MS_MAX);
+    while (may_look && dr_mono_now() < until) {
+        enum dr_code rc = sh_exec(s->db, NULL, err, "LOCK TABLES %s WRITE NOWAIT", place);
+        if (rc != DR_BUSY) {
+            return rc;
+        }
+        dr_err_clear(err);
+        (void)dr_wait_ms(1, NULL, NULL);
+    }
+    return sh_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
+}
+
 enum dr_code sh_trigger_set_mariadb(struct sa_store *s, const struct dr_shard_id *id,
                                     const char *table, enum sh_trigger what, bool is_on,
                                     const struct sh_table *t, uint32_t wait_ms, struct dr_err *err)
@@ -299,9 +318,7 @@ enum dr_code sh_trigger_set_mariadb(struct sa_store *s, const struct dr_shard_id
     struct dr_arena *a = dr_arena_create(8192);
     struct found before = {.a = a};
     char *place = a == NULL ? NULL : sh_place(s, a, "", table);
-    enum dr_code rc = place == NULL
-                          ? dr_fail_nomem(err)
-                          : sh_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
+    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : lock_table(s, place, what, wait_ms, err);
     if (rc == DR_OK) {
         rc = find_triggers(s, table, what, &before, err);
     }

@@ -253,7 +253,10 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
         rc = sh_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms);
     }
     if (rc == DR_OK) {
-        rc = sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE", place);
+        /* On the application's own table, triggers must not stay behind switched off. */
+        const bool is_final = !is_on && strcmp(table, id->table) == 0;
+        rc = sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN %s EXCLUSIVE MODE", place,
+                     is_final ? "ACCESS" : "SHARE ROW");
     }
     if (rc == DR_OK && is_on) {
         rc = make_function(s, id, what, t, a, err);

@@ -184,9 +184,14 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
     json_t *shards = table_plan_layout(p, stem, &p->to);
     json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? c->parked_plain : p->table,
                               "holders", c->home);
+    const struct dr_table_job *job = p->job;
+    struct dr_table_job brief = *job; /* its triggers wait for a lock as long as the swap does */
+    brief.fence_ms /= DR_SWAP_LOCK_SHARE;
     add_detach(c, true);
+    p->job = &brief;
     table_plan_transfer(p, STAGE_TRANSFER, is_to_plain ? shards : plain,
                         is_to_plain ? plain : shards, rows);
+    p->job = job;
     add_detach(c, false);
     tp_add_command(p, STAGE_SWAP, c->home, swap_command(c, shards, is_to_plain, false),
                    swap_command(c, shards, !is_to_plain, true),
@@ -217,8 +222,9 @@ static void add_distribution(const struct course *c)
     add_passage(c, p->table, &rows);
     for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
         tp_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
-                       tp_command(p, s, .verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms), NULL,
-                       tp_text(p, "stop noting changes of %s", tp_shard_name(p, s)));
+                       tp_command(p, s, .verb = DR_TC_RETIRE,
+                                  .fence_ms = p->job->fence_ms / DR_SWAP_LOCK_SHARE),
+                       NULL, tp_text(p, "stop noting changes of %s", tp_shard_name(p, s)));
     }
     add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain, "drop");
     add_drop(c, STAGE_RETIRE, c->home, p->table, "forget the ordinary table");

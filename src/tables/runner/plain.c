@@ -8,9 +8,6 @@
 #include "store/shard_plain.h"
 #include "tables/runner/fleet_private.h"
 
-/* A try to get the lock keeps writers waiting for this part of fence_ms. */
-enum { LOCK_SHARE = 4 };
-
 struct task {
     struct fl_fleet *f;
     const struct dr_table_command *c;
@@ -318,7 +315,7 @@ enum dr_code table_plain_run(struct fl_fleet *f, const struct dr_table_command *
         return dr_fail(err, DR_INPUT, "command.entry.action is not known");
     }
     t.id.name = t.id.table;
-    t.id.lock_ms = (uint32_t)c->fence_ms / LOCK_SHARE;
+    t.id.lock_ms = (uint32_t)c->fence_ms / DR_SWAP_LOCK_SHARE;
     (void)snprintf(t.parked, sizeof t.parked, "%s" DR_PARKED_PLAIN, t.id.table);
     enum dr_code rc = fl_read_record(f, t.id.table, &t.record, err);
     if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {

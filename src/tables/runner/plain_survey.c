@@ -131,12 +131,20 @@ static bool can_all_be_accepted(const json_t *obstacles)
 }
 
 static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id *id,
-                                    const json_t *nodes, struct dr_err *err)
+                                    const json_t *survey, struct dr_err *err)
 {
+    const json_t *nodes = json_object_get(survey, "nodes");
     char name[DR_LAYOUT_NAME_BYTES];
     json_t *definition = NULL;
+    json_t *facts = NULL;
     (void)snprintf(name, sizeof name, "%s_dr_try", id->table);
     enum dr_code rc = dr_front_check_table(s, id->table, err);
+    if (rc == DR_OK) {
+        rc = dr_front_describe(s, id->table, &facts, err);
+    }
+    (void)json_array_extend(json_object_get(survey, "warnings"),
+                            json_object_get(facts, "cautions"));
+    json_decref(facts);
     if (rc == DR_OK) {
         rc = dr_plain_definition(s, id, name, &definition, err);
     }
@@ -181,7 +189,10 @@ static enum dr_code look(struct dr_store *s, const json_t *request, const json_t
                                    .table = table,
                                    .owner = dr_record_text(survey, "uuid"),
                                    .operation = dr_record_text(survey, "operation")};
-    enum dr_code rc = dr_plain_check_free(s, &id, DR_PARKED_PLAIN, err);
+    enum dr_code rc = dr_plain_check_server(s, is_kind(request, "table.distribute"), err);
+    if (rc == DR_OK) {
+        rc = dr_plain_check_free(s, &id, DR_PARKED_PLAIN, err);
+    }
     if (rc == DR_OK) {
         rc = dr_plain_check_free(s, &id, DR_FRONT_SPARE, err);
     }
@@ -194,7 +205,7 @@ static enum dr_code look(struct dr_store *s, const json_t *request, const json_t
     }
     if (rc == DR_OK && dr_record_flag(home, "is_new") &&
         can_all_be_accepted(json_object_get(*out, "obstacles"))) {
-        rc = check_shardable(s, &id, json_object_get(survey, "nodes"), err);
+        rc = check_shardable(s, &id, survey, err);
     }
     return rc;
 }
