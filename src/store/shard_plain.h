@@ -40,9 +40,10 @@ DR_MUST enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_sha
  * two is the plain table and the other a shard. */
 DR_MUST enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *id,
                                          const char *name, json_t **out, struct dr_err *err);
-/* Runs a definition and rolls it back. Does nothing on MariaDB, which cannot. */
-DR_MUST enum dr_code dr_plain_try_definition(struct dr_store *s, const json_t *definition,
-                                             struct dr_err *err);
+/* Fails if this node cannot have shards of that front. PostgreSQL runs the definition and rolls it
+ * back. */
+DR_MUST enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
+                                         const json_t *definition, struct dr_err *err);
 /* Removes accepted obstacles or brings them back. Writers wait for id->lock_ms at most. */
 DR_MUST enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                                      const json_t *obstacles, bool is_on, struct dr_err *err);

@@ -193,9 +193,14 @@ def what_cannot_work_is_refused(site):
         site.ask(statement)
         site.drover.must(*site.distribute("t", name), wanted=REFUSED, says=name)
         site.ask("DROP TABLE t CASCADE")
+    site.ask("CREATE TABLE t (id INT PRIMARY KEY)")
     if site.kind == "postgres":
-        site.ask("CREATE TABLE t (id INT PRIMARY KEY)")
         site.drover.must(*site.distribute("t")[:-2], wanted=REFUSED, says="--accept upserts")
+    else:
+        site.ask("SET GLOBAL spider_same_server_link = 0")
+        code, out = site.drover.run(*site.distribute("t"))
+        site.ask("SET GLOBAL spider_same_server_link = 1")
+        must(code == REFUSED and "spider_same_server_link" in out, out)
     site.check_tidy()
 
 

@@ -208,14 +208,31 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
     return end_with(&x, all, out);
 }
 
-enum dr_code dr_plain_try_definition(struct dr_store *s, const json_t *definition,
-                                     struct dr_err *err)
+/* Spider checks this only now and then, so a front may work at first. */
+static void check_link(struct adm_script *node, struct dr_store *front)
+{
+    struct adm_script x = adm_begin(front, NULL, node->err);
+    const char *server = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@datadir) FROM DUAL";
+    const char *own = adm_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
+    if (x.rc == DR_OK && own[0] != '\0' && strcmp(own, adm_text(node, "%s", server)) == 0) {
+        x.rc = dr_fail(x.err, DR_REFUSED,
+                       "it is the front's own server; set spider_same_server_link = 1 there");
+    }
+    if (adm_end(&x) != DR_OK) {
+        node->rc = x.rc;
+    }
+}
+
+enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
+                                 const json_t *definition, struct dr_err *err)
 {
     struct adm_script x = adm_begin(s, NULL, err);
     if (x.dialect == ADM_POSTGRES) {
         adm_exec(&x, "BEGIN");
         adm_exec_all(&x, definition);
         adm_exec(&x, "ROLLBACK");
+    } else {
+        check_link(&x, front);
     }
     return adm_end(&x);
 }

@@ -8,6 +8,8 @@
 #include "store/shard_plain.h"
 #include "tables/runner/fleet_private.h"
 
+enum { ARENA_BYTES = 16 * 1024 };
+
 struct task {
     struct fl_fleet *f;
     const struct dr_table_command *c;
@@ -82,15 +84,29 @@ static enum dr_code drop_plain(struct task *t, struct dr_store *s, bool is_plain
     return rc == DR_OK ? dr_shard_drop(s, &t->c->shard, false, err) : rc;
 }
 
+static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                                 struct dr_err *err)
+{
+    struct dr_shard_record *record = NULL;
+    uint32_t count = 0;
+    struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &record, &count, err);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        *out |= strcmp(record[i].name, id->name) == 0 && strcmp(record[i].owner, id->owner) == 0;
+    }
+    dr_arena_destroy(a);
+    return rc;
+}
+
 /* The catalog names the shards as holders, so this asks the plain table's database instead. */
 static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
 {
     const char *home_node = dr_record_text(t->c->entry, "home");
     struct dr_store *home = NULL;
-    struct dr_shard_facts facts = {0};
+    bool is_ours = false;
     bool is_plain = false;
-    enum dr_code rc = dr_shard_facts(s, &t->c->shard, &facts, err);
-    if (rc != DR_OK || !facts.is_owned) {
+    enum dr_code rc = is_on_record(s, &t->c->shard, &is_ours, err);
+    if (rc != DR_OK || !is_ours) {
         return rc;
     }
     rc = open_node(t, home_node, &home, err);

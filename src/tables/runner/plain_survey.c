@@ -104,12 +104,13 @@ enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, con
 /* --- facts --- */
 
 /* A node may lack a type, a collation or a function that the definition needs. */
-static enum dr_code try_definition(const json_t *node, const json_t *definition, struct dr_err *err)
+static enum dr_code check_node(const json_t *node, struct dr_store *front, const json_t *definition,
+                               struct dr_err *err)
 {
     struct dr_store *s = NULL;
     enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
     if (rc == DR_OK) {
-        rc = dr_plain_try_definition(s, definition, err);
+        rc = dr_plain_check_node(s, front, definition, err);
     }
     dr_store_close(s);
     if (rc == DR_OK || dr_code_retry(rc) != DR_RETRY_NEVER) {
@@ -151,7 +152,7 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (dr_record_flag(node, "is_alive") && !dr_record_flag(node, "is_front")) {
-            rc = try_definition(node, definition, err);
+            rc = check_node(node, s, definition, err);
         }
     }
     json_decref(definition);
