@@ -277,13 +277,13 @@ static void wipe(struct dr_str *s)
     dr_str_fini(s);
 }
 
-/* A job may add drover's own options, and a write concern unless the store has one. Any other
- * option could send the password elsewhere. */
+/* A job may add drover's own options, and a write concern or a schema unless the store has one. Any
+ * other option could send the password elsewhere. */
 static bool may_add(struct dr_url_part option, const char *url)
 {
     const struct dr_url_part name = dr_url_next(&option, '=');
     if (!dr_url_part_is(name, "w") && !dr_url_part_is(name, "journal") &&
-        !dr_url_part_is(name, "wtimeoutMS")) {
+        !dr_url_part_is(name, "wtimeoutMS") && !dr_url_part_is(name, "schema")) {
         return name.len > strlen("drover.") &&
                strncmp(name.at, "drover.", strlen("drover.")) == 0 &&
                strncmp(name.at, mark, strlen(mark)) != 0;

@@ -127,21 +127,6 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
     return DR_OK;
 }
 
-/* Keeps the options after the store's name, such as the schema of a distributed table. */
-static enum dr_code renew_record(const char *url, char **out, struct dr_err *err)
-{
-    const char *name = url + dr_named_url_bytes(url);
-    const char *options = name[0] == '\0' ? NULL : strchr(name + 1, '&');
-    enum dr_code rc = dr_named_record(url, out, err);
-    if (rc != DR_OK || *out == NULL || options == NULL) {
-        return rc;
-    }
-    char *record = *out;
-    *out = dr_asprintf("%s%s", record, options);
-    dr_free(record);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
 enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
                            struct dr_err *err)
 {
@@ -151,7 +136,7 @@ enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **curren
     if (resolved == NULL) {
         return rc == DR_OK ? open_url(url, out, current_url_out, err) : rc;
     }
-    rc = current_url_out == NULL ? DR_OK : renew_record(url, current_url_out, err);
+    rc = current_url_out == NULL ? DR_OK : dr_named_record(url, current_url_out, err);
     if (rc == DR_OK) {
         rc = open_url(resolved, out, NULL, err);
     }

@@ -137,14 +137,14 @@ static void add_make(const struct course *c, const char *node, const char *name,
     json_t *entry =
         json_pack("{s:s,s:s*,s:s*}", "action", "make", "model", model, "model_node", model_node);
     tp_add_command(c->p, STAGE_MAKE, node, plain_command(c, name, entry), drop_command(c, name),
-                   tp_text(c->p, "%s %s on %s", model == NULL ? "record" : "make", name, node));
+                   tp_text(c->p, "%s %s", model == NULL ? "record" : "make", name));
 }
 
 static void add_drop(const struct course *c, uint32_t stage, const char *node, const char *name,
                      const char *title)
 {
     tp_add_command(c->p, stage, node, drop_command(c, name), NULL,
-                   tp_text(c->p, "%s %s on %s", title, name, node));
+                   tp_text(c->p, "%s %s", title, name));
 }
 
 static void add_detach(const struct course *c, bool is_early)
@@ -218,7 +218,7 @@ static void add_distribution(const struct course *c)
     }
     tp_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
                    front_command(c, DR_TC_UNFRONT),
-                   tp_text(p, "make the front as %s on %s", c->parked_front, c->home));
+                   tp_text(p, "make the front as %s", c->parked_front));
     add_passage(c, p->table, &rows);
     for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
         tp_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
@@ -247,7 +247,7 @@ static void add_gathering(const struct course *c)
     add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
     if (p->front_count > 0) {
         tp_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT), NULL,
-                       tp_text(p, "drop the front on %s", c->home));
+                       "drop the front");
     }
     add_drop(c, STAGE_RETIRE, c->home, c->parked_plain, "forget the name");
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
