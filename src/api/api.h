@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "care/serve.h"
+#include "care/command_call.h"
 #include "obs/metrics.h"
 
 enum {
@@ -45,9 +45,6 @@ uint16_t dr_api_port(const struct dr_api *api);
 uint16_t dr_api_grpc_port(const struct dr_api *api); /* 0: no gRPC */
 /* Waits for the requests in progress. Accepts NULL. */
 void dr_api_stop(struct dr_api *api);
-
-/* Up to ADMIN each role includes those before it. ROWS is given in addition to one of them. */
-enum dr_api_role { DR_ROLE_NONE, DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN, DR_ROLE_ROWS };
 
 struct dr_api_route_info {
     const char *method;

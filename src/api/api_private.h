@@ -119,6 +119,7 @@ struct dr_call {
     enum dr_api_role role;
     bool has_rows; /* DR_ROLE_ROWS */
     bool is_http_1_0;
+    bool has_turn;           /* a command has called dr_api_begin_plan */
     char who[DR_NAME_BYTES]; /* "api:NAME" */
     struct dr_str body;
     size_t discarded;
@@ -178,6 +179,13 @@ DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
 /* jobs.c: DR_DENIED unless the caller has the roles for submitting the operation's job. */
 DR_MUST enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op,
                                         struct dr_err *err);
+
+/* The same for planning a parsed job, which it also audits if it reveals rows. */
+DR_MUST enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p,
+                                     struct dr_err *err);
+/* The header Idempotency-Key, or NULL. */
+DR_MUST enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out,
+                                     struct dr_err *err);
 
 /* ops.c: stores a wish and answers 202 with the operation. `rollback` has the details of a
  * DR_WISH_ROLLBACK, or is NULL. */
@@ -245,6 +253,8 @@ DR_API_HANDLER(dr_api_submit);
 DR_API_HANDLER(dr_api_submit_form);
 DR_API_HANDLER(dr_api_kinds);
 DR_API_HANDLER(dr_api_stores);
+DR_API_HANDLER(dr_api_daemons);
+DR_API_HANDLER(dr_api_command);
 DR_API_HANDLER(dr_api_plan);
 DR_API_HANDLER(dr_api_session);
 DR_API_HANDLER(dr_api_events);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "care/health.h"
 #include "engine/custody/secrecy.h"
+#include "engine/queue/daemons.h"
 
 enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 
@@ -86,6 +87,19 @@ enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
     json_decref(list);
     dr_health_report_fini(&r);
     return rc;
+}
+
+enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
+{
+    json_t *list = NULL;
+    struct dr_queue *q = c->api->serve->queue;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_daemons(q, &list, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->reply = json_pack("{s:b, s:o}", "shared", (int)dr_queue_is_shared(q), "daemons", list);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* --- cleanup -----------------------------------------------------------------------------------

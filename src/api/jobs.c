@@ -32,7 +32,7 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
     return DR_OK;
 }
 
-static enum dr_code read_key(const struct dr_call *c, const char **key_out, struct dr_err *err)
+enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out, struct dr_err *err)
 {
     const char *key = dr_call_header(c, "Idempotency-Key");
     *key_out = key;
@@ -89,15 +89,22 @@ static bool borrows_login(json_t *j)
     return is_found;
 }
 
+static enum dr_code may_send(const struct dr_call *c, const struct dr_prepared *p,
+                             struct dr_err *err)
+{
+    /* The sender chooses the server that the daemon's password or certificate would go to. */
+    enum dr_code rc =
+        borrows_login(p->job) || borrows_login(p->request->json)
+            ? dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
+            : DR_OK;
+    return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
+}
+
 static enum dr_code parse_job(const struct dr_call *c, json_t *job, struct dr_prepared *p,
                               struct dr_err *err)
 {
     enum dr_code rc = dr_job_parse(&c->api->serve->config->rules, job, "job", p, err);
-    /* The sender chooses the server that the daemon's password or certificate would go to. */
-    if (rc == DR_OK && (borrows_login(job) || borrows_login(p->request->json))) {
-        rc = dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err);
-    }
-    return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
+    return rc == DR_OK ? may_send(c, p, err) : rc;
 }
 
 /* Comes before planning, since a dry run already tries rows at the destination. */
@@ -114,6 +121,12 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
                    r->is_dry_run ? "tried" : "asked for", r->kind->name,
                    table != NULL ? "table " : "any table", table != NULL ? table : "");
     return dr_api_audit(c, has_source ? r->source_op : 0, line, err);
+}
+
+enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p, struct dr_err *err)
+{
+    enum dr_code rc = may_send(c, p, err);
+    return rc == DR_OK && reveals_rows(p->request) ? audit_destination(c, p->request, err) : rc;
 }
 
 enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
@@ -203,7 +216,7 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
     const char *key = NULL;
     int64_t op_id = 0;
     struct dr_prepared p = {.job = job};
-    enum dr_code rc = read_key(c, &key, err);
+    enum dr_code rc = dr_api_read_key(c, &key, err);
     if (rc == DR_OK && key != NULL) {
         c->place = DR_AT_DATA;
         rc = dr_job_find(c->api->serve->queue, key, asked, &op_id, err);

@@ -17,7 +17,8 @@
 
 #define DR_SERVE_LISTEN "127.0.0.1:8350"
 
-struct dr_cluster; /* collections/peer/cluster.h */
+struct dr_cluster;      /* collections/peer/cluster.h */
+struct dr_command_call; /* care/command_call.h */
 
 struct dr_serve {
     struct dr_queue *queue; /* owned already */
@@ -38,6 +39,9 @@ struct dr_serve {
     const char *peer_token;     /* authenticates peers on /internal; NULL: none */
     const char *grpc_listen;    /* as listen; NULL: no gRPC */
     struct dr_metrics *metrics; /* NULL: the daemon creates its own */
+    /* Runs a client's command. *out is its output or NULL, also on failure. May be NULL. */
+    enum dr_code (*run_command)(const struct dr_command_call *call, json_t **out,
+                                struct dr_err *err);
 };
 
 /* Serve and work until asked to stop (then DR_OK), or until something fails. Blocks. */

@@ -60,7 +60,7 @@ void dr_cli_view_catalog(struct dr_cli *c)
 
 enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err)
 {
-    if (c->context.catalog != NULL && c->context.catalog != &c->view) {
+    if (c->served != NULL || (c->context.catalog != NULL && c->context.catalog != &c->view)) {
         return DR_OK;
     }
     if (is_looking && !has_catalog(c)) {

@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/cli_private.h"
 #include "cli/help.h"
+#include "cli/remote_private.h"
 #include "cli/reword.h"
+#include "cli/served.h"
 
 static const struct dr_option *options_of_words(void *arg, const char *const *word,
                                                 uint32_t word_count)
@@ -124,6 +125,22 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
+enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
+                                 const struct dr_option *global, struct dr_args *args,
+                                 struct dr_err *err)
+{
+    enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, NULL, args, err);
+    return rc == DR_OK ? choose_command(c, err) : rc;
+}
+
+static enum dr_code run_command(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    dr_cli_print_unit_warnings(c);
+    const bool is_sent = c->server != NULL && dr_reach_of(c->command)->way == DR_WAY_SENT &&
+                         c->command->action != dr_cli_watch; /* which may send more than once */
+    return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
+}
+
 static bool is_version_asked(int argc, const char *const *argv)
 {
     return argc == 2 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0);
@@ -187,17 +204,15 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     if (is_version_asked(argc, argv)) {
         argv = version_argv;
     }
-    enum dr_code rc =
-        dr_args_parse(argc, argv, dr_global_options(), options_of_words, NULL, &args, &err);
-    if (rc == DR_OK) {
-        rc = choose_command(&c, &err);
+    enum dr_code rc = dr_cli_read_command(&c, argc, argv, dr_global_options(), &args, &err);
+    if (rc == DR_OK && !dr_args_has(&args, "help")) {
+        rc = dr_cli_choose_server(&c, &err);
     }
     if (rc == DR_OK && c.command->action != dr_cli_help) {
         rc = dr_cli_init(&c, &err);
     }
     if (rc == DR_OK) {
-        dr_cli_print_unit_warnings(&c);
-        rc = c.command->action(&c, &exit_code, &err);
+        rc = run_command(&c, &exit_code, &err);
     }
     if (rc != DR_OK) {
         exit_code = (int)dr_exit_of(rc, c.place);

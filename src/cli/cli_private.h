@@ -16,6 +16,7 @@
 #include "cli/commands.h"
 #include "cli/exits.h"
 #include "cli/options.h"
+#include "cli/streams.h"
 #include "engine/kind.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/job.h"
@@ -29,7 +30,8 @@
 #include "store/store.h"
 #include "tables/port.h"
 
-struct dr_port; /* care/catalog.h */
+struct dr_port;   /* care/catalog.h */
+struct dr_served; /* served.h */
 
 struct dr_cli {
     const struct dr_args *args;
@@ -58,7 +60,16 @@ struct dr_cli {
     int turn_fd;           /* DIR/turn.lock while this process holds it, or -1 */
     bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];
+    const char *server;       /* the daemon that is to do this command, or NULL */
+    bool is_server_reached;   /* so an outage is waited out */
+    bool has_commands;        /* its last answer says that it has POST /commands */
+    struct dr_served *served; /* this is a daemon that runs a client's command; else NULL */
 };
+
+/* cli.c: parses argv[1..] into *args, which is c->args, and finds the command. */
+DR_MUST enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
+                                         const struct dr_option *global, struct dr_args *args,
+                                         struct dr_err *err);
 
 /* --- context.c -------------------------------------------------------------------------------- */
 /* Reads options, environment and configuration; creates nothing. */
@@ -105,6 +116,7 @@ DR_MUST enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared 
                                      struct dr_err *err);
 
 /* --- confirm.c -------------------------------------------------------------------------------- */
+bool dr_cli_has_terminal(const struct dr_cli *c);
 /* Have the operator type `target` on the terminal; --yes passes, no terminal is DR_REFUSED. `what`
  * is a sentence: "This erases 400,000 items of acme." */
 DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
@@ -133,6 +145,8 @@ struct dr_cli_reason dr_cli_reason(const struct dr_cli *c);
 /* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
 DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_prepared *out, struct dr_err *err);
+/* Whether the command is `run OP`. */
+bool dr_cli_names_operation(const struct dr_cli *c);
 /* The idempotency key on the command line, or NULL. */
 const char *dr_cli_idempotency_key(const struct dr_cli *c);
 /* Plan, approve, store and work on a job; the command `run` and the short forms. Takes `job`. */
@@ -168,6 +182,9 @@ DR_MUST enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_foreve
  * With `waits_in_pause`, a pause by a user does not count as an end. */
 DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                    bool *ended_out, struct dr_err *err);
+/* The same through the daemon's API. *op_json is the operation as last seen, or NULL. */
+DR_MUST enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
+                                         json_t **op_json, struct dr_err *err);
 /* Say how it ended (summary, or the status as JSON) and give the exit code. */
 DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked,
                                      int *exit_out, struct dr_err *err);
@@ -198,6 +215,11 @@ void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono
 DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
                                       struct dr_err *err);
 
+DR_MUST enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                           struct dr_err *err);
+/* Says that nobody does the work, and how to start it: with drover `verb` OP. In ops.c. */
+void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id);
+
 /* --- the verbs -------------------------------------------------------------------------------- */
 #define DR_CLI_ACTION(name)                                                                        \
     DR_MUST enum dr_code name(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -220,6 +242,7 @@ DR_CLI_ACTION(dr_cli_health);
 DR_CLI_ACTION(dr_cli_alerts_check);
 DR_CLI_ACTION(dr_cli_alerts_rules);
 DR_CLI_ACTION(dr_cli_rollbacks);
+DR_CLI_ACTION(dr_cli_daemons);
 DR_CLI_ACTION(dr_cli_status);
 DR_CLI_ACTION(dr_cli_watch);
 DR_CLI_ACTION(dr_cli_explain);

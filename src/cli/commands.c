@@ -26,6 +26,11 @@ static const struct dr_option global_options[] = {
      .type = DR_OPT_TEXT},
     {"state", "URL", "shared state: postgres://HOST/DATABASE (default $DROVER_STATE or none)",
      .type = DR_OPT_TEXT},
+    {"server", "URL", "send the command to this daemon (default $DROVER_SERVER)",
+     .type = DR_OPT_TEXT},
+    {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT},
+    {"server-wait", "DURATION", "wait this long for the daemon (default 5m once it has answered)",
+     .type = DR_OPT_DURATION},
     {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
     {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},
     {"yes", NULL, "do not ask for confirmation", .type = DR_OPT_FLAG},
@@ -61,8 +66,6 @@ static const struct dr_option global_options[] = {
     OPT_UNDO_SPEED, \
     OPT_REASON
 #define OPT_REMOTE \
-    {"server", "URL", "the daemon's API (default http://127.0.0.1:8350)", .type = DR_OPT_TEXT}, \
-    {"token-file", "FILE", "read the token from this file (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}, \
     {"timeout", "DURATION", "how long to wait for the cluster (default 10s)", \
      .type = DR_OPT_DURATION}
 /* clang-format on */
@@ -92,14 +95,12 @@ static const struct dr_option run_options[] = {
     DR_OPTION_SAMPLE,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
-    DR_OPTIONS_DAEMON,
     DR_OPTIONS_GUARDS,
     {0},
 };
 static const struct dr_option submit_options[] = {
     DR_OPTIONS_IDEMPOTENCY,
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS},
-    DR_OPTIONS_DAEMON,
     DR_OPTIONS_GUARDS,
     {0},
 };
@@ -182,11 +183,6 @@ static const struct dr_option collection_keys_options[] = {
     {0},
 };
 
-static const struct dr_option table_look_options[] = {
-    {"server", "URL", "ask this daemon instead of the data folder", .type = DR_OPT_TEXT},
-    {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT},
-    {0},
-};
 static const struct dr_option reason_options[] = {OPT_REASON, {0}};
 static const struct dr_option stop_options[] = {
     {"now", NULL, "also roll back what was done", .type = DR_OPT_FLAG},
@@ -296,7 +292,8 @@ static const struct dr_command start_commands[] = {
      "--raft-listen, in a cluster.",
      serve_options, .action = dr_cli_serve},
     {"collection list", "", 0, 0, "list the collections of a daemon's catalog",
-     "Asks the daemon at --server.", remote_options, .action = dr_cli_collection_list},
+     "Asks the daemon at --server (default http://127.0.0.1:8350).", remote_options,
+     .action = dr_cli_collection_list},
     {"collection create", "NAME", 1, 1, "create a collection",
      "With auto sharding the shards are created at once. With custom sharding they are created "
      "with each key.",
@@ -325,13 +322,13 @@ static const struct dr_command start_commands[] = {
 /* The help lists these after the short forms of the kinds. */
 static const struct dr_command other_commands[] = {
     {"table status", "[NAME]", 0, 1, "list sharded tables, or show where a table's shards are",
-     "Reads the catalog in the data folder, or at the daemon that --server names.",
-     table_look_options, .action = dr_cli_table_status},
+     "Reads the catalog in the data folder, or at the daemon that --server names.", no_options,
+     .action = dr_cli_table_status},
     {"table route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
      "show which shard and nodes hold these rows",
      "Write to the nodes in the order shown. If a node refuses, the shard has moved: ask again. - "
      "reads ids from standard input, one per line.",
-     table_look_options, .action = dr_cli_table_route},
+     no_options, .action = dr_cli_table_route},
     {"status", "[OP]", 0, 1, "list operations, or show one",
      "Without OP, lists all operations, newest first.", no_options, .action = dr_cli_status},
     {"watch", "[OP]", 0, 1, "follow the progress of operations",
@@ -373,6 +370,10 @@ static const struct dr_command other_commands[] = {
      "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
      "nothing runs twice. It can be interrupted and repeated (docs/shared-state.md).",
      migrate_options, .action = dr_cli_state_migrate},
+    {"daemons", "", 0, 0, "list the daemons that share the state",
+     "Shows each one's host and version, when it was last seen, whether it is the leader, and the "
+     "operations that it owns (docs/daemons.md).",
+     no_options, .action = dr_cli_daemons},
     {"health", "", 0, 0, "find problems and suggest remedies",
      "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
      "13 if there is an issue.",

@@ -5,9 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cli_private.h"
+#include "cli/served.h"
 
 enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6 };
+
+bool dr_cli_has_terminal(const struct dr_cli *c)
+{
+    return c->served != NULL ? c->served->has_terminal : isatty(STDIN_FILENO) != 0;
+}
 
 enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
                             struct dr_err *err)
@@ -16,7 +21,11 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
     if (c->is_yes) {
         return DR_OK;
     }
-    if (isatty(STDIN_FILENO) == 0) {
+    if (c->served != NULL) {
+        c->place = DR_AT_NOTHING;
+        return dr_served_confirm(c->served, what, target, err);
+    }
+    if (!dr_cli_has_terminal(c)) {
         return dr_fail(err, DR_REFUSED, "%s There is no terminal to ask on; pass --yes to confirm",
                        what);
     }
@@ -37,7 +46,7 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
 
 static bool will_ask(const struct dr_cli *c)
 {
-    return !c->is_yes && isatty(STDIN_FILENO) != 0;
+    return !c->is_yes && dr_cli_has_terminal(c);
 }
 
 enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
@@ -110,7 +119,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     char what[WHAT_BYTES];
     const char *target = dr_request_target(p->request);
     c->place = DR_AT_NOTHING;
-    if (!c->is_yes && !c->is_quiet && isatty(STDIN_FILENO) != 0) {
+    if (!c->is_yes && !c->is_quiet && dr_cli_has_terminal(c)) {
         struct dr_str out;
         dr_str_init(&out);
         enum dr_code rc = dr_plan_print(p->plan, false, STEPS_SHOWN, &out, err);
@@ -136,6 +145,11 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     json_t *scope = NULL;
     if (dr_op_is_approved(op)) {
         return DR_OK;
+    }
+    if (c->served != NULL &&
+        c->served->call->may_approve(c->served->call->call, op, err) != DR_OK) {
+        c->place = DR_AT_NOTHING;
+        return err->code;
     }
     describe(op, op->target, what, sizeof what);
     enum dr_code rc = read_scope(c, op, &scope, err);

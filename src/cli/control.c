@@ -32,15 +32,16 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     }
     if (dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say(c, "operation %lld is %s; %s (%s)", (long long)op_id,
-                   dr_op_status_name(op.status), what, holder);
+                   dr_op_status_name(op.status), what,
+                   c->served != NULL && !dr_queue_is_shared(c->queue) ? "the daemon" : holder);
     } else if (dr_op_status_is_resting(op.status)) {
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_op_status_name(op.status));
     } else {
-        dr_cli_say(
-            c,
-            "operation %lld is %s; no process is working on this data folder; start: drover %s "
-            "%lld",
-            (long long)op_id, dr_op_status_name(op.status), verb_to_do_it, (long long)op_id);
+        dr_cli_say(c,
+                   "operation %lld is %s; no process is working on this %s; start: drover %s %lld",
+                   (long long)op_id, dr_op_status_name(op.status),
+                   dr_queue_is_shared(c->queue) ? "state" : "data folder", verb_to_do_it,
+                   (long long)op_id);
     }
     return DR_OK;
 }

@@ -429,6 +429,11 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out DR_UNUSED, st
                       .files = json_array(),
                       .warnings = json_array()};
     enum dr_code rc = check_options(&job, err);
+    if (rc == DR_OK && c->server != NULL) {
+        rc = dr_fail(err, DR_USAGE,
+                     "drover archive export cannot be used with a daemon; use POST "
+                     "/operations/OP/archive/export");
+    }
     if (rc != DR_OK) {
         goto out;
     }

@@ -13,13 +13,14 @@
 #include "care/health.h"
 #include "care/mirror.h"
 #include "care/notify.h"
-#include "cli/cli_private.h"
+#include "cli/remote_private.h"
 #include "engine/operation/logins.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
 
 enum {
     POLL_MS = 100,
+    POLL_THERE_MS_MAX = 500,
     LOOK_MS = 1000,        /* look again even if the queue says that nothing changed */
     PLAIN_FIRST_MS = 1000, /* the first line where there is no terminal to redraw */
     PLAIN_LINE_MS = 5000,  /* and between the others */
@@ -137,7 +138,9 @@ static void on_tick(void *arg)
     if (!w->is_shown) {
         return;
     }
-    (void)refresh(w, now);
+    if (w->c->server == NULL) {
+        (void)refresh(w, now);
+    }
     if (!w->is_seen) {
         return;
     }
@@ -282,6 +285,35 @@ static bool is_asked(void *arg)
     return atomic_load(&c->stop->is_asked);
 }
 
+static enum dr_code fail_unwatched(int64_t op_id, struct dr_err *err)
+{
+    return dr_fail(err, DR_STOPPED, "stopped watching; the operation continues: drover status %lld",
+                   (long long)op_id);
+}
+
+enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
+                                 json_t **op_json, struct dr_err *err)
+{
+    struct watcher w;
+    start_watcher(&w, c, op_id);
+    dr_cli_become_graceful(c);
+    enum dr_code rc = *op_json == NULL ? dr_cli_fetch_op(c, op_id, op_json, err) : DR_OK;
+    for (uint64_t ms = POLL_MS; rc == DR_OK; ms += ms < POLL_THERE_MS_MAX ? POLL_MS : 0) {
+        rc = dr_cli_op_of_json(*op_json, &w.op, err);
+        if (rc != DR_OK || (dr_op_status_is_resting(w.op.status) &&
+                            !(waits_in_pause && dr_op_is_paused_by_person(&w.op)))) {
+            break;
+        }
+        w.is_seen = true;
+        on_tick(&w);
+        json_decref(*op_json);
+        *op_json = NULL;
+        rc = dr_wait_ms(ms, is_asked, c) ? DR_STOPPED : dr_cli_fetch_op(c, op_id, op_json, err);
+    }
+    close_line(&w);
+    return rc == DR_STOPPED ? fail_unwatched(op_id, err) : rc;
+}
+
 enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause, bool *ended_out,
                            struct dr_err *err)
 {
@@ -303,9 +335,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
              dr_queue_is_owned(c->queue, holder, sizeof holder));
     close_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
-        rc = dr_fail(err, DR_STOPPED,
-                     "stopped watching; the operation continues: drover status %lld",
-                     (long long)op_id);
+        rc = fail_unwatched(op_id, err);
     }
     return rc;
 }

@@ -174,11 +174,13 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
         looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
         rc = dr_health_look(c->queue, context_of(c), &looked, &report, err);
     }
-    dr_cli_close_folder(c); /* a hook may run drover */
+    if (c->served == NULL) {
+        dr_cli_close_folder(c); /* a hook may run drover */
+    }
     if (rc == DR_OK) {
         rc = dr_cli_queue(c, true, err);
     }
-    if (rc == DR_OK && !dr_args_has(c->args, "dry-run")) {
+    if (rc == DR_OK && !c->is_dry_run && c->served == NULL) { /* a daemon sends them by itself */
         rc = dr_alerter_create(c->queue, &rules, c->log, &alerter, err);
     }
     if (rc == DR_OK) {

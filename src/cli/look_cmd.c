@@ -73,7 +73,8 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
     if (rc == DR_OK) {
         r->about = dr_look_about(c->queue, &op);
         c->place = DR_AT_NOTHING;
-        return dr_look_open(c->queue, &op, &r->rows, err);
+        rc = dr_look_open(c->queue, &op, &r->rows, err);
+        return rc == DR_OK ? dr_cli_audit_rows(c, op.id, err) : rc;
     }
     if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
         if (c->context.archive_url != NULL) {
@@ -349,7 +350,8 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        return dr_look_find(c->queue, &r->look, out, err);
+        rc = dr_look_find(c->queue, &r->look, out, err);
+        return rc == DR_OK ? dr_cli_audit_search(c, json_object_get(*out, "found"), err) : rc;
     }
     if (rc == DR_NOT_FOUND) {
         c->place = DR_AT_NOTHING;

@@ -4,7 +4,7 @@
 #define DR_CLI_LOOK_CMD_H
 
 #include "archive/bare.h"
-#include "cli/cli_private.h"
+#include "cli/served.h"
 #include "engine/custody/look.h"
 
 /* clang-format off */

@@ -84,7 +84,7 @@ enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
-    return dr_queue_is_shared(c->queue) ? DR_OK : dr_cli_own_folder(c, err);
+    return dr_queue_is_shared(c->queue) || c->served != NULL ? DR_OK : dr_cli_own_folder(c, err);
 }
 
 enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
@@ -117,7 +117,7 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 {
     struct dr_mirror *mirror = NULL;
     struct dr_err ignored = {0};
-    if (!dr_queue_is_shared(c->queue) && dr_cli_own(c, &ignored) == DR_OK) {
+    if (c->served == NULL && !dr_queue_is_shared(c->queue) && dr_cli_own(c, &ignored) == DR_OK) {
         const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
         if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
             dr_mirror_stop(mirror);

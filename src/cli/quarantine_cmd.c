@@ -98,8 +98,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
         return rc;
     }
     if (count > 0 && !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_cli_say(c, "no process is working on this data folder; start: drover %s %lld",
-                   op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)op.id);
+        dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }
     if (c->is_json) {
         return dr_cli_put_json(
@@ -179,6 +178,11 @@ static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, 
 {
     *may_out = true;
     if (is_dry_run) {
+        return DR_OK;
+    }
+    if (c->served != NULL) {
+        dr_cli_say(c, "the daemon removes leftovers in the database by itself");
+        *may_out = false;
         return DR_OK;
     }
     /* Leftovers of sharded tables are found through the catalog. */

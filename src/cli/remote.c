@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sends one request to a daemon, and maps its response to a result code. */
+/* Sends a request to a daemon, again while the daemon restarts, and maps its response to a result
+ * code. Main thread. */
 #include "cli/remote_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/text.h"
+#include "care/command_call.h"
 #ifdef DROVER_HTTP
 #include "store/http.h"
 #endif
@@ -16,7 +20,13 @@ enum {
     TOKEN_BYTES_MAX = 127,
     TOKEN_FILE_BYTES = 64 * 1024,
     REQUEST_MS = 60 * 1000,
+    SLOW_REQUEST_MS = 6 * 3600 * 1000,
+    OUTAGE_S_DEFAULT = 5 * 60,
+    AGAIN_MS_MIN = 50,
+    AGAIN_MS_MAX = 1000,
     WAIT_MS = 200,
+    KEY_BYTES = 48,
+    TIME_BYTES = 32,
     ANSWER_BYTES_MAX = 64 * 1024 * 1024,
     SHOWN_BYTES = 900,
 };
@@ -44,14 +54,12 @@ enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,
 }
 
 #ifndef DROVER_HTTP
-enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
-                           const json_t *body, json_t **result_out, struct dr_err *err)
+enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
+                            json_t **answer_out, struct dr_err *err)
 {
     (void)c;
-    (void)method;
-    (void)path;
-    (void)body;
-    *result_out = NULL;
+    (void)request;
+    *answer_out = NULL;
     return dr_fail(err, DR_UNSUPPORTED,
                    "this build cannot send HTTP requests; configure it with -DDROVER_RAFT=ON");
 }
@@ -82,12 +90,37 @@ static enum dr_code make_authorization(const struct dr_cli *c, char **out, struc
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code wait_for(struct dr_http *h, struct dr_http_answer *answer, struct dr_err *err)
+/* One request, over all its attempts. */
+struct exchange {
+    struct dr_cli *c;
+    const struct dr_cli_request *request;
+    struct dr_http_request http;
+    bool has_taken;   /* a part of the answer, so it cannot begin again */
+    bool is_in_doubt; /* an attempt may have been carried out */
+    bool may_pass;    /* the last failure is worth waiting out */
+};
+
+static bool is_asked(void *arg)
+{
+    const struct dr_cli *c = arg;
+    return atomic_load(&c->stop->is_asked);
+}
+
+static bool take_piece(void *arg, const char *data, size_t bytes)
+{
+    struct exchange *x = arg;
+    x->has_taken = true;
+    return x->request->take(x->request->take_arg, data, bytes);
+}
+
+static enum dr_code wait_for(struct dr_cli *c, struct dr_http *h, struct dr_http_answer *answer,
+                             struct dr_err *err)
 {
     bool has = false;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && !has) { /* the request's own timeout ends it */
-        rc = dr_http_wait(h, WAIT_MS, answer, &has, err);
+        rc = is_asked(c) ? dr_fail(err, DR_STOPPED, "interrupted")
+                         : dr_http_wait(h, WAIT_MS, answer, &has, err);
     }
     return rc;
 }
@@ -136,101 +169,223 @@ static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *js
     return dr_fail(err, code_of(a->status, text), "%.*s", SHOWN_BYTES, text);
 }
 
-static enum dr_code read_answer(const char *url, const struct dr_http_answer *a,
-                                json_t **result_out, struct dr_err *err)
+/* The code and the place of one of our own errors, which give the local command's exit code. */
+static void adopt_failure(struct exchange *x, const json_t *json, const char *place,
+                          struct dr_err *err)
 {
-    struct dr_err unread = {0};
-    json_t *json = NULL;
-    if (a->failure == DR_HTTP_CONNECT) {
-        return dr_fail(err, DR_UNREACHABLE, "%s: %s; is drover serve running there? (--server URL)",
-                       url, a->detail);
+    static const char *const places[] = {DR_PLACE_NAMES};
+    const char *name = dr_cli_text_of(json_object_get(json, "error"), "code");
+    for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
+        if (strcmp(name, dr_code_name((enum dr_code)code)) == 0) {
+            err->code = (enum dr_code)code;
+        }
     }
-    if (a->failure != DR_HTTP_NONE) {
-        return dr_fail(err, DR_UNKNOWN,
-                       "%s: %s; the outcome is not known, so check before you retry", url,
-                       a->detail);
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        if (strcmp(place, places[i]) == 0) {
+            x->c->place = (enum dr_place)i;
+        }
     }
-    enum dr_code rc = a->body == NULL ? DR_INPUT
-                                      : dr_json_parse_upto("answer", a->body, a->body_bytes,
-                                                           ANSWER_BYTES_MAX, &json, &unread);
-    bool is_plain = a->status == 200 || a->status == 202;
-    if (!is_plain) {
-        rc = fail_answer(a, rc == DR_OK ? json : NULL, err);
-    } else if (rc == DR_OK && json_object_get(json, "target") != NULL) {
-        *result_out = json_incref(json); /* an operation, or "nothing due", has no envelope */
-    } else if (rc != DR_OK || json_object_get(json, "result") == NULL) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover: %.100s", url,
-                     a->detail);
-    } else {
-        *result_out = json_incref(json_object_get(json, "result"));
+    const bool is_state_away =
+        x->c->place == DR_AT_DATA && (err->code == DR_UNREACHABLE || err->code == DR_UNKNOWN);
+    const bool is_crowded = x->c->place == DR_AT_NOTHING && err->code == DR_BUSY;
+    x->may_pass =
+        x->request->is_repeatable && (is_state_away || is_crowded || err->code == DR_STOPPED);
+    x->is_in_doubt |= is_state_away && err->code == DR_UNKNOWN;
+    if (x->may_pass) {
+        x->c->place = DR_AT_STORE;
     }
-    json_decref(json);
-    return rc;
 }
 
-static enum dr_code send_one(const struct dr_http_request *r, json_t **result_out,
-                             struct dr_err *err)
+static enum dr_code fail_unanswered(struct exchange *x, const struct dr_http_answer *a,
+                                    struct dr_err *err)
 {
+    if (a->failure == DR_HTTP_CONNECT) {
+        x->may_pass = !a->is_untrusted;
+        return dr_fail(err, DR_UNREACHABLE, "%s: %s; %s", x->http.url, a->detail,
+                       a->is_untrusted ? "name its authority's file in $DROVER_CA_FILE"
+                                       : "is drover serve running there? (--server URL)");
+    }
+    x->may_pass = x->request->is_repeatable && !x->has_taken;
+    x->is_in_doubt = true;
+    return dr_fail(err, DR_UNKNOWN, "%s: %s", x->http.url, a->detail);
+}
+
+static enum dr_code read_answer(struct exchange *x, const struct dr_http_answer *a,
+                                const char *place, json_t **out, struct dr_err *err)
+{
+    struct dr_err unread = {0};
+    if (a->body != NULL && dr_json_parse_upto("answer", a->body, a->body_bytes, ANSWER_BYTES_MAX,
+                                              out, &unread) != DR_OK) {
+        *out = NULL;
+    }
+    if (a->status == 200 || a->status == 202) {
+        return json_is_object(*out) || x->request->take != NULL
+                   ? DR_OK
+                   : dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover: %.100s",
+                             x->http.url, a->detail);
+    }
+    const bool is_ours = json_is_object(json_object_get(*out, "error"));
+    const bool is_catalog = json_is_object(json_object_get(*out, "status"));
+    if (!x->c->has_commands && !is_ours && !is_catalog && a->status >= 502 && a->status <= 504) {
+        x->may_pass = x->request->is_repeatable; /* a load balancer without a daemon */
+        x->is_in_doubt |= a->status != 503;
+        return dr_fail(err, DR_UNREACHABLE, "%s: HTTP status %u", x->http.url, a->status);
+    }
+    enum dr_code rc = fail_answer(a, *out, err);
+    if (rc == DR_INPUT || rc == DR_REFUSED || rc == DR_NOT_FOUND || rc == DR_EXISTS) {
+        x->c->place = DR_AT_NOTHING; /* the daemon itself is working */
+    }
+    if (is_ours && !is_catalog && place[0] != '\0') {
+        adopt_failure(x, *out, place, err);
+    }
+    return err->code;
+}
+
+/* A request that was cut off has met a daemon, or its load balancer. One that got no HTTP at all,
+ * such as http:// at a port with TLS, looks the same; only a second request tells them apart. */
+static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
+{
+    struct dr_err ignored = {0};
+    struct dr_http_answer answer = {0};
+    const int base_bytes = (int)(strlen(x->http.url) - strlen(x->request->path));
+    char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
+    const struct dr_http_request probe = {.method = "GET", .url = url, .timeout_ms = AGAIN_MS_MAX};
+    const bool is_spoken = url != NULL && dr_http_start(h, &probe, &ignored) == DR_OK &&
+                           wait_for(x->c, h, &answer, &ignored) == DR_OK &&
+                           (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
+    dr_free(url);
+    return is_spoken;
+}
+
+static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err)
+{
+    struct dr_cli *c = x->c;
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
+    struct dr_http_header headers[] = {{"Drover-Commands", ""}, {"Drover-Place", ""}, {NULL, ""}};
     const struct dr_http_config config = {.connections_max = 1,
                                           .ca_file = getenv("DROVER_CA_FILE")};
+    x->http.answer_headers = headers;
+    x->may_pass = false;
+    c->place = DR_AT_STORE;
     enum dr_code rc = dr_http_create(&config, &h, err);
     if (rc == DR_OK) {
-        rc = dr_http_start(h, r, err);
+        rc = dr_http_start(h, &x->http, err);
     }
     if (rc == DR_OK) {
-        rc = wait_for(h, &answer, err);
+        rc = wait_for(c, h, &answer, err);
     }
-    if (rc == DR_OK) {
-        rc = read_answer(r->url, &answer, result_out, err);
+    if (rc == DR_OK && answer.failure != DR_HTTP_NONE) {
+        rc = fail_unanswered(x, &answer, err);
+        if (answer.failure == DR_HTTP_BROKEN && x->may_pass && !c->is_server_reached) {
+            c->is_server_reached = is_http_spoken(h, x);
+        }
+    } else if (rc == DR_OK) {
+        c->is_server_reached = true;
+        c->has_commands = headers[0].value[0] != '\0';
+        rc = read_answer(x, &answer, headers[1].value, out, err);
     }
+    x->http.answer_headers = NULL;
     dr_free(answer.body);
     dr_http_destroy(h);
     return rc;
 }
 
-enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
-                           const json_t *body, json_t **result_out, struct dr_err *err)
+static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct dr_err *err)
 {
-    char *authorization = NULL;
-    char *text = body != NULL ? dr_json_text(body) : NULL;
-    const char *server =
-        dr_args_text(c->args, "server", c->owner.url[0] != '\0' ? c->owner.url : DR_CLI_SERVER);
+    char longest[TIME_BYTES];
+    struct dr_cli *c = x->c;
+    enum dr_code rc = attempt(x, out, err);
+    const uint64_t wait_s =
+        dr_args_u64(c->args, "server-wait", c->is_server_reached ? OUTAGE_S_DEFAULT : 0);
+    const uint64_t wait_ms = wait_s < UINT32_MAX ? wait_s * 1000 : UINT64_C(1000) * UINT32_MAX;
+    const dr_mono_ms begin = dr_mono_now();
+    if (x->may_pass && wait_ms > 0) {
+        dr_cli_say(c, "%sthe daemon is not available; waiting up to %s for it",
+                   isatty(STDERR_FILENO) != 0 ? "\r\033[K" : "",
+                   dr_human_ms(wait_ms, longest, sizeof longest));
+    }
+    for (uint64_t ms = AGAIN_MS_MIN; x->may_pass && (uint64_t)(dr_mono_now() - begin) < wait_ms;
+         ms = ms < AGAIN_MS_MAX / 2 ? 2 * ms : AGAIN_MS_MAX) {
+        (void)dr_wait_ms(ms, is_asked, c);
+        json_decref(*out);
+        *out = NULL;
+        dr_err_clear(err);
+        rc = attempt(x, out, err);
+    }
+    if (x->is_in_doubt && (x->may_pass || rc == DR_UNKNOWN) && strcmp(x->http.method, "GET") != 0 &&
+        x->request->take == NULL) {
+        const struct dr_err last = *err;
+        rc = dr_fail(err, DR_UNKNOWN, "%.*s; the outcome is not known, so check before you retry",
+                     SHOWN_BYTES, last.msg);
+    }
+    return rc;
+}
+
+static char *url_of(const struct dr_cli *c, const char *path)
+{
+    const char *server = c->server != NULL         ? c->server
+                         : c->owner.url[0] != '\0' ? c->owner.url
+                                                   : DR_CLI_SERVER;
     size_t length = strlen(server);
-    *result_out = NULL;
-    c->place = DR_AT_STORE;
     while (length > 0 && server[length - 1] == '/') {
         length--;
     }
-    char *url = dr_asprintf("%.*s%s", (int)length, server, path);
-    enum dr_code rc = url == NULL || (body != NULL && text == NULL)
+    return dr_asprintf("%.*s%s", (int)length, server, path);
+}
+
+enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
+                            json_t **answer_out, struct dr_err *err)
+{
+    char own_key[KEY_BYTES];
+    char *authorization = NULL;
+    char *text = request->body != NULL ? dr_json_text(request->body) : NULL;
+    char *url = url_of(c, request->path);
+    const char *key = dr_cli_idempotency_key(c);
+    *answer_out = NULL;
+    c->place = DR_AT_STORE;
+    (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
+                   (unsigned long long)dr_random());
+    enum dr_code rc = url == NULL || (request->body != NULL && text == NULL)
                           ? dr_fail_nomem(err)
                           : make_authorization(c, &authorization, err);
-    const struct dr_http_request request = {
-        .method = method,
+    struct exchange x = {.c = c, .request = request};
+    x.http = (struct dr_http_request){
+        .method = request->method,
         .url = url,
         .authorization = authorization,
-        .idempotency_key = dr_cli_idempotency_key(c),
-        .timeout_ms = REQUEST_MS + dr_args_u64(c->args, "timeout", 0) * 1000,
+        .idempotency_key = key == NULL && request->is_repeatable && text != NULL ? own_key : key,
+        .timeout_ms = request->is_slow ? SLOW_REQUEST_MS
+                                       : REQUEST_MS + dr_args_u64(c->args, "timeout", 0) * 1000,
         .body = text,
         .body_bytes = text != NULL ? strlen(text) : 0,
         .content_type = text != NULL ? "application/json" : NULL,
         .answer_bytes_max = ANSWER_BYTES_MAX,
         .is_once = true,
+        .take = request->take != NULL ? take_piece : NULL,
+        .tag = &x,
     };
     if (rc == DR_OK) {
-        rc = send_one(&request, result_out, err);
+        rc = attempt_patiently(&x, answer_out, err);
     }
-    if (rc == DR_INPUT || rc == DR_REFUSED || rc == DR_NOT_FOUND || rc == DR_EXISTS) {
-        c->place = DR_AT_NOTHING; /* the daemon itself is working */
-    }
-    if (authorization != NULL) {
-        explicit_bzero(authorization, strlen(authorization));
-    }
-    dr_free(authorization);
-    dr_free(text);
+    dr_text_wipe(authorization);
+    dr_text_wipe(text);
     dr_free(url);
     return rc;
 }
 #endif
+
+enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
+                           const json_t *body, json_t **result_out, struct dr_err *err)
+{
+    json_t *answer = NULL;
+    const struct dr_cli_request request = {
+        .method = method, .path = path, .body = body, .is_repeatable = strcmp(method, "GET") == 0};
+    enum dr_code rc = dr_cli_request(c, &request, &answer, err);
+    *result_out = rc == DR_OK ? json_incref(json_object_get(answer, "result")) : NULL;
+    json_decref(answer);
+    if (rc == DR_OK && *result_out == NULL) {
+        return dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover", path);
+    }
+    return rc;
+}

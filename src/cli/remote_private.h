@@ -9,10 +9,23 @@
 
 #define DR_CLI_SERVER "http://127.0.0.1:8350"
 
-/* One request to --server with the token of --token-file or $DROVER_TOKEN; *result_out is the
- * envelope's "result". A failure carries the daemon's own words: DR_INPUT, DR_REFUSED (state in the
- * way), DR_EXISTS, DR_NOT_FOUND, DR_DENIED, DR_UNSUPPORTED (stand-alone), DR_UNREACHABLE, and
- * DR_UNKNOWN when the outcome was not seen. */
+struct dr_cli_request {
+    const char *method, *path;
+    const json_t *body; /* or NULL */
+    bool is_repeatable; /* may be sent again after a lost answer; it carries an idempotency key */
+    bool is_slow;       /* the daemon reads stores or archives for it */
+    /* Gets the body of a successful answer piece by piece; false ends the request. Or NULL. */
+    bool (*take)(void *arg, const char *data, size_t bytes);
+    void *take_arg;
+};
+/* Sends a request to the daemon, with the token of --token-file or $DROVER_TOKEN, and waits out the
+ * daemon's restart. *answer_out is the JSON that came, also on failure, or NULL. A failure has the
+ * daemon's own code and words, and sets c->place. DR_UNKNOWN if the outcome was not seen. */
+DR_MUST enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
+                                    json_t **answer_out, struct dr_err *err);
+/* The same for the catalog's routes; *result_out is the envelope's "result". Their codes: DR_INPUT,
+ * DR_REFUSED (state in the way), DR_EXISTS, DR_NOT_FOUND, DR_DENIED, DR_UNSUPPORTED (stand-alone)
+ * and DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
                                    const json_t *body, json_t **result_out, struct dr_err *err);
 /* The first line of a file only its owner may read: a token. dr_free it. `option` is for messages.
@@ -20,7 +33,30 @@ DR_MUST enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const c
 DR_MUST enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,
                                        struct dr_err *err);
 
-/* send.c: confirms `job` and posts it. *op_out is the operation, with no id when nothing is due. */
+/* --- forward.c -------------------------------------------------------------------------------- */
+const char *dr_cli_text_of(const json_t *object, const char *key); /* "" if there is none */
+/* Has the daemon run this command, to its end. *is_moving_out (may be NULL) is for watch. */
+DR_MUST enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
+                                    struct dr_err *err);
+/* The body of POST /commands for this command. */
+DR_MUST enum dr_code dr_cli_call_body(const struct dr_cli *c, json_t **out, struct dr_err *err);
+/* One POST /commands: prints its output and writes its report. Release *output_out in any case. */
+DR_MUST enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_out,
+                                 int *exit_out, struct dr_err *err);
+/* The same for an operation that has reached a `stage`: "stored" or "ended". */
+DR_MUST enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage,
+                                       int64_t op_id, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output,
+                                            struct dr_err *err);
+/* Release *out in any case. */
+DR_MUST enum dr_code dr_cli_fetch_op(struct dr_cli *c, int64_t op_id, json_t **out,
+                                     struct dr_err *err);
+/* Fills what the progress line and the exit code need. */
+DR_MUST enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err *err);
+
+/* --- send.c ----------------------------------------------------------------------------------- */
+/* Confirms `job` and posts it. Release *op_out in any case. It is the operation; if it has no
+ * id, nothing was due, and that has been reported. */
 DR_MUST enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name,
                                      json_t **op_out, struct dr_err *err);
 /* The same, then prints the operation's number, or follows it to its end. Both take `job`. */
@@ -28,5 +64,8 @@ DR_MUST enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const ch
                                          struct dr_err *err);
 DR_MUST enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name,
                                       int *exit_out, struct dr_err *err);
+/* plan, or a dry run. Takes `job`. */
+DR_MUST enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name,
+                                       int *exit_out, struct dr_err *err);
 
 #endif

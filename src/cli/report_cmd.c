@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "care/account.h"
 #include "care/report.h"
-#include "cli/cli_private.h"
+#include "cli/served.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
 #include "engine/operation/space.h"
@@ -18,7 +18,18 @@ enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "report", NULL);
     c->place = DR_AT_NOTHING;
-    return path == NULL ? DR_OK : dr_report_check(path, err);
+    return path == NULL || c->served != NULL ? DR_OK : dr_report_check(path, err);
+}
+
+/* A client writes the file by itself. */
+static enum dr_code put_report(struct dr_cli *c, const char *path, json_t *report,
+                               struct dr_err *err)
+{
+    if (c->served == NULL) {
+        return dr_report_write(path, report, err);
+    }
+    c->served->report = json_incref(report);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, uint64_t took_ms,
@@ -32,7 +43,7 @@ enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, ui
     }
     enum dr_code rc = dr_report_plan(plan, took_ms, &report, err);
     if (rc == DR_OK) {
-        rc = dr_report_write(path, report, err);
+        rc = put_report(c, path, report, err);
     }
     json_decref(report);
     return rc;
@@ -47,7 +58,7 @@ enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, 
         return DR_OK;
     }
     json_t *report = dr_report_nothing_due(summary, took_ms);
-    enum dr_code rc = report == NULL ? dr_fail_nomem(err) : dr_report_write(path, report, err);
+    enum dr_code rc = report == NULL ? dr_fail_nomem(err) : put_report(c, path, report, err);
     json_decref(report);
     return rc;
 }
@@ -63,7 +74,7 @@ static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err 
     enum dr_code rc = dr_report_op(c->queue, op_id, &report, err);
     if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        rc = dr_report_write(path, report, err);
+        rc = put_report(c, path, report, err);
     }
     json_decref(report);
     return rc;
@@ -96,6 +107,9 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_t *report = NULL;
     (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
+    if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
+        rc = dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -211,7 +225,7 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
 {
     struct dr_err err = {0};
     json_t *summary = NULL;
-    if (c->log == NULL) {
+    if (c->log == NULL || c->served != NULL) {
         return;
     }
     log_parts(c, plan);

@@ -3,10 +3,10 @@
  * process. Main thread. */
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/mem.h"
-#include "cli/cli_private.h"
+#include "cli/remote_private.h"
+#include "cli/served.h"
 #include "engine/draft.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/rollback.h"
@@ -127,7 +127,7 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
     enum dr_code rc = dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err);
     *is_out = is_stop || !can_repeat;
     if (rc != DR_OK || *is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit ||
-        r->has_new_url || c->is_yes || isatty(STDIN_FILENO) != 0) {
+        r->has_new_url || c->is_yes || dr_cli_has_terminal(c)) {
         return rc;
     }
     return is_all_back(c, r, is_out, err);
@@ -165,6 +165,10 @@ static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_e
 {
     bool is_ended = false;
     enum dr_code rc = throttle_undo(c, op_id, err);
+    if (rc == DR_OK && c->served != NULL) {
+        c->served->follow_id = op_id;
+        return DR_OK;
+    }
     while (rc == DR_OK && !is_ended) {
         c->place = DR_AT_DATA;
         rc = dr_queue_own(c->queue, err);
@@ -189,6 +193,13 @@ static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, s
         *exit_out = op.items_misfit + op.items_damaged > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     }
     return rc;
+}
+
+enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                      struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_conclude(c, op_id, true, exit_out, err);
+    return rc == DR_OK && dr_args_has(c->args, "to") ? judge_part(c, op_id, exit_out, err) : rc;
 }
 
 static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, bool is_stop,
@@ -218,10 +229,8 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, boo
     if (rc == DR_OK) {
         rc = undo_to_the_end(c, op->id, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_conclude(c, op->id, true, exit_out, err);
-    }
-    return rc == DR_OK && r->to_step != 0 ? judge_part(c, op->id, exit_out, err) : rc;
+    return rc == DR_OK && c->served == NULL ? dr_cli_conclude_rollback(c, op->id, exit_out, err)
+                                            : rc;
 }
 
 static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr_err *err)
@@ -274,7 +283,11 @@ enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_e
     const char *other = NULL;
     uint32_t used = 0;
     if (!has_any(c->args, of_restore, &chosen)) {
-        return dr_cli_rollback(c, exit_out, err);
+        if (c->server == NULL) {
+            return dr_cli_rollback(c, exit_out, err);
+        }
+        c->command = dr_command_find((const char *[]){"rollback"}, 1, &used);
+        return dr_cli_forward(c, NULL, exit_out, err);
     }
     if (has_any(c->args, of_rollback, &other)) {
         return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s", other,

@@ -10,6 +10,7 @@
 #include "cli/look_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
+#include "cli/served.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/sample.h"
@@ -78,6 +79,10 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
     enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
     if (rc == DR_OK) {
         rc = dr_cli_check_state(c, is_dry_run, err);
+    }
+    if (rc == DR_OK && c->served != NULL) {
+        out->request->is_dry_run = is_dry_run;
+        rc = c->served->call->may_plan(c->served->call->call, out, err);
     }
     if (rc == DR_OK && needs_catalog(out->job)) {
         rc = dr_cli_open_catalog(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
@@ -159,6 +164,10 @@ static enum dr_code take_sample(struct dr_cli *c, const struct dr_prepared *p, j
     if (!dr_args_has(c->args, "sample")) {
         return DR_OK;
     }
+    enum dr_code rc = dr_cli_audit_rows(c, p->request->source_op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     c->place = DR_AT_STORE;
     return dr_sample_take(p, dr_args_u64(c->args, "sample", 0), !c->is_json, out, err);
 }
@@ -178,7 +187,8 @@ static enum dr_code check_sample(const struct dr_cli *c, bool is_plan_only, stru
 
 const char *dr_cli_idempotency_key(const struct dr_cli *c)
 {
-    return dr_args_text(c->args, "idempotency-key", NULL);
+    return dr_args_text(c->args, "idempotency-key",
+                        c->served != NULL ? c->served->call->idempotency_key : NULL);
 }
 
 /* Store the plan in the open queue. */
@@ -244,7 +254,6 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
                                    int64_t *op_id_out, struct dr_err *err)
 {
     json_t *op = NULL;
-    dr_mono_ms begin = dr_mono_now();
     enum dr_code rc = dr_job_resolve_node_paths(job, err);
     if (rc == DR_OK) {
         rc = dr_cli_send_job(c, job, name, &op, err);
@@ -254,10 +263,29 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
                 c->owner.url);
     }
     *op_id_out = json_integer_value(json_object_get(op, "id"));
-    if (rc == DR_OK && *op_id_out == 0) {
-        rc = end_with_nothing_due(c, op, begin, err);
-    }
     json_decref(op);
+    return rc;
+}
+
+static void say_stored(const struct dr_cli *c, int64_t op_id)
+{
+    dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
+               (long long)op_id, (long long)op_id);
+}
+
+enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    json_t *summary = NULL;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_job_read_summary(c->queue, op_id, &summary, err);
+    if (rc == DR_OK && c->is_yes) {
+        rc = dr_cli_confirm_scope(c, json_object_get(summary, "scope"), "", "", err);
+    }
+    const bool is_detached = c->command->kind != NULL && c->command->kind->form->is_detached;
+    if (rc == DR_OK && c->command->action != dr_cli_submit && !is_detached) {
+        say_stored(c, op_id);
+    }
+    json_decref(summary);
     return rc;
 }
 
@@ -275,8 +303,7 @@ static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p
         rc = store_plan(c, p, DR_WISH_RUN, op_id_out, err);
     }
     if (rc == DR_OK && will_run) {
-        dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
-                   (long long)*op_id_out, (long long)*op_id_out);
+        say_stored(c, *op_id_out);
     }
     return rc;
 }
@@ -325,7 +352,7 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    if (dr_args_has(c->args, "server")) {
+    if (c->server != NULL) {
         return dr_cli_submit_there(c, job, c->word[0], err);
     }
     rc = enqueue(c, job, c->word[0], false, &op_id, err);
@@ -333,8 +360,7 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return rc;
     }
     if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_cli_say(c, "no process is working on this data folder; start: drover run %lld",
-                   (long long)op_id);
+        dr_cli_say_unowned(c, "run", op_id);
     }
     if (c->is_json) {
         return dr_cli_put_json(json_pack("{s:I}", "operation", (json_int_t)op_id), err);
@@ -343,22 +369,14 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
+/* Takes `job`. */
+static enum dr_code plan_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    json_t *job = NULL;
     struct dr_prepared p;
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
-    (void)exit_out;
-    enum dr_code rc = check_sample(c, true, err);
-    if (rc == DR_OK) {
-        rc = load_job(c, c->word[0], &job, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
     json_t *sample = NULL;
-    rc = prepare(c, job, c->word[0], &p, err);
+    enum dr_code rc = prepare(c, job, name, &p, err);
     if (rc == DR_OK) {
         rc = take_sample(c, &p, &sample, err);
     }
@@ -382,6 +400,20 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return rc;
 }
 
+enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *job = NULL;
+    enum dr_code rc = check_sample(c, true, err);
+    if (rc == DR_OK) {
+        rc = load_job(c, c->word[0], &job, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return c->server != NULL ? dr_cli_plan_there(c, job, c->word[0], exit_out, err)
+                             : plan_job(c, job, c->word[0], err);
+}
+
 /* If the owner ends first, this run ends too: taking over would keep a daemon from restarting. */
 static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
@@ -401,6 +433,10 @@ static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err 
 /* Runs the operation to its end, prints the result, and always writes the report. */
 static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
+    if (c->served != NULL) {
+        c->served->follow_id = op_id;
+        return DR_OK;
+    }
     enum dr_code rc =
         c->is_following ? follow_owner(c, op_id, err) : dr_cli_pool(c, op_id, false, err);
     if (rc == DR_OK) {
@@ -447,20 +483,42 @@ static enum dr_code try_job(struct dr_cli *c, json_t *job, const char *name, int
     return rc;
 }
 
+enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+                                    struct dr_err *err)
+{
+    const bool is_plan = c->command->action == dr_cli_plan;
+    enum dr_code rc = check_sample(c, is_plan || c->is_dry_run, err);
+    if (rc == DR_OK && is_plan) {
+        return plan_job(c, job, name, err);
+    }
+    if (rc == DR_OK && c->is_dry_run) {
+        return try_job(c, job, name, exit_out, err);
+    }
+    /* It never passes the question: jobs are submitted with POST /operations, which checks more. */
+    c->is_yes = false;
+    c->served->confirmed = NULL;
+    if (rc == DR_OK) {
+        rc = plan_here(c, job, name, false, &c->served->follow_id, err);
+    }
+    json_decref(job);
+    return rc;
+}
+
 enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                             struct dr_err *err)
 {
     int64_t op_id = 0;
     enum dr_code rc = check_sample(c, c->is_dry_run, err);
-    if (rc == DR_OK && dr_args_has(c->args, "server")) {
-        return dr_cli_run_there(c, job, name, exit_out, err);
-    }
     if (rc == DR_OK) {
         rc = dr_cli_check_report(c, err);
     }
     if (rc != DR_OK) {
         json_decref(job);
         return rc;
+    }
+    if (c->server != NULL) {
+        return c->is_dry_run ? dr_cli_plan_there(c, job, name, exit_out, err)
+                             : dr_cli_run_there(c, job, name, exit_out, err);
     }
     if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return try_job(c, job, name, exit_out, err);
@@ -486,8 +544,8 @@ static bool is_over(const struct dr_op *op)
 static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    static const char *const job_only[] = {"dry-run", "irreversible",    "max-items", "allow-scan",
-                                           "server",  "idempotency-key", "sample"};
+    static const char *const job_only[] = {"dry-run",    "irreversible",    "max-items",
+                                           "allow-scan", "idempotency-key", "sample"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++) {
         if (dr_args_has(c->args, job_only[i])) {
             return dr_fail(err, DR_USAGE,
@@ -497,6 +555,9 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
     }
     enum dr_code rc = dr_cli_check_report(c, err);
+    if (rc == DR_OK && c->server != NULL) {
+        return dr_cli_forward(c, NULL, exit_out, err);
+    }
     if (rc == DR_OK) {
         rc = dr_cli_op(c, &op, err);
     }
@@ -527,15 +588,16 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return rc == DR_OK ? work_on(c, op.id, exit_out, err) : rc;
 }
 
-static bool is_number(const char *text)
+bool dr_cli_names_operation(const struct dr_cli *c)
 {
-    return text[0] != '\0' && text[strspn(text, "0123456789")] == '\0';
+    return c->command->action == dr_cli_run && c->word[0][0] != '\0' &&
+           c->word[0][strspn(c->word[0], "0123456789")] == '\0';
 }
 
 enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *job = NULL;
-    if (is_number(c->word[0])) {
+    if (dr_cli_names_operation(c)) {
         return run_op(c, exit_out, err);
     }
     enum dr_code rc = load_job(c, c->word[0], &job, err);

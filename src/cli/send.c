@@ -3,17 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/backoff.h"
+#include "base/json_build.h"
+#include "base/named.h"
 #include "cli/remote_private.h"
+#include "engine/operation/paths.h"
 #include "store/sqldb_url.h"
 
-enum { POLL_MS = 500, PATH_BYTES = 64, WHAT_BYTES = 512 };
+enum { WHAT_BYTES = 512 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
+static const char *const url_keys[] = {"store", "url", "dest"};
 
 static bool is_header_value(const char *text)
 {
@@ -24,7 +22,44 @@ static bool is_header_value(const char *text)
     return at != text && *at == '\0';
 }
 
-/* There is no plan yet, so the question shows what the job itself says. */
+static bool has_url(const json_t *job, bool (*is_such)(const char *url))
+{
+    bool is_found = false;
+    for (size_t i = 0; i < sizeof url_keys / sizeof url_keys[0]; i++) {
+        is_found = is_found || is_such(dr_cli_text_of(job, url_keys[i]));
+    }
+    return is_found;
+}
+
+/* Refuses here what needs no daemon to be refused, and makes the job's paths absolute. Only the
+ * daemon knows what the name of a store stands for. */
+static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
+{
+    struct dr_prepared p;
+    const char *key = dr_cli_idempotency_key(c);
+    if (dr_args_has(c->args, "rehearse")) {
+        return dr_fail(err, DR_USAGE,
+                       "--rehearse cannot be used with a daemon: it runs the steps in the "
+                       "command's own process");
+    }
+    if (has_url(job, dr_sqldb_url_is_open_ended)) {
+        return dr_fail(err, DR_USAGE,
+                       "the daemon has other variables and client files than this command; give a "
+                       "URL with the host and the database");
+    }
+    if (key != NULL && !is_header_value(key)) {
+        return dr_fail(err, DR_USAGE,
+                       "an idempotency key for a daemon must be printable ASCII without spaces");
+    }
+    if (has_url(job, dr_named_is_name)) {
+        return dr_job_resolve_paths(job, err);
+    }
+    enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+/* For a daemon of an older version, which shows no plan: the question shows what the job says. */
 static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
     char what[WHAT_BYTES];
@@ -45,33 +80,110 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
     return rc;
 }
 
+/* Release *output_out in any case. */
+static enum dr_code call_with_job(struct dr_cli *c, json_t *job, const char *name,
+                                  json_t **output_out, int *exit_out, struct dr_err *err)
+{
+    json_t *body = NULL;
+    enum dr_code rc = dr_cli_call_body(c, &body, err);
+    if (rc == DR_OK) {
+        dr_json_put(&body, "job", json_incref(job));
+        dr_json_put(&body, "job_name", dr_show_text_json(name));
+        rc = body == NULL ? dr_fail_nomem(err) : dr_cli_call(c, body, output_out, exit_out, err);
+    }
+    json_decref(body);
+    return rc;
+}
+
+enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+                               struct dr_err *err)
+{
+    json_t *output = NULL;
+    enum dr_code rc = check_job(c, job, name, err);
+    if (rc == DR_OK) {
+        rc = call_with_job(c, job, name, &output, exit_out, err);
+    }
+    json_decref(output);
+    json_decref(job);
+    return rc;
+}
+
+/* Asks with the daemon's plan. If nothing is due, the daemon has said so, and the job must not be
+ * sent: by then something might be, which nobody has confirmed. */
+static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name, bool *is_due_out,
+                                 struct dr_err *err)
+{
+    json_t *output = NULL;
+    int exit_code = 0;
+    enum dr_code rc = call_with_job(c, job, name, &output, &exit_code, err);
+    if (json_is_object(json_object_get(output, "question"))) {
+        rc = dr_cli_answer_question(c, output, err);
+    } else if (rc == DR_UNSUPPORTED && c->is_server_reached && !c->has_commands) {
+        dr_err_clear(err);
+        rc = confirm_job(c, job, name, err);
+    } else {
+        *is_due_out = json_is_integer(json_object_get(output, "follow")); /* a repeat */
+    }
+    json_decref(output);
+    return rc;
+}
+
+static enum dr_code say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    json_t *body = NULL;
+    int exit_code = 0;
+    enum dr_code rc = dr_cli_call_body(c, &body, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_call_about(c, body, "stored", op_id, &exit_code, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %lld is stored", (long long)op_id);
+    }
+    json_decref(body);
+    return rc;
+}
+
+static int64_t id_of(const json_t *op)
+{
+    return json_integer_value(json_object_get(op, "id"));
+}
+
+static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, struct dr_err *err)
+{
+    const struct dr_cli_request request = {.method = "POST",
+                                           .path = "/operations",
+                                           .body = job,
+                                           .is_repeatable = true,
+                                           .is_slow = true};
+    const dr_mono_ms begin = dr_mono_now();
+    enum dr_code rc = dr_cli_request(c, &request, op_out, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (json_object_get(*op_out, "target") == NULL) {
+        return dr_fail(err, DR_UNREACHABLE, "POST /operations: this is not an answer from drover");
+    }
+    if (dr_cli_idempotency_key(c) ==
+        NULL) { /* a repeat by this command does not concern its user */
+        (void)json_object_set_new(*op_out, "repeated", json_false());
+    }
+    if (id_of(*op_out) != 0) {
+        return c->has_commands ? say_stored(c, id_of(*op_out), err) : DR_OK;
+    }
+    rc = dr_cli_report_nothing_due(c, *op_out, (uint64_t)(dr_mono_now() - begin), err);
+    return rc == DR_OK ? dr_cli_say_nothing_due(c, *op_out, err) : rc;
+}
+
 enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, json_t **op_out,
                              struct dr_err *err)
 {
+    bool is_due = true;
     *op_out = NULL;
-    if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
-        return dr_fail(err, DR_USAGE, "--%s plans here and cannot be used with --server",
-                       c->is_dry_run ? "dry-run" : "rehearse");
+    enum dr_code rc = check_job(c, job, name, err);
+    if (rc == DR_OK && !c->is_yes) {
+        rc = confirm_plan(c, job, name, &is_due, err);
     }
-    if (dr_args_has(c->args, "server") && dr_args_has(c->args, "report")) {
-        return dr_fail(err, DR_USAGE,
-                       "--report reads the data folder; name the daemon's folder with --data "
-                       "instead of --server");
-    }
-    if (dr_sqldb_url_is_open_ended(text_of(job, "store")) ||
-        dr_sqldb_url_is_open_ended(text_of(job, "url")) ||
-        dr_sqldb_url_is_open_ended(text_of(job, "dest"))) {
-        return dr_fail(err, DR_USAGE,
-                       "the daemon has other variables and client files than this command; give a "
-                       "URL with the host and the database");
-    }
-    const char *key = dr_cli_idempotency_key(c);
-    if (key != NULL && !is_header_value(key)) {
-        return dr_fail(err, DR_USAGE,
-                       "an idempotency key for a daemon must be printable ASCII without spaces");
-    }
-    enum dr_code rc = confirm_job(c, job, name, err);
-    return rc == DR_OK ? dr_cli_remote(c, "POST", "/operations", job, op_out, err) : rc;
+    return rc == DR_OK && is_due ? post_job(c, job, op_out, err) : rc;
 }
 
 enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
@@ -79,88 +191,64 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
 {
     json_t *op = NULL;
     enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
-    json_decref(job);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_int_t id = json_integer_value(json_object_get(op, "id"));
-    if (id == 0) {
-        rc = dr_cli_say_nothing_due(c, op, err);
-    } else if (!c->is_json) {
-        (void)printf("operation %lld\n", (long long)id);
-    } else if (json_object_set_new(op, "operation", json_integer(id)) != 0) {
-        rc = dr_fail_nomem(err);
-    } else {
+    const int64_t id = id_of(op);
+    if (rc == DR_OK && id != 0 && c->is_json) {
+        dr_json_put(&op, "operation", json_integer(id));
         rc = dr_cli_put_json(json_incref(op), err);
+    } else if (rc == DR_OK && id != 0) {
+        (void)printf("operation %lld\n", (long long)id);
     }
     json_decref(op);
+    json_decref(job);
     return rc;
 }
 
-static enum dr_code read_status(const json_t *answer, struct dr_op *op, struct dr_err *err)
-{
-    dr_copy_text(op->wish_by, sizeof op->wish_by, text_of(answer, "wish_by"));
-    op->pause_cause = dr_cause_of_name(text_of(answer, "cause"));
-    for (int s = 0; s < DR_O_COUNT; s++) {
-        op->status = (enum dr_op_status)s;
-        if (strcmp(dr_op_status_name(op->status), text_of(answer, "status")) == 0) {
-            return DR_OK;
-        }
-    }
-    return dr_fail(err, DR_UNSUPPORTED, "the daemon reports a status that this version lacks");
-}
-
-static void say_status(const struct dr_cli *c, int64_t op_id, const json_t *answer)
+/* A daemon of an older version does not print the ending. */
+static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_out,
+                                  struct dr_err *err)
 {
     char count[32];
-    const char *reason = text_of(answer, "reason");
-    json_int_t done = json_integer_value(json_object_get(json_object_get(answer, "items"), "done"));
-    dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op_id,
-               text_of(answer, "status"), dr_human_count((uint64_t)done, count, sizeof count),
-               dr_kinds_words(text_of(answer, "kind"))->items, reason[0] != '\0' ? "; " : "",
-               reason);
-}
-
-/* Replaces *answer until the operation has ended. */
-static enum dr_code follow_there(struct dr_cli *c, int64_t op_id, json_t **answer, int *exit_out,
-                                 struct dr_err *err)
-{
-    char path[PATH_BYTES];
-    struct dr_op op = {.status = DR_O_COUNT};
-    (void)snprintf(path, sizeof path, "/operations/%lld", (long long)op_id);
-    for (;;) {
-        enum dr_op_status before = op.status;
-        enum dr_code rc = read_status(*answer, &op, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-        if (op.status != before) {
-            say_status(c, op_id, *answer);
-        }
-        if (dr_op_status_is_resting(op.status) && !dr_op_is_paused_by_person(&op)) {
-            *exit_out = (int)dr_exit_of_op(&op, false);
-            return c->is_json ? dr_cli_put_json(json_incref(*answer), err) : DR_OK;
-        }
-        (void)dr_wait_ms(POLL_MS, NULL, NULL);
-        json_decref(*answer);
-        rc = dr_cli_remote(c, "GET", path, NULL, answer, err);
-        if (rc != DR_OK) {
-            dr_wrap(err, "operation %lld is stored but cannot be followed", (long long)op_id);
-            return rc;
-        }
+    struct dr_op op;
+    enum dr_code rc = dr_cli_op_of_json(answer, &op, err);
+    if (rc != DR_OK) {
+        return rc;
     }
+    dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op.id,
+               dr_op_status_name(op.status), dr_human_count(op.items_done, count, sizeof count),
+               dr_kinds_words(dr_cli_text_of(answer, "kind"))->items,
+               op.wish_reason[0] != '\0' ? "; " : "", op.wish_reason);
+    *exit_out = (int)dr_exit_of_op(&op, false);
+    rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK;
+    if (rc == DR_OK && dr_args_has(c->args, "report")) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "--report: this daemon is too old to send a report");
+    }
+    return rc;
 }
 
 enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                               struct dr_err *err)
 {
     json_t *op = NULL;
+    json_t *body = NULL;
     enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
-    json_decref(job);
-    if (rc == DR_OK) {
-        json_int_t id = json_integer_value(json_object_get(op, "id"));
-        rc = id == 0 ? dr_cli_say_nothing_due(c, op, err) : follow_there(c, id, &op, exit_out, err);
+    const int64_t id = id_of(op);
+    if (rc != DR_OK || id == 0) {
+        goto out;
     }
+    rc = dr_cli_follow_there(c, id, true, &op, err);
+    if (rc == DR_OK && !c->has_commands) {
+        rc = conclude_here(c, op, exit_out, err);
+        goto out;
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_call_body(c, &body, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_call_about(c, body, "ended", id, exit_out, err);
+    }
+out:
+    json_decref(body);
     json_decref(op);
+    json_decref(job);
     return rc;
 }

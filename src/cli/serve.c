@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "care/catalog.h"
 #include "cli/remote_private.h"
+#include "cli/served.h"
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
@@ -397,6 +398,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .metrics = metrics,
         .tls_cert = given.tls_cert,
         .tls_key = given.tls_key,
+        .run_command = dr_cli_serve_command,
     };
     rc = c->serve(&serve, err);
 out:

@@ -152,7 +152,7 @@ static enum dr_code run_draft(struct dr_cli *c, const struct dr_draft *d, int *e
     const dr_mono_ms begin = dr_mono_now();
     c->is_dry_run = d->is_dry_run;
     dr_cli_hide_urls(c->args); /* the job has its own copies */
-    if (form->is_detached && dr_args_has(c->args, "server")) {
+    if (form->is_detached && c->server != NULL && !c->is_dry_run) {
         return dr_cli_submit_there(c, json_incref(d->job), "job", err);
     }
     if (form->title == NULL) {

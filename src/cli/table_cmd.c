@@ -101,7 +101,7 @@ static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *er
 
 static enum dr_code read_tables(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    if (dr_args_has(c->args, "server")) {
+    if (c->server != NULL) {
         return read_there(c, out, err);
     }
     c->place = DR_AT_DATA;
@@ -224,8 +224,8 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
     json_t *ids = NULL;
     enum dr_code rc = dr_cli_ids(c, &ids, err);
     if (rc == DR_OK) {
-        rc = dr_args_has(c->args, "server") ? route_there(c, ids, &answer, err)
-                                            : route_here(c, ids, &answer, err);
+        rc = c->server != NULL ? route_there(c, ids, &answer, err)
+                               : route_here(c, ids, &answer, err);
     }
     json_decref(ids);
     if (rc != DR_OK) {

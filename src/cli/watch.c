@@ -5,28 +5,41 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "cli/cli_private.h"
+#include "cli/remote_private.h"
+#include "cli/served.h"
 
 enum { LOOK_MS = 1000, PLAIN_TABLE_MS = 5000 };
+
+enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                   struct dr_err *err)
+{
+    struct dr_op op;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
+    return rc == DR_OK ? dr_cli_conclude(c, op_id, op.wish == DR_WISH_ROLLBACK, exit_out, err) : rc;
+}
 
 static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
     bool is_ended = false;
     bool is_told = false;
+    if (c->server != NULL) {
+        return dr_cli_forward(c, NULL, exit_out, err);
+    }
     enum dr_code rc = dr_cli_op(c, &op, err);
+    if (rc == DR_OK && c->served != NULL) {
+        c->served->follow_id = op.id;
+        return DR_OK;
+    }
     while (rc == DR_OK && !is_ended) {
         rc = dr_cli_follow(c, op.id, false, &is_ended, err);
         if (rc == DR_OK && !is_ended && !is_told) {
             is_told = true;
-            dr_cli_say(c, "no process is working on this data folder; start: drover run %lld",
-                       (long long)op.id);
+            dr_cli_say_unowned(c, "run", op.id);
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_queue_op(c->queue, op.id, &op, err);
-    }
-    return rc == DR_OK ? dr_cli_conclude(c, op.id, op.wish == DR_WISH_ROLLBACK, exit_out, err) : rc;
+    return rc == DR_OK ? dr_cli_conclude_watch(c, op.id, exit_out, err) : rc;
 }
 
 struct table {
@@ -80,14 +93,23 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
     return dr_cli_put_text(&t.text, err);
 }
 
-static enum dr_code watch_all(struct dr_cli *c, struct dr_err *err)
+static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     bool is_moving = true;
     bool is_terminal = isatty(STDOUT_FILENO) != 0 && !c->is_json;
     uint64_t ms = is_terminal ? LOOK_MS : PLAIN_TABLE_MS;
-    enum dr_code rc = dr_cli_queue(c, true, err);
+    const char *clear = is_terminal ? "\033[H\033[J" : "";
+    if (c->served != NULL) {
+        return dr_cli_print_ops(c, "", &c->served->is_moving, err);
+    }
+    enum dr_code rc = c->server != NULL ? DR_OK : dr_cli_queue(c, true, err);
     while (rc == DR_OK) {
-        rc = dr_cli_print_ops(c, is_terminal ? "\033[H\033[J" : "", &is_moving, err);
+        if (c->server != NULL) {
+            (void)fputs(clear, stdout); /* it stays in the buffer until the table follows */
+            rc = dr_cli_forward(c, &is_moving, exit_out, err);
+        } else {
+            rc = dr_cli_print_ops(c, clear, &is_moving, err);
+        }
         (void)fflush(stdout);
         if (!is_moving || ferror(stdout) != 0) {
             break;
@@ -99,5 +121,5 @@ static enum dr_code watch_all(struct dr_cli *c, struct dr_err *err)
 
 enum dr_code dr_cli_watch(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    return c->word_count > 0 ? watch_one(c, exit_out, err) : watch_all(c, err);
+    return c->word_count > 0 ? watch_one(c, exit_out, err) : watch_all(c, exit_out, err);
 }

@@ -58,11 +58,6 @@
     {"idempotency-key", "TEXT", "a repeat with the same key returns the first operation", \
      .type = DR_OPT_TEXT}
 
-#define DR_OPTIONS_DAEMON \
-    {"server", "URL", "send the command to this daemon", \
-     .type = DR_OPT_TEXT}, \
-    {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}
-
 /* How archived rows fit today's tables; see dr_draft_fit. */
 #define DR_OPTIONS_FIT \
     {"drop-column", "COLUMN", "leave out an archived column that is gone", .type = DR_OPT_TEXT, \
@@ -93,7 +88,6 @@
 #define DR_OPTIONS_ERASE \
     DR_OPTIONS_REPORT, \
     DR_OPTIONS_IDEMPOTENCY, \
-    DR_OPTIONS_DAEMON, \
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
     DR_OPTION_SAMPLE, \
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS, \

@@ -50,6 +50,9 @@ struct dr_http_request {
     const char *const *headers; /* more "Name: value" lines, up to a NULL; copied */
     const struct dr_http_signer *signer;   /* or NULL; copied */
     struct dr_http_header *answer_headers; /* up to a NULL name; kept, and filled by the answer */
+    /* Gets `tag` and the body of an answer with status 200 as it comes, without a limit, instead of
+     * the answer's `body`. False ends the request. May be NULL. */
+    bool (*take)(void *tag, const char *data, size_t bytes);
 };
 
 struct dr_http_answer {

@@ -21,7 +21,6 @@ static const struct dr_option options[] = {
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
-    DR_OPTIONS_DAEMON,
     DR_OPTIONS_SPEED,
     {0},
 };

@@ -35,6 +35,7 @@ struct open_request {
     CURL *easy;
     struct curl_slist *headers;
     void *tag;
+    bool (*take)(void *tag, const char *data, size_t bytes);
     struct dr_http_header *answer_headers;
     dr_mono_ms started;
     size_t answer_bytes;
@@ -151,7 +152,12 @@ uint32_t dr_http_open_count(const struct dr_http *h)
 static size_t take_answer(char *data, size_t one, size_t bytes, void *arg)
 {
     struct open_request *r = arg;
+    long status = 0;
     assert(one == 1);
+    if (r->take != NULL &&
+        curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK && status == 200) {
+        return r->take(r->tag, data, bytes) ? bytes : 0;
+    }
     size_t room = HEAD_BYTES - 1 - r->head_len;
     size_t taken = bytes < room ? bytes : room;
     memcpy(r->head + r->head_len, data, taken);
@@ -341,6 +347,7 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
         return dr_fail_nomem(err);
     }
     open->tag = r->tag;
+    open->take = r->take;
     open->answer_headers = r->answer_headers;
     open->is_kept = r->answer_bytes_max > 0;
     open->answer_bytes_max = open->is_kept ? r->answer_bytes_max : ANSWER_BYTES_MAX;

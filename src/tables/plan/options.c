@@ -6,7 +6,6 @@
 
 /* clang-format off */
 #define OPT_TABLE_JOB(give_up_key) \
-    DR_OPTIONS_DAEMON, \
     {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION, \
      .key = (give_up_key)}, \
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
@@ -16,7 +15,6 @@
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
     DR_OPTIONS_REPORT
 #define OPT_SMALL_JOB \
-    DR_OPTIONS_DAEMON, \
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY

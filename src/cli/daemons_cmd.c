@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command daemons. */
+#include "cli/remote_private.h"
+#include "engine/plan/columns.h"
+#include "engine/queue/daemons.h"
+
+enum { NAME_WIDTH_MAX = 60, TIME_BYTES = 32 };
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    char ago[TIME_BYTES];
+    const json_t *daemon = json_array_get(list, row);
+    const json_t *owned = json_object_get(daemon, "operations");
+    const json_int_t silent_ms = json_integer_value(json_object_get(daemon, "silent_ms"));
+    dr_str_add(&cell[0], dr_cli_text_of(daemon, "name"));
+    dr_str_add(&cell[1], dr_cli_text_of(daemon, "host"));
+    dr_str_add(&cell[2], dr_cli_text_of(daemon, "version"));
+    dr_str_add(&cell[3], dr_cli_text_of(daemon, "role"));
+    dr_str_add(&cell[4], !json_is_true(json_object_get(daemon, "alive"))   ? "dead"
+                         : json_is_true(json_object_get(daemon, "leader")) ? "leader"
+                                                                           : "alive");
+    dr_str_addf(&cell[5], "%s ago",
+                dr_human_ms(silent_ms > 0 ? (uint64_t)silent_ms : 0, ago, sizeof ago));
+    dr_str_add(&cell[6], json_array_size(owned) == 0 ? "-" : "");
+    for (size_t i = 0; i < json_array_size(owned); i++) {
+        dr_str_addf(&cell[6], "%s%lld", i > 0 ? ", " : "",
+                    (long long)json_integer_value(json_array_get(owned, i)));
+    }
+    return true;
+}
+
+static enum dr_code print_table(struct dr_cli *c, json_t *list, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"DAEMON", false, NAME_WIDTH_MAX},
+                                               {"HOST", false, NAME_WIDTH_MAX},
+                                               {"VERSION", false, 0},
+                                               {"ROLE", false, 0},
+                                               {"STATE", false, 0},
+                                               {"LAST SEEN", true, 0},
+                                               {"OPERATIONS", false, 0}};
+    struct dr_str out = {0};
+    if (json_array_size(list) == 0) {
+        dr_cli_say(
+            c, "%s",
+            dr_queue_is_shared(c->queue)
+                ? "no daemon works on this state; start one: drover serve"
+                : "a data folder has one owner; several daemons need --state (docs/daemons.md)");
+        return DR_OK;
+    }
+    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
+                     list, &out);
+    if (!out.is_short) {
+        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+        dr_str_clear(&out);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *list = NULL;
+    (void)exit_out;
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_daemons(c->queue, &list, err);
+    }
+    if (rc == DR_OK && c->is_json) {
+        rc = dr_cli_put_json(
+            json_pack("{s:b, s:O}", "shared", (int)dr_queue_is_shared(c->queue), "daemons", list),
+            err);
+    } else if (rc == DR_OK) {
+        rc = print_table(c, list, err);
+    }
+    json_decref(list);
+    return rc;
+}

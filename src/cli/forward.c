@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The client's side of --server: sends the command to the daemon, and prints, asks and follows for
+ * it; see served.h. Main thread. */
+#include <string.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/json_build.h"
+#include "care/report.h"
+#include "cli/remote_private.h"
+#include "cli/served.h"
+
+enum { PATH_BYTES = 64 };
+
+const char *dr_cli_text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+static uint64_t count_of(const json_t *object, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+/* --- the arguments ---------------------------------------------------------------------------- */
+
+static bool is_forwarded(const struct dr_cli *c, const struct dr_option *o)
+{
+    if (o == dr_option_find(dr_global_options(), o->name)) {
+        return strcmp(o->name, "json") == 0 || strcmp(o->name, "quiet") == 0 ||
+               strcmp(o->name, "yes") == 0;
+    }
+    /* A job has its own copy of URLs and lists. */
+    return dr_reach_of(c->command)->way != DR_WAY_JOB || !(o->is_url || o->is_many);
+}
+
+/* NULL if an argument is not valid UTF-8. */
+static json_t *arguments_of(const struct dr_cli *c)
+{
+    json_t *list = json_array();
+    for (const char *name = c->command->name; *name != '\0'; name += strspn(name, " ")) {
+        const size_t length = strcspn(name, " ");
+        dr_json_push(&list, json_stringn(name, length));
+        name += length;
+    }
+    for (uint32_t i = 0; i < c->args->given_count; i++) {
+        const struct dr_given *given = &c->args->given[i];
+        if (is_forwarded(c, given->option)) {
+            dr_json_push(&list, json_sprintf("--%s%s%s", given->option->name,
+                                             given->text != NULL ? "=" : "",
+                                             given->text != NULL ? given->text : ""));
+        }
+    }
+    if (c->is_dry_run && !dr_args_has(c->args, "dry-run")) {
+        dr_json_push(&list, json_string("--dry-run"));
+    }
+    dr_json_push(&list, json_string("--"));
+    for (uint32_t i = 0; i < c->word_count; i++) {
+        dr_json_push(&list, json_string(c->word[i]));
+    }
+    return list;
+}
+
+enum dr_code dr_cli_call_body(const struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    *out = json_pack("{s:o, s:b}", "arguments", arguments_of(c), "terminal",
+                     (int)dr_cli_has_terminal(c));
+    dr_cli_hide_urls(c->args);
+    return *out == NULL ? dr_fail(err, DR_USAGE, "arguments for a daemon must be valid UTF-8")
+                        : DR_OK;
+}
+
+/* --- one call --------------------------------------------------------------------------------- */
+
+/* As locally, a report that cannot be written does not replace another failure. */
+static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr_code rc,
+                                 struct dr_err *err)
+{
+    struct dr_err own = {0};
+    const char *path = dr_args_text(c->args, "report", NULL);
+    const json_t *report = json_object_get(output, "report");
+    if (path == NULL || !json_is_object(report) || dr_report_write(path, report, &own) == DR_OK) {
+        return rc;
+    }
+    if (rc == DR_OK && count_of(output, "exit_code") == DR_EXIT_DONE) {
+        c->place = DR_AT_NOTHING;
+        *err = own;
+        return own.code;
+    }
+    (void)fprintf(stderr, "drover: %s\n", own.msg);
+    return rc;
+}
+
+enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_out, int *exit_out,
+                         struct dr_err *err)
+{
+    const bool has_ended = json_object_get(body, "ended") != NULL;
+    const struct dr_cli_request request = {
+        .method = "POST",
+        .path = "/commands",
+        .body = body,
+        .is_repeatable = true,
+        .is_slow = !has_ended &&
+                   (dr_reach_of(c->command)->is_heavy || c->command->action == dr_cli_rollback)};
+    enum dr_code rc = dr_cli_request(c, &request, output_out, err);
+    if ((rc == DR_OK || rc == DR_NOT_FOUND) && !c->has_commands) {
+        c->place = DR_AT_STORE;
+        return dr_fail(
+            err, DR_UNSUPPORTED,
+            "%s is not a daemon that runs commands; check the URL, or upgrade the daemon",
+            c->server != NULL ? c->server : c->owner.url);
+    }
+    (void)fputs(dr_cli_text_of(*output_out, "stdout"), stdout);
+    (void)fflush(stdout);
+    (void)fputs(dr_cli_text_of(*output_out, "stderr"), stderr);
+    *exit_out = (int)count_of(*output_out, "exit_code");
+    return write_report(c, *output_out, rc, err);
+}
+
+enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, struct dr_err *err)
+{
+    const json_t *question = json_object_get(output, "question");
+    dr_err_clear(err);
+    c->place = DR_AT_NOTHING;
+    return dr_cli_confirm(c, dr_cli_text_of(question, "text"), dr_cli_text_of(question, "target"),
+                          err);
+}
+
+enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage, int64_t op_id,
+                               int *exit_out, struct dr_err *err)
+{
+    json_t *output = NULL;
+    json_t *about = json_pack("{s:O, s:I}", "arguments", json_object_get(body, "arguments"), stage,
+                              (json_int_t)op_id);
+    enum dr_code rc =
+        about == NULL ? dr_fail_nomem(err) : dr_cli_call(c, about, &output, exit_out, err);
+    json_decref(about);
+    json_decref(output);
+    return rc;
+}
+
+/* --- following -------------------------------------------------------------------------------- */
+
+enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err *err)
+{
+    const json_t *items = json_object_get(j, "items");
+    const json_t *steps = json_object_get(j, "steps");
+    *out = (struct dr_op){.id = (int64_t)count_of(j, "id"),
+                          .pause_cause = dr_cause_of_name(dr_cli_text_of(j, "cause")),
+                          .is_atomic = json_is_true(json_object_get(j, "atomic")),
+                          .is_irreversible = json_is_true(json_object_get(j, "irreversible")),
+                          .archive_until = json_is_string(json_object_get(j, "archive_until")),
+                          .items_estimated = count_of(items, "estimated"),
+                          .items_done = count_of(items, "done"),
+                          .items_undone = count_of(items, "undone"),
+                          .items_conflict = count_of(items, "conflicts"),
+                          .steps = count_of(steps, "total"),
+                          .scanned = (double)count_of(j, "progress_percentage") / 100};
+    dr_copy_text(out->target, sizeof out->target, dr_cli_text_of(j, "target"));
+    dr_copy_text(out->waiting, sizeof out->waiting, dr_cli_text_of(j, "waiting"));
+    dr_copy_text(out->wish_by, sizeof out->wish_by, dr_cli_text_of(j, "wish_by"));
+    dr_copy_text(out->wish_reason, sizeof out->wish_reason, dr_cli_text_of(j, "reason"));
+    for (int s = 0; s < DR_S_COUNT; s++) {
+        out->count[s] = count_of(steps, dr_step_status_name((enum dr_step_status)s));
+    }
+    for (int s = 0; s < DR_O_COUNT; s++) {
+        out->status = (enum dr_op_status)s;
+        if (strcmp(dr_op_status_name(out->status), dr_cli_text_of(j, "status")) == 0) {
+            return DR_OK;
+        }
+    }
+    return dr_fail(err, DR_UNSUPPORTED, "the daemon reports a status that this version lacks");
+}
+
+enum dr_code dr_cli_fetch_op(struct dr_cli *c, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    char path[PATH_BYTES];
+    const struct dr_cli_request request = {.method = "GET", .path = path, .is_repeatable = true};
+    (void)snprintf(path, sizeof path, "/operations/%lld", (long long)op_id);
+    enum dr_code rc = dr_cli_request(c, &request, out, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %lld is stored but cannot be followed", (long long)op_id);
+    }
+    return rc;
+}
+
+/* --- a whole command -------------------------------------------------------------------------- */
+
+static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output_out, int *exit_out,
+                                 struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_call(c, body, output_out, exit_out, err);
+    json_t *target = json_object_get(json_object_get(*output_out, "question"), "target");
+    if (target == NULL) {
+        return rc;
+    }
+    rc = dr_cli_answer_question(c, *output_out, err);
+    if (rc == DR_OK && json_object_set(body, "confirmed", target) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(*output_out);
+    *output_out = NULL;
+    return rc == DR_OK ? dr_cli_call(c, body, output_out, exit_out, err) : rc;
+}
+
+enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
+                            struct dr_err *err)
+{
+    json_t *body = NULL;
+    json_t *output = NULL;
+    json_t *op = NULL;
+    enum dr_code rc = dr_cli_call_body(c, &body, err);
+    if (rc == DR_OK) {
+        rc = call_and_ask(c, body, &output, exit_out, err);
+    }
+    const int64_t op_id = (int64_t)count_of(output, "follow");
+    if (rc == DR_OK && op_id != 0) {
+        rc = dr_cli_follow_there(c, op_id, c->command->action != dr_cli_watch, &op, err);
+    }
+    if (rc == DR_OK && op_id != 0) {
+        rc = dr_cli_call_about(c, body, "ended", op_id, exit_out, err);
+    }
+    if (is_moving_out != NULL) {
+        *is_moving_out = json_is_true(json_object_get(output, "moving"));
+    }
+    json_decref(op);
+    json_decref(output);
+    json_decref(body);
+    return rc;
+}

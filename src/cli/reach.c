@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What each command does with --server, and which role it needs there. The roles are those of the
+ * routes that do the same. Any thread. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/served.h"
+
+enum { WHAT_BYTES = 128 };
+
+#define SENT(name, needed)                                                                         \
+    {                                                                                              \
+        name, DR_WAY_SENT, needed, false, NULL                                                     \
+    }
+#define HEAVY(name, needed)                                                                        \
+    {                                                                                              \
+        name, DR_WAY_SENT, needed, true, NULL                                                      \
+    }
+#define ROUTE(name)                                                                                \
+    {                                                                                              \
+        name, DR_WAY_ROUTE, DR_ROLE_NONE, false, NULL                                              \
+    }
+#define LOCAL(name, why)                                                                           \
+    {                                                                                              \
+        name, DR_WAY_LOCAL, DR_ROLE_NONE, false, why                                               \
+    }
+
+static const char describes[] = "it describes the program on this machine";
+
+static const struct dr_reach of_jobs = {NULL, DR_WAY_JOB, DR_ROLE_OPERATE, true, NULL};
+static const struct dr_reach of_others = LOCAL(NULL, NULL);
+static const struct dr_reach reaches[] = {
+    SENT("status", DR_ROLE_READ),
+    SENT("watch", DR_ROLE_READ),
+    SENT("explain", DR_ROLE_READ),
+    SENT("report", DR_ROLE_READ),
+    SENT("steps", DR_ROLE_READ),
+    SENT("audit", DR_ROLE_READ),
+    SENT("rollbacks", DR_ROLE_READ),
+    SENT("daemons", DR_ROLE_READ),
+    SENT("quarantine list", DR_ROLE_READ),
+    SENT("alerts rules", DR_ROLE_READ),
+    SENT("tune", DR_ROLE_READ),
+    SENT("pause", DR_ROLE_OPERATE),
+    SENT("resume", DR_ROLE_OPERATE),
+    SENT("stop", DR_ROLE_OPERATE),
+    SENT("rollback", DR_ROLE_OPERATE),
+    SENT("quarantine retry", DR_ROLE_OPERATE),
+    SENT("archive conflicts", DR_ROLE_OPERATE),
+    HEAVY("health", DR_ROLE_READ),
+    HEAVY("alerts check", DR_ROLE_READ),
+    HEAVY("stores", DR_ROLE_READ),
+    HEAVY("archive list", DR_ROLE_READ),
+    HEAVY("archive verify", DR_ROLE_READ),
+    HEAVY("archive show", DR_ROLE_ROWS),
+    HEAVY("archive find", DR_ROLE_ROWS),
+    HEAVY("cleanup", DR_ROLE_OPERATE),
+    HEAVY("archive import", DR_ROLE_ADMIN),
+    HEAVY("archive expire", DR_ROLE_ADMIN),
+    HEAVY("key list", DR_ROLE_ADMIN),
+    ROUTE("archive export"),
+    ROUTE("archive restore"),
+    ROUTE("table status"),
+    ROUTE("table route"),
+    ROUTE("collection "),
+    LOCAL("serve", "it starts a daemon"),
+    LOCAL("work", "it does the work in this process"),
+    LOCAL("key ", "secret keys do not travel over the API; run it where the key file is"),
+    LOCAL("state ", "it reads a data folder on this machine"),
+    LOCAL("tokenserver ", "it works on the token server's database, without drover's queue"),
+    LOCAL("help", describes),
+    LOCAL("manual", describes),
+    LOCAL("completion", describes),
+    LOCAL("version", describes),
+};
+
+static const struct {
+    const char *command, *option; /* NULL: any command */
+    enum dr_api_role role;
+} option_roles[] = {
+    {NULL, "sample", DR_ROLE_ROWS},
+    {"health", "recover", DR_ROLE_OPERATE},
+    {"stores", "connect", DR_ROLE_OPERATE},
+    {"tune", "max-items", DR_ROLE_ADMIN},
+    /* Whoever chooses where the rows go can read the archive. */
+    {"rollback", "url", DR_ROLE_ADMIN},
+    {"rollback", "dest", DR_ROLE_ADMIN},
+    {"rollback", "rename-table", DR_ROLE_ADMIN},
+};
+
+const struct dr_reach *dr_reach_of(const struct dr_command *command)
+{
+    if (command->kind != NULL || command->action == dr_cli_plan || command->action == dr_cli_run ||
+        command->action == dr_cli_submit) {
+        return &of_jobs;
+    }
+    for (size_t i = 0; i < sizeof reaches / sizeof reaches[0]; i++) {
+        const size_t length = strlen(reaches[i].command);
+        const bool is_group = reaches[i].command[length - 1] == ' ';
+        if (strncmp(command->name, reaches[i].command, length + !is_group) == 0) {
+            return &reaches[i];
+        }
+    }
+    return &of_others;
+}
+
+static bool names_a_path(const struct dr_cli *c)
+{
+    if (c->word_count == 0) {
+        return false;
+    }
+    return c->command->action == dr_cli_archive_find ||
+           ((c->command->action == dr_cli_archive_show ||
+             c->command->action == dr_cli_archive_export) &&
+            c->word[0][strspn(c->word[0], "0123456789")] != '\0');
+}
+
+const char *dr_reach_why_local(const struct dr_cli *c)
+{
+    const struct dr_reach *reach = dr_reach_of(c->command);
+    if (reach->way == DR_WAY_LOCAL) {
+        return reach->why_local != NULL ? reach->why_local : "it has no remote form";
+    }
+    return names_a_path(c) ? "with a path, it reads the archive from this machine" : NULL;
+}
+
+static bool is_command(const struct dr_cli *c, const char *name)
+{
+    return name == NULL || strcmp(c->command->name, name) == 0;
+}
+
+static enum dr_code check_options(struct dr_cli *c, struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof option_roles / sizeof option_roles[0]; i++) {
+        if (is_command(c, option_roles[i].command) &&
+            dr_args_has(c->args, option_roles[i].option)) {
+            (void)snprintf(what, sizeof what, "--%s", option_roles[i].option);
+            rc = dr_cli_need(c, option_roles[i].role, what, err);
+        }
+    }
+    for (uint32_t i = 0; rc == DR_OK && is_command(c, "tune") && i < c->args->given_count; i++) {
+        if (c->args->given[i].option->key != NULL) {
+            rc = dr_cli_need(c, DR_ROLE_OPERATE, "changing the tuning", err);
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    (void)snprintf(what, sizeof what, "drover %s", c->command->name);
+    enum dr_code rc = dr_cli_need(c, dr_reach_of(c->command)->role, what, err);
+    if (rc == DR_OK && is_command(c, "cleanup") && !c->is_dry_run) {
+        rc = dr_cli_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
+    }
+    /* A path reaches the archives of every data folder that the daemon's user can read. */
+    if (rc == DR_OK && is_command(c, "archive import") && c->word_count > 0) {
+        rc = dr_cli_need(c, DR_ROLE_ROWS, "an import from a path", err);
+        if (rc == DR_OK && c->word[0][0] != '/' && strstr(c->word[0], "://") == NULL) {
+            rc = dr_fail(err, DR_USAGE,
+                         "with a daemon, PATH must be an absolute path on its machine, or an s3:// "
+                         "URL");
+        }
+    }
+    return rc == DR_OK ? check_options(c, err) : rc;
+}
+
+static bool names_own_state(const struct dr_args *a)
+{
+    const struct dr_option *state = dr_option_find(dr_global_options(), "state");
+    return dr_args_has(a, "data") || (state != NULL && dr_args_given(a, state) != NULL);
+}
+
+enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err)
+{
+    const char *given = dr_args_text(c->args, "server", NULL);
+    const char *variable = getenv("DROVER_SERVER");
+    const char *why_local = dr_reach_why_local(c);
+    if (given != NULL && given[0] == '\0') { /* an unset variable must not mean "run here" */
+        return dr_fail(err, DR_USAGE, "--server needs the URL of a daemon");
+    }
+    if (given != NULL && why_local != NULL) {
+        return dr_fail(err, DR_USAGE, "drover %s cannot be used with --server: %s",
+                       c->command->name, why_local);
+    }
+    c->server = given;
+    if (given == NULL && why_local == NULL && variable != NULL && variable[0] != '\0' &&
+        !names_own_state(c->args)) {
+        c->server = variable;
+    }
+    return DR_OK;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The daemon's side of --server: it runs the same action as a local command, on its own queue and
+ * catalog. A call never waits. Where a local command would ask, follow an operation or write a
+ * report, it leaves that to the client, which calls again.
+ *
+ *     client                          daemon
+ *     arguments ------------------->  runs the action up to its question
+ *     asks; arguments, confirmed -->  runs it again, up to the work
+ *     polls the operation
+ *     arguments, ended ------------>  prints the ending, and gives exit code and report */
+#ifndef DR_CLI_SERVED_H
+#define DR_CLI_SERVED_H
+
+#include "care/command_call.h"
+#include "cli/cli_private.h"
+
+struct dr_served {
+    const struct dr_command_call *call;
+    bool has_terminal;     /* the client has */
+    const char *confirmed; /* what its user has typed, or NULL */
+    struct dr_str out, messages;
+    json_t *question, *report; /* or NULL */
+    int64_t follow_id;         /* the operation that the client is to follow, or 0 */
+    bool is_moving;            /* watch: there is more to come */
+};
+
+/* The dr_serve's run_command. */
+DR_MUST enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **out,
+                                          struct dr_err *err);
+/* dr_cli_confirm for a client. DR_REFUSED until the client has sent the target. */
+DR_MUST enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,
+                                       struct dr_err *err);
+/* These three pass for a local command. */
+DR_MUST enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *what,
+                                 struct dr_err *err);
+/* Records that a client gets rows of operation `op_id` (or 0), before it does. */
+DR_MUST enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *err);
+/* The same for a search, and for each operation among its results. */
+DR_MUST enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct dr_err *err);
+
+/* --- reach.c: what each command does with --server ----------------------------------------------
+ */
+enum dr_way {
+    DR_WAY_SENT,  /* the daemon runs it */
+    DR_WAY_JOB,   /* the client reads the job, and the daemon plans it */
+    DR_WAY_ROUTE, /* the action calls the API by itself */
+    DR_WAY_LOCAL,
+};
+struct dr_reach {
+    const char *command; /* or a group of commands, with a space at the end */
+    enum dr_way way;
+    enum dr_api_role role;
+    bool is_heavy;         /* reads stores or whole archives */
+    const char *why_local; /* the end of a sentence */
+};
+/* A command that the table lacks is local, without a reason. */
+const struct dr_reach *dr_reach_of(const struct dr_command *command);
+/* Why this call cannot go to a daemon, or NULL. */
+const char *dr_reach_why_local(const struct dr_cli *c);
+/* DR_DENIED unless the client has the roles for the command and for each of its options. */
+DR_MUST enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err);
+/* Sets c->server from --server or $DROVER_SERVER. */
+DR_MUST enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err);
+
+/* --- run.c and rollback_cmd.c -------------------------------------------------------------------
+ */
+/* plan or a dry run; else the question before the job is submitted. Takes `job`. */
+DR_MUST enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *name,
+                                            int *exit_out, struct dr_err *err);
+/* Says that a job has been stored, and with --yes the plan's warnings. */
+DR_MUST enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err);
+/* Prints how a rollback has ended. */
+DR_MUST enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                              struct dr_err *err);
+
+#endif
