@@ -168,7 +168,8 @@ enum dr_code dr_api_healthz(struct dr_call *c, struct dr_err *err)
 static void look(struct dr_api *api)
 {
     struct dr_err err = {0};
-    uint64_t bytes = 0;
+    const bool is_shared = dr_queue_is_shared(api->serve->queue); /* then it needs no disk */
+    uint64_t bytes = UINT64_MAX;
     struct dr_ready *r = &api->ready;
     const atomic_bool *ask_stop = api->serve->ask_stop;
     r->why[0] = '\0';
@@ -179,12 +180,14 @@ static void look(struct dr_api *api)
     int64_t begin = dr_mono_us();
     enum dr_code rc = dr_queue_flush(api->serve->queue, &err);
     dr_api_count_commit(api, begin);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !is_shared) {
         rc = dr_disk_free(dr_queue_data_dir(api->serve->queue), &bytes, &err);
     }
     if (rc != DR_OK) {
         dr_log_err(api->serve->log, DR_LOG_WARN, "not ready", &err);
-        dr_copy_text(r->why, sizeof r->why, "the queue cannot be written");
+        dr_copy_text(r->why, sizeof r->why,
+                     is_shared ? "the state's database cannot be written"
+                               : "the queue cannot be written");
     } else if (bytes < disk_free_min) {
         dr_copy_text(r->why, sizeof r->why, "no space is left for the archive");
     }

@@ -9,6 +9,7 @@
 #include <text/api/page/archive.js.h>
 #include <text/api/page/catalog.js.h>
 #include <text/api/page/charts.js.h>
+#include <text/api/page/daemons.js.h>
 #include <text/api/page/dom.js.h>
 #include <text/api/page/download.js.h>
 #include <text/api/page/format.js.h>
@@ -43,6 +44,7 @@ static const struct {
     {"/page/dom.js", SCRIPT, dom_js},
     {"/page/download.js", SCRIPT, download_js},
     {"/page/format.js", SCRIPT, format_js},
+    {"/page/daemons.js", SCRIPT, daemons_js},
     {"/page/health.js", SCRIPT, health_js},
     {"/page/job.js", SCRIPT, job_js},
     {"/page/list.js", SCRIPT, list_js},

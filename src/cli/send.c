@@ -6,7 +6,6 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "cli/remote_private.h"
-#include "engine/operation/paths.h"
 #include "store/sqldb_url.h"
 
 enum { WHAT_BYTES = 512 };
@@ -31,8 +30,8 @@ static bool has_url(const json_t *job, bool (*is_such)(const char *url))
     return is_found;
 }
 
-/* Refuses here what needs no daemon to be refused, and makes the job's paths absolute. Only the
- * daemon knows what the name of a store stands for. */
+/* Refuses here what needs no daemon to be refused. Only the daemon knows what the name of a store
+ * stands for. */
 static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
     struct dr_prepared p;
@@ -52,7 +51,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
                        "an idempotency key for a daemon must be printable ASCII without spaces");
     }
     if (has_url(job, dr_named_is_name)) {
-        return dr_job_resolve_paths(job, err);
+        return DR_OK;
     }
     enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
     dr_prepared_fini(&p);

@@ -102,7 +102,8 @@ def test_the_api_and_the_help_agree(folder, kinds):
 
 class Recorder(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        self.server.job = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.job = body if self.path == "/operations" else None
         self.send_response(202)
         self.end_headers()
         self.wfile.write(b'{"id": 1, "target": "d", "status": "done"}')
@@ -124,7 +125,7 @@ def test_short_forms_build_their_jobs(folder):
 
 def test_no_option_is_dropped_on_the_way_to_a_daemon(folder, kinds):
     """An option either goes into the job, or means something to the sender, or is refused."""
-    of_the_sender = {"server", "token-file", "idempotency-key", "key"}
+    of_the_sender = {"idempotency-key", "key", "report"}
     with http.server.HTTPServer(("127.0.0.1", 0), Recorder) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for command in filter(None, (kind["command"] for kind in kinds)):

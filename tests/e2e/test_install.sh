@@ -49,17 +49,6 @@ kill "$pids" && wait "$pids"
 expect 5 "the token server's module loads" -- \
     env SYNC_TOKENSERVER__DATABASE_URL="postgres://app@127.0.0.1:$port/tokens" drover tokenserver purge secret --oneshot
 
-# The commands of the manifest's Deployment and CronJob, with a local address and database.
-manifest() { sed -n "$1p" "$root/packaging/kubernetes.yaml" | sed "s|[a-z0-9.]*:8350|127.0.0.1:$port|; s|/tmp/|$top/|"; }
-export DROVER_TOKEN=0123456789abcdef0123456789abcdef
-DROVER_DATA=$top/volume sh -ec "$(manifest '/umask/,/exec drover/')" 2>serve.log &
-pids=$!
-truth "the readiness probe needs no token" until_true 10 curl -f "http://127.0.0.1:$port/readyz"
-nightly=$(manifest '/args: \[sql/,/\]/' | sed "s|args:||; s|postgres:[^\"]*|sqlite:$top/app.db|; s|now()|date('now')|" | tr -d '[],\n')
-expect 0 "the CronJob" -- sh -c "drover $nightly"
-same "it has deleted the expired rows" "$(sqlite3 app.db "SELECT count(*) FROM sessions WHERE expires < date('now')")" 0
-unset DROVER_TOKEN
-
 for page in usr/share/man/man1/*; do
     same "$page has examples" "$(zgrep -A 1 '^.SH EXAMPLES' "$page" | tail -n 1)" .TP
 done

@@ -24,7 +24,7 @@ export const postText = async (path, body) => (await request(path, {method: 'POS
 export const post = (path, body) => postText(path, JSON.stringify(body));
 
 export async function signIn() {
-  Object.assign(session, ...await Promise.all([get('session'), get('kinds')]));
+  Object.assign(session, ...await Promise.all([get('session'), get('kinds'), get('stores')]));
 }
 
 export function signOut() {

@@ -3,6 +3,7 @@
 import {session, showConnection, signIn, signOut} from './api.js';
 import {archiveView} from './archive.js';
 import {collectionsView, tablesView} from './catalog.js';
+import {daemonsView} from './daemons.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
 import {title} from './format.js';
 import {healthView} from './health.js';
@@ -15,10 +16,11 @@ const VIEWS = new Map([
   ['operations', place => (place.name ? (place.tab === 'archive' ? archiveView : operationView) : listView)(place)],
   ['tables', tablesView],
   ['collections', collectionsView],
+  ['daemons', daemonsView],
   ['health', healthView],
   ['new', jobView],
 ]);
-const MENU = ['operations', 'tables', 'collections', 'health'];
+const MENU = ['operations', 'tables', 'collections', 'daemons', 'health'];
 
 const main = document.querySelector('main');
 let visit;
@@ -35,7 +37,7 @@ async function navigate() {
   document.title = `${title(view)} · drover`;
   showConnection('');
   render(document.querySelector('nav'),
-    MENU.map(item => h('a', {href: `#/${item}`, 'aria-current': item === view && 'page'}, title(item))));
+    MENU.filter(item => item !== 'daemons' || session.shared).map(item => h('a', {href: `#/${item}`, 'aria-current': item === view && 'page'}, title(item))));
   const content = h('div');
   main.replaceChildren(content);
   main.focus({preventScroll: true});

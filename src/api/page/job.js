@@ -8,11 +8,15 @@ import {planView} from './plan.js';
 import {sampleView} from './rows.js';
 
 const SAMPLE_ROWS = 10;
+const NAMES_SHOWN = 5;
 
 function inputFor({name, type, repeatable, required, placeholder}) {
+  const list = placeholder === 'URL' && 'stores';
   if (type === 'flag') return h('input', {type: 'checkbox', name});
-  return h(repeatable || type === 'json' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder});
+  return h(repeatable || type === 'json' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder, list});
 }
+
+const storeList = () => h('datalist', {id: 'stores'}, session.stores.map(({name, url}) => h('option', {value: name}, url)));
 
 /** False when the option is left out. A value of only blanks is sent, so that it cannot widen the job. */
 function valueOf({type, repeatable, input}) {
@@ -21,7 +25,8 @@ function valueOf({type, repeatable, input}) {
 }
 
 function optionField({name, help, repeatable, required, input}) {
-  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : help;
+  const names = input.hasAttribute('list') && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
+  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
   return field([title(name), required && ' *'], input, hint);
 }
 
@@ -32,6 +37,7 @@ function optionsEditor({name: kind, command}) {
   const fields = test => options.filter(test).map(optionField);
   return {
     content: [
+      storeList(),
       h('div.fields', name && field(`${title(command.name_key)} *`, name), fields(option => option.required),
         fields(option => !option.required && !isTuning(option) && option.type !== 'flag')),
       h('div.fields', fields(option => !isTuning(option) && option.type === 'flag')),
