@@ -7,26 +7,30 @@
 
 #include "api/archives_private.h"
 #include "archive/export.h"
+#include "base/json_build.h"
 #include "base/mem.h"
+#include "engine/operation/show.h"
 
 enum {
     BLOCK_BYTES = 64 * 1024,
     HEAD_BYTES = 256 * 1024, /* made before the answer, so that an early failure has a message */
     ACTION_BYTES = 64,
     WARNING_BYTES_MAX = 2000,
+    WARNINGS_MAX = 500,
 };
 
 struct download {
     struct dr_api *api;
     struct MHD_Connection *connection;
     int64_t op_id;
-    bool allows_damage;
+    bool allows_damage, is_framed;
     struct dr_rows *rows;
     struct dr_export *export;
-    struct dr_str head, warnings;
-    const char *unsent; /* the rest of `head`, or of the export's last piece */
+    struct dr_str head, warnings, frame;
+    json_t *warning_list; /* for the summary of a framed export */
+    const char *unsent;   /* the rest of `head`, or of the export's last piece */
     size_t unsent_bytes;
-    bool has_ended;
+    bool has_ended, has_summary;
 };
 
 static void destroy_download(void *arg)
@@ -36,14 +40,47 @@ static void destroy_download(void *arg)
     dr_rows_close(d->rows);
     dr_str_fini(&d->head);
     dr_str_fini(&d->warnings);
+    dr_str_fini(&d->frame);
+    json_decref(d->warning_list);
     (void)atomic_fetch_sub(&d->api->exports, 1);
     dr_free(d);
+}
+
+/* Puts the length in front of a piece. The end gets the length 0, and the summary after it. */
+static enum dr_code frame_piece(struct download *d, struct dr_err *err)
+{
+    dr_str_clear(&d->frame);
+    dr_str_addf(&d->frame, "%08zx", d->unsent_bytes);
+    if (d->unsent_bytes > 0) {
+        dr_str_addn(&d->frame, d->unsent, d->unsent_bytes);
+    } else {
+        json_t *summary =
+            json_pack("{s:I, s:O, s:o, s:o}", "rows", (json_int_t)dr_export_count(d->export),
+                      "warnings", d->warning_list, "gaps", dr_look_gaps(d->rows), "missing_key",
+                      dr_show_text_json(dr_rows_missing_key(d->rows)));
+        char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
+        json_decref(summary);
+        if (text == NULL) {
+            return dr_fail_nomem(err);
+        }
+        dr_str_add(&d->frame, text);
+        dr_free(text);
+        d->has_summary = true;
+    }
+    d->unsent = dr_str_text(&d->frame);
+    d->unsent_bytes = d->frame.len;
+    return d->frame.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Damage withholds the piece too, as it may be the footer that makes a file look complete. */
 static enum dr_code make_piece(struct download *d, struct dr_err *err)
 {
     const void *data = NULL;
+    if (d->has_summary) {
+        d->unsent_bytes = 0;
+        d->has_ended = true;
+        return DR_OK;
+    }
     enum dr_code rc = dr_export_next(d->export, &data, &d->unsent_bytes, err);
     const struct dr_rows_gaps gaps = dr_rows_gaps(d->rows);
     if (rc == DR_OK && !d->allows_damage &&
@@ -54,6 +91,9 @@ static enum dr_code make_piece(struct download *d, struct dr_err *err)
                      (long long)d->op_id);
     }
     d->unsent = data;
+    if (rc == DR_OK && d->is_framed) {
+        rc = frame_piece(d, err);
+    }
     d->has_ended = d->unsent_bytes == 0;
     return rc;
 }
@@ -111,7 +151,11 @@ static ssize_t read_download(void *arg, uint64_t position, char *buf, size_t buf
 /* They go into a header, so they become printable ASCII. */
 static void note_warning(void *arg, const char *message)
 {
-    struct dr_str *text = arg;
+    struct download *d = arg;
+    struct dr_str *text = &d->warnings;
+    if (json_array_size(d->warning_list) < WARNINGS_MAX) {
+        dr_json_push(&d->warning_list, dr_show_text_json(message));
+    }
     if (text->len > 0 && text->len < WARNING_BYTES_MAX) {
         dr_str_add(text, ". ");
     }
@@ -127,7 +171,7 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
     char action[ACTION_BYTES];
     struct dr_rows_query query = {0};
     options.warn = note_warning;
-    options.warn_arg = &d->warnings;
+    options.warn_arg = d;
     enum dr_code rc = dr_api_open_archive(c, &d->rows, err);
     if (rc == DR_OK) {
         rc = dr_look_query(d->rows, &look, &query, err);
@@ -175,7 +219,7 @@ static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
 }
 
 static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
-                           const struct dr_export_options *options, bool allows_damage,
+                           const struct dr_export_options *options, const struct download *asked,
                            struct dr_err *err)
 {
     struct download *d = dr_calloc(1, sizeof *d);
@@ -185,7 +229,9 @@ static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
     *d = (struct download){.api = c->api,
                            .connection = c->connection,
                            .op_id = c->op_id,
-                           .allows_damage = allows_damage};
+                           .allows_damage = asked->allows_damage,
+                           .is_framed = asked->is_framed,
+                           .warning_list = json_array()};
     dr_str_init(&d->head);
     dr_str_init(&d->warnings);
     enum dr_code rc = atomic_fetch_add(&c->api->exports, 1) < DR_API_EXPORTS_MAX
@@ -200,7 +246,7 @@ static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
         destroy_download(d);
         return rc != DR_OK ? rc : dr_fail_nomem(err);
     }
-    c->content_type = dr_export_media_type(d->export);
+    c->content_type = d->is_framed ? "application/octet-stream" : dr_export_media_type(d->export);
     c->policy = "default-src 'none'; sandbox";
     add_disposition(c->stream, dr_export_file_name(d->export));
     add_gaps(c->stream, d->rows);
@@ -216,7 +262,7 @@ enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
     struct dr_jr r;
     struct dr_api_selection s = {0};
     struct dr_export_options options = {.format = "jsonl"};
-    bool allows_damage = false;
+    struct download asked = {0};
     if (c->is_http_1_0) {
         return dr_fail(err, DR_INPUT,
                        "an export needs HTTP/1.1, because with 1.0 a file that was cut off looks "
@@ -225,10 +271,11 @@ enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "format", false, &options.format);
     (void)dr_jr_bool(&r, "exact", false, &options.is_exact);
-    (void)dr_jr_bool(&r, "allow_damage", false, &allows_damage);
+    (void)dr_jr_bool(&r, "allow_damage", false, &asked.allows_damage);
+    (void)dr_jr_bool(&r, "framed", false, &asked.is_framed);
     enum dr_code rc = dr_api_selection_read(&r, &s, err);
     if (rc == DR_OK) {
-        rc = answer(c, &s.look, &options, allows_damage, err);
+        rc = answer(c, &s.look, &options, &asked, err);
     }
     dr_api_selection_fini(&s);
     return rc;

@@ -136,8 +136,7 @@ enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *
 static enum dr_code run_command(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     dr_cli_print_unit_warnings(c);
-    const bool is_sent = c->server != NULL && dr_reach_of(c->command)->way == DR_WAY_SENT &&
-                         c->command->action != dr_cli_watch; /* which may send more than once */
+    const bool is_sent = c->server != NULL && dr_reach_of(c->command)->way == DR_WAY_SENT;
     return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
 }
 

@@ -29,7 +29,7 @@ static const struct dr_option global_options[] = {
     {"server", "URL", "send the command to this daemon (default $DROVER_SERVER)",
      .type = DR_OPT_TEXT},
     {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT},
-    {"server-wait", "DURATION", "wait this long for the daemon (default 5m once it has answered)",
+    {"server-wait", "DURATION", "wait so long for the daemon (default 5m once it has answered)",
      .type = DR_OPT_DURATION},
     {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
     {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},

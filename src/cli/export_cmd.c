@@ -15,7 +15,8 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
-#include "cli/look_cmd.h"
+#include "cli/download.h"
+#include "cli/remote_private.h"
 #include "store/s3.h"
 
 enum { PARTIAL_NAME_BYTES_MAX = 240, DAY_BYTES = sizeof "2026-01-01", OPERATION_BYTES = 48 };
@@ -28,7 +29,10 @@ struct job {
     const char *folder;                              /* NULL: standard output */
     struct dr_s3 *bucket;                            /* instead of the folder, or NULL */
     char day[DAY_BYTES], operation[OPERATION_BYTES]; /* in the names there */
+    json_t *tables;                                  /* to write: {"index", "table", "name"} */
+    bool is_empty;                                   /* the archive has no rows */
     json_t *files, *companions, *warnings;
+    json_t *gaps; /* that a daemon has reported */
     uint64_t rows;
 };
 
@@ -36,9 +40,10 @@ struct sink {
     int fd;
     struct dr_s3_upload *upload; /* instead of `fd` */
     const char *name;
-    bool is_terminal;
+    bool is_terminal, has_failed;
     uint64_t rows, bytes; /* written */
     const char *text;     /* of a file that holds no rows */
+    const char *table;    /* to fetch from a daemon; NULL: the only one */
 };
 
 /* Shows control characters as ?, so that rows cannot send commands to a terminal. */
@@ -63,9 +68,8 @@ static void warn(void *arg, const char *message)
     dr_json_push(&job->warnings, dr_show_text_json(message));
 }
 
-static void warn_of_missing_key(struct job *job)
+static void warn_of_missing_key(struct job *job, const char *key)
 {
-    const char *key = dr_rows_missing_key(job->archive.rows);
     char message[DR_ERR_BYTES];
     if (key != NULL) {
         (void)snprintf(message, sizeof message, "no exported row has the key %.200s", key);
@@ -100,6 +104,52 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
     return rc;
 }
 
+static json_t *gaps_of(const struct job *job)
+{
+    return job->c->server != NULL ? json_incref(job->gaps) : dr_look_gaps(job->archive.rows);
+}
+
+static void take_remarks(struct job *job, const json_t *summary)
+{
+    const json_t *warnings = json_object_get(summary, "warnings");
+    const json_t *gaps = json_object_get(summary, "gaps");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *message = json_string_value(json_array_get(warnings, i));
+        warn(job, message != NULL ? message : "");
+    }
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        bool is_known = false;
+        for (size_t k = 0; k < json_array_size(job->gaps); k++) {
+            is_known |= json_equal(json_array_get(job->gaps, k), json_array_get(gaps, i)) != 0;
+        }
+        if (!is_known) {
+            dr_json_push(&job->gaps, json_incref(json_array_get(gaps, i)));
+        }
+    }
+    warn_of_missing_key(job, json_string_value(json_object_get(summary, "missing_key")));
+}
+
+static enum dr_code write_fetched(void *arg, const char *data, size_t bytes, struct dr_err *err)
+{
+    struct sink *sink = arg;
+    enum dr_code rc = write_piece(sink, data, bytes, err);
+    sink->has_failed = rc != DR_OK;
+    return rc;
+}
+
+static enum dr_code fetch_export(struct job *job, struct sink *sink, struct dr_err *err)
+{
+    json_t *summary = NULL;
+    struct dr_look look = job->archive.look;
+    const struct dr_download download = {&look, &job->options, write_fetched, sink};
+    look.table = sink->table != NULL ? sink->table : look.table;
+    enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
+    sink->rows = (uint64_t)json_integer_value(json_object_get(summary, "rows"));
+    take_remarks(job, summary);
+    json_decref(summary);
+    return sink->has_failed ? at_output(job, rc) : rc;
+}
+
 static enum dr_code write_export(struct job *job, struct dr_export *x, struct sink *sink,
                                  struct dr_err *err)
 {
@@ -116,7 +166,7 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
             dr_fault_mark("export.piece");
         }
         if (rc == DR_OK && bytes == 0) {
-            warn_of_missing_key(job);
+            warn_of_missing_key(job, dr_rows_missing_key(job->archive.rows));
         }
         if (rc != DR_OK || bytes == 0) {
             return rc;
@@ -129,6 +179,9 @@ static enum dr_code export_to_output(struct job *job, struct dr_err *err)
     struct sink sink = {
         .fd = STDOUT_FILENO, .name = "standard output", .is_terminal = isatty(STDOUT_FILENO) != 0};
     struct dr_export *x = NULL;
+    if (job->c->server != NULL) {
+        return fetch_export(job, &sink, err);
+    }
     enum dr_code rc = dr_export_open(job->archive.rows, &job->query, &job->options, &x, err);
     if (rc == DR_INPUT && job->query.table == NULL && job->query.filter == NULL &&
         job->query.key_count == 0 && dr_rows_table_count(job->archive.rows) > 1 &&
@@ -163,9 +216,10 @@ static enum dr_code rename_to_new(const char *from, const char *to, struct dr_er
 static enum dr_code fill_file(struct job *job, struct dr_export *x, struct sink *sink,
                               struct dr_err *err)
 {
-    return sink->text == NULL
-               ? write_export(job, x, sink, err)
-               : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
+    if (sink->text != NULL) {
+        return at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
+    }
+    return x != NULL ? write_export(job, x, sink, err) : fetch_export(job, sink, err);
 }
 
 static const char *name_in_bucket(const struct job *job, const char *url)
@@ -227,8 +281,8 @@ out:
     return rc;
 }
 
-static enum dr_code check_free(struct job *job, const struct dr_archived_table *table DR_UNUSED,
-                               const char *path, struct dr_err *err)
+static enum dr_code check_free(struct job *job, const json_t *file DR_UNUSED, const char *path,
+                               struct dr_err *err)
 {
     struct stat found;
     uint64_t bytes = 0;
@@ -243,16 +297,20 @@ static enum dr_code check_free(struct job *job, const struct dr_archived_table *
     return rc == DR_OK ? refuse_existing(path, err) : rc;
 }
 
-static enum dr_code export_table(struct job *job, const struct dr_archived_table *table,
-                                 const char *path, struct dr_err *err)
+static enum dr_code export_table(struct job *job, const json_t *file, const char *path,
+                                 struct dr_err *err)
 {
-    struct sink sink = {.fd = -1, .name = path};
+    struct sink sink = {.fd = -1, .name = path, .table = dr_cli_text_of(file, "table")};
     struct dr_rows_query query = job->query;
     struct dr_export *x = NULL;
     char rows[32];
     char bytes[32];
-    query.table = table;
-    enum dr_code rc = dr_export_open(job->archive.rows, &query, &job->options, &x, err);
+    enum dr_code rc = DR_OK;
+    if (job->c->server == NULL) {
+        query.table = dr_rows_table_at(
+            job->archive.rows, (uint32_t)json_integer_value(json_object_get(file, "index")));
+        rc = dr_export_open(job->archive.rows, &query, &job->options, &x, err);
+    }
     if (rc == DR_OK) {
         rc = write_file(job, x, &sink, err);
     }
@@ -261,7 +319,7 @@ static enum dr_code export_table(struct job *job, const struct dr_archived_table
         return rc;
     }
     job->rows += sink.rows;
-    dr_json_push(&job->files, json_pack("{s:s, s:o, s:I, s:I}", "table", table->shown, "path",
+    dr_json_push(&job->files, json_pack("{s:s, s:o, s:I, s:I}", "table", sink.table, "path",
                                         dr_show_text_json(path), "rows", (json_int_t)sink.rows,
                                         "bytes", (json_int_t)sink.bytes));
     if (!job->c->is_json) {
@@ -272,8 +330,8 @@ static enum dr_code export_table(struct job *job, const struct dr_archived_table
     return DR_OK;
 }
 
-typedef enum dr_code file_fn(struct job *job, const struct dr_archived_table *table,
-                             const char *path, struct dr_err *err);
+typedef enum dr_code file_fn(struct job *job, const json_t *file, const char *path,
+                             struct dr_err *err);
 
 /* In a bucket, each table has a folder with one folder a day, as query engines expect. Files that
  * come with companions stay together instead. */
@@ -289,12 +347,11 @@ static void add_folder(const struct job *job, struct dr_str *path)
     }
 }
 
-static void add_path(const struct job *job, const struct dr_archived_table *table,
-                     struct dr_str *path)
+static void add_path(const struct job *job, const char *name, struct dr_str *path)
 {
     const char *format = job->options.format;
     add_folder(job, path);
-    dr_export_add_path(job->archive.rows, table, format, path);
+    dr_str_add(path, name);
     if (job->bucket != NULL && json_object_size(job->companions) == 0 && !path->is_short) {
         path->len -= strlen(format) + 1;
         dr_str_addf(path, "/day=%s/%s.%s", job->day, job->operation, format);
@@ -303,16 +360,13 @@ static void add_path(const struct job *job, const struct dr_archived_table *tabl
 
 static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
 {
-    const struct dr_rows *rows = job->archive.rows;
     struct dr_str path = {0};
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
-        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
-        if (dr_export_has_table(&job->query, table)) {
-            dr_str_clear(&path);
-            add_path(job, table, &path);
-            rc = path.is_short ? dr_fail_nomem(err) : visit(job, table, path.data, err);
-        }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(job->tables); i++) {
+        const json_t *file = json_array_get(job->tables, i);
+        dr_str_clear(&path);
+        add_path(job, dr_cli_text_of(file, "name"), &path);
+        rc = path.is_short ? dr_fail_nomem(err) : visit(job, file, path.data, err);
     }
     dr_str_fini(&path);
     return rc;
@@ -341,7 +395,7 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
 }
 
 /* The day is that on which the operation was stored, so every machine chooses the same names. */
-static enum dr_code open_bucket(struct job *job, struct dr_err *err)
+static enum dr_code name_operation(struct job *job, struct dr_err *err)
 {
     struct dr_manifest manifest;
     const struct dr_archive_place *place = dr_rows_place(job->archive.rows);
@@ -357,18 +411,101 @@ static enum dr_code open_bucket(struct job *job, struct dr_err *err)
         return rc;
     }
     dr_err_clear(err);
-    return dr_s3_create(job->folder, &job->bucket, err);
+    return DR_OK;
+}
+
+static enum dr_code list_files(struct job *job, struct dr_err *err)
+{
+    struct dr_rows *rows = job->archive.rows;
+    struct dr_str name = {0};
+    enum dr_code rc =
+        job->folder != NULL && dr_remote_is_url(job->folder) ? name_operation(job, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_rows_select(rows, &job->query, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_export_companions(rows, &job->query, &job->options, &job->companions, err);
+    }
+    job->tables = json_array();
+    job->is_empty = dr_rows_table_count(rows) == 0;
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        if (dr_export_has_table(&job->query, table)) {
+            dr_str_clear(&name);
+            dr_export_add_path(rows, table, job->options.format, &name);
+            dr_json_push(&job->tables, json_pack("{s:I, s:s, s:s}", "index", (json_int_t)i, "table",
+                                                 table->shown, "name", dr_str_text(&name)));
+        }
+    }
+    const bool is_short = name.is_short || job->tables == NULL;
+    dr_str_fini(&name);
+    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+}
+
+/* A daemon writes no file. It tells its client which ones to fetch. */
+static enum dr_code list_for_client(struct job *job, struct dr_err *err)
+{
+    enum dr_code rc = list_files(job, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    job->c->served->export =
+        json_pack("{s:O, s:O, s:O, s:b, s:s, s:s}", "tables", job->tables, "companions",
+                  job->companions, "warnings", job->warnings, "empty", (int)job->is_empty, "day",
+                  job->day, "operation", job->operation);
+    return job->c->served->export == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static bool stays_inside(const char *name)
+{
+    return name[0] != '\0' && strncmp(name, "../", 3) != 0 && strstr(name, "/../") == NULL;
+}
+
+/* The daemon chooses the names, but not where they lie on this machine. */
+static enum dr_code check_names(const struct job *job, struct dr_err *err)
+{
+    const char *name = NULL;
+    json_t *text = NULL;
+    bool is_good = true;
+    for (size_t i = 0; i < json_array_size(job->tables); i++) {
+        name = dr_cli_text_of(json_array_get(job->tables, i), "name");
+        is_good = is_good && stays_inside(name) && strlen(name) > strlen(job->options.format);
+    }
+    json_object_foreach(job->companions, name, text)
+    {
+        is_good = is_good && stays_inside(name) && json_is_string(text);
+    }
+    return is_good && job->tables != NULL
+               ? DR_OK
+               : dr_fail(err, DR_UNREACHABLE, "this is not a list of files from drover");
+}
+
+static enum dr_code fetch_list(struct job *job, struct dr_err *err)
+{
+    json_t *body = NULL;
+    json_t *output = NULL;
+    int exit_code = 0;
+    enum dr_code rc = dr_cli_call_body(job->c, &body, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_call(job->c, body, &output, &exit_code, err);
+    }
+    const json_t *list = json_object_get(output, "export");
+    job->tables = json_incref(json_object_get(list, "tables"));
+    job->companions = json_incref(json_object_get(list, "companions"));
+    job->is_empty = json_is_true(json_object_get(list, "empty"));
+    (void)json_array_extend(job->warnings, json_object_get(list, "warnings"));
+    dr_copy_text(job->day, sizeof job->day, dr_cli_text_of(list, "day"));
+    dr_copy_text(job->operation, sizeof job->operation, dr_cli_text_of(list, "operation"));
+    json_decref(output);
+    json_decref(body);
+    return rc == DR_OK ? check_names(job, err) : rc;
 }
 
 static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
 {
-    enum dr_code rc = dr_remote_is_url(job->folder) ? open_bucket(job, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_rows_select(job->archive.rows, &job->query, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_export_companions(job->archive.rows, &job->query, &job->options, &job->companions,
-                                  err);
+    enum dr_code rc = job->c->server != NULL ? fetch_list(job, err) : list_files(job, err);
+    if (rc == DR_OK && dr_remote_is_url(job->folder)) {
+        rc = dr_s3_create(job->folder, &job->bucket, err);
     }
     if (rc == DR_OK) {
         rc = put_companions(job, true, err);
@@ -378,14 +515,15 @@ static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
     }
     if (rc == DR_OK) {
         dr_cli_become_graceful(job->c); /* to remove a partial file */
-        dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
+        if (job->archive.rows != NULL) {
+            dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
+        }
         rc = for_each_file(job, export_table, err);
     }
     if (rc == DR_OK) {
         rc = put_companions(job, false, err);
     }
-    if (rc == DR_OK && dr_rows_table_count(job->archive.rows) == 0 &&
-        json_object_size(job->companions) == 0) {
+    if (rc == DR_OK && job->is_empty && json_object_size(job->companions) == 0) {
         dr_cli_say(job->c, "The archive has no rows, so no file was written.");
     }
     if (rc != DR_OK || !job->c->is_json) {
@@ -393,7 +531,7 @@ static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
     }
     return dr_cli_put_json(json_pack("{s:s, s:I, s:O, s:O, s:o}", "format", job->options.format,
                                      "rows", (json_int_t)job->rows, "files", job->files, "warnings",
-                                     job->warnings, "gaps", dr_look_gaps(job->archive.rows)),
+                                     job->warnings, "gaps", gaps_of(job)),
                            err);
 }
 
@@ -409,7 +547,7 @@ static enum dr_code check_options(const struct job *job, struct dr_err *err)
     if (job->folder != NULL && job->folder[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--output needs the name of a folder");
     }
-    if (is_binary && job->folder == NULL && isatty(STDOUT_FILENO) != 0) {
+    if (is_binary && job->folder == NULL && job->c->served == NULL && isatty(STDOUT_FILENO) != 0) {
         return dr_fail(err, DR_USAGE,
                        "%s is a binary format; redirect it to a file, or add --output FOLDER",
                        job->options.format);
@@ -427,32 +565,34 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out DR_UNUSED, st
                                   .warn_arg = &job},
                       .folder = strcmp(output, "-") == 0 ? NULL : output,
                       .files = json_array(),
-                      .warnings = json_array()};
+                      .warnings = json_array(),
+                      .gaps = json_array()};
     enum dr_code rc = check_options(&job, err);
-    if (rc == DR_OK && c->server != NULL) {
-        rc = dr_fail(err, DR_USAGE,
-                     "drover archive export cannot be used with a daemon; use POST "
-                     "/operations/OP/archive/export");
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = c->server != NULL ? dr_cli_read_look(c, &job.archive, err)
+                           : dr_cli_open_rows(c, &job.archive, err);
+    if (rc == DR_OK && c->server == NULL) {
+        rc = dr_look_query(job.archive.rows, &job.archive.look, &job.query, err);
     }
     if (rc != DR_OK) {
         goto out;
     }
-    rc = dr_cli_open_rows(c, &job.archive, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = dr_look_query(job.archive.rows, &job.archive.look, &job.query, err);
-    if (rc != DR_OK) {
+    if (c->served != NULL) {
+        rc = list_for_client(&job, err);
         goto out;
     }
     rc = job.folder == NULL ? export_to_output(&job, err) : export_to_folder(&job, err);
     if (rc == DR_OK) {
-        rc = dr_cli_report_gaps(dr_look_gaps(job.archive.rows), err);
+        rc = dr_cli_report_gaps(gaps_of(&job), err);
     }
 out:
     dr_s3_destroy(job.bucket);
     dr_look_query_fini(&job.query);
     dr_cli_close_rows(&job.archive);
+    json_decref(job.tables);
+    json_decref(job.gaps);
     json_decref(job.files);
     json_decref(job.companions);
     json_decref(job.warnings);

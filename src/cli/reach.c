@@ -31,7 +31,6 @@ static const struct dr_reach of_jobs = {NULL, DR_WAY_JOB, DR_ROLE_OPERATE, true,
 static const struct dr_reach of_others = LOCAL(NULL, NULL);
 static const struct dr_reach reaches[] = {
     SENT("status", DR_ROLE_READ),
-    SENT("watch", DR_ROLE_READ),
     SENT("explain", DR_ROLE_READ),
     SENT("report", DR_ROLE_READ),
     SENT("steps", DR_ROLE_READ),
@@ -58,7 +57,8 @@ static const struct dr_reach reaches[] = {
     HEAVY("archive import", DR_ROLE_ADMIN),
     HEAVY("archive expire", DR_ROLE_ADMIN),
     HEAVY("key list", DR_ROLE_ADMIN),
-    ROUTE("archive export"),
+    {"watch", DR_WAY_STEPS, DR_ROLE_READ, false, NULL},
+    {"archive export", DR_WAY_STEPS, DR_ROLE_ROWS, true, NULL},
     ROUTE("archive restore"),
     ROUTE("table status"),
     ROUTE("table route"),

@@ -339,7 +339,7 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
 {
     char own_key[KEY_BYTES];
     char *authorization = NULL;
-    char *text = request->body != NULL ? dr_json_text(request->body) : NULL;
+    char *text = request->body != NULL ? dr_json_text_in_order(request->body) : NULL;
     char *url = url_of(c, request->path);
     const char *key = dr_cli_idempotency_key(c);
     *answer_out = NULL;

@@ -157,16 +157,11 @@ static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, str
     if (c->command->action == dr_cli_watch) {
         return dr_cli_conclude_watch(c, op_id, exit_out, err);
     }
-    /* The account names the keys that were not put back. */
-    enum dr_code rc = dr_cli_need(c, DR_ROLE_OPERATE, "the ending of an operation", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
     dr_cli_say_account(c, op_id);
     if (dr_reach_of(c->command)->way != DR_WAY_JOB) {
         return dr_cli_conclude_rollback(c, op_id, exit_out, err);
     }
-    rc = dr_cli_conclude(c, op_id, false, exit_out, err);
+    enum dr_code rc = dr_cli_conclude(c, op_id, false, exit_out, err);
     return dr_cli_report_op(c, op_id, rc, *exit_out, err);
 }
 
@@ -184,6 +179,12 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
         return dr_fail(err, DR_USAGE,
                        "--rehearse cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
+    }
+    const bool may_follow = way == DR_WAY_JOB || c->command->action == dr_cli_watch ||
+                            c->command->action == dr_cli_rollback ||
+                            c->command->action == dr_cli_stop_op;
+    if ((r->ended_id != 0 && !may_follow) || (r->stored_id != 0 && way != DR_WAY_JOB)) {
+        return dr_fail(err, DR_INPUT, "body: drover %s follows no operation", c->command->name);
     }
     const bool needs_job =
         way == DR_WAY_JOB && !dr_cli_names_operation(c) && r->stored_id == 0 && r->ended_id == 0;
@@ -283,10 +284,11 @@ static json_t *text_json(struct dr_str *text)
 
 static json_t *output_json(struct dr_served *s, int exit_code)
 {
-    return json_pack("{s:i, s:o, s:o, s:O?, s:o, s:b, s:O?}", "exit_code", exit_code, "stdout",
-                     text_json(&s->out), "stderr", text_json(&s->messages), "question", s->question,
-                     "follow", s->follow_id != 0 ? json_integer(s->follow_id) : json_null(),
-                     "moving", (int)s->is_moving, "report", s->report);
+    return json_pack("{s:i, s:o, s:o, s:O?, s:o, s:b, s:O?, s:O?}", "exit_code", exit_code,
+                     "stdout", text_json(&s->out), "stderr", text_json(&s->messages), "question",
+                     s->question, "follow",
+                     s->follow_id != 0 ? json_integer(s->follow_id) : json_null(), "moving",
+                     (int)s->is_moving, "report", s->report, "export", s->export);
 }
 
 enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **out,
@@ -318,6 +320,7 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     dr_str_fini(&r->served.messages);
     json_decref(r->served.question);
     json_decref(r->served.report);
+    json_decref(r->served.export);
     dr_free(r);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -19,9 +19,9 @@ struct dr_served {
     bool has_terminal;     /* the client has */
     const char *confirmed; /* what its user has typed, or NULL */
     struct dr_str out, messages;
-    json_t *question, *report; /* or NULL */
-    int64_t follow_id;         /* the operation that the client is to follow, or 0 */
-    bool is_moving;            /* watch: there is more to come */
+    json_t *question, *report, *export; /* or NULL */
+    int64_t follow_id;                  /* the operation that the client is to follow, or 0 */
+    bool is_moving;                     /* watch: there is more to come */
 };
 
 /* The dr_serve's run_command. */
@@ -42,6 +42,7 @@ DR_MUST enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, 
  */
 enum dr_way {
     DR_WAY_SENT,  /* the daemon runs it */
+    DR_WAY_STEPS, /* the same, but the action sends it, as one of its steps */
     DR_WAY_JOB,   /* the client reads the job, and the daemon plans it */
     DR_WAY_ROUTE, /* the action calls the API by itself */
     DR_WAY_LOCAL,

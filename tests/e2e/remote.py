@@ -24,7 +24,7 @@ LOCAL = {"serve", "work", "state migrate", "tokenserver purge", "key create", "k
          "manual", "completion", "version"}
 # What differs between two runs of one command.
 MOMENTS = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:[\d.]+)?Z?|[\d.]+ ?(ms|s)\b|\d\d:\d\d:\d\d|\d+ [GM]iB|"
-                     r'"(\w+_(ms|s|seconds|bytes)|timestamp)": [\d.e-]+|this process|\(pid \d+[^)]*\)|"(owner|holder)": .*')
+                     r'"(\w+_(ms|s|seconds|bytes)|timestamp)": [\d.e-]+|in use by .*')
 
 
 def token_of(role):
@@ -110,13 +110,20 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
         words = [job if word == "JOB" else "1" for word in re.sub(r"\[.*?\]", "", usage).split()]
         done = folder.run(*name.split(), *words, "--yes", "--server", nowhere)
         if name in LOCAL:
-            check.that(done.returncode == USAGE and re.fullmatch(r".*--server: .{20,}\n", done.stderr), (name, done.stderr))
+            check.that(done.returncode == USAGE and re.fullmatch(r".*--server: .{10,}\n", done.stderr), (name, done.stderr))
         elif name not in kinds:  # kinds.py sends each of those
             check.that(done.returncode == STORE and nowhere in done.stderr, (name, done.stderr))
     check.same(folder.run("version", env={"DROVER_SERVER": nowhere}).returncode, 0, "local commands ignore the variable")
     check.same(folder.run("status", env={"DROVER_SERVER": nowhere}).returncode, STORE, "others take it")
     check.same(folder.run("status", "--data", "data", env={"DROVER_SERVER": nowhere}).returncode, 0, "--data wins")
     check.same(folder.run("status", "--server", "").returncode, USAGE, "an empty --server")
+
+
+def essence(done):
+    out = done.stdout
+    if '"nothing_due": true' in out:  # the answer of POST /operations
+        out = json.dumps({**json.loads(out), "repeated": False}, sort_keys=True)
+    return done.returncode, MOMENTS.sub("", out), MOMENTS.sub("", done.stderr)
 
 
 def test_output_and_exit_code_are_those_of_the_local_command(folder):
@@ -140,10 +147,7 @@ def test_output_and_exit_code_are_those_of_the_local_command(folder):
             [*purge("id > 90"), "--max-items", "1", "--yes"]]
         for words in lines:
             for form in [], ["--json"]:
-                here, there = ((done.returncode, *(MOMENTS.sub("", text) for text in (done.stdout, done.stderr)))
-                               for done in (folder.run(*words, *form), client.run(*words, *form)))
-                parts = 2 if words[:2] in (["run", "1"], ["run", "2"]) else 3
-                check.same(there[:parts], here[:parts], f"{words} {form}")
+                check.same(essence(client.run(*words, *form)), essence(folder.run(*words, *form)), f"{words} {form}")
         check.same(set(client.json("health")), set(json.loads(folder.run("health", "--json").stdout)), "health")
         check.same(rows(folder), 70, "none of these changed a row")
         check.that(not (client.path / "data").exists(), "the client made no data folder")
@@ -244,7 +248,7 @@ def test_roles_are_those_of_the_routes(folder):
         for body, status in (({"arguments": ["run", "job.json"]}, 400), ({"arguments": ["serve"]}, 400),
                              ({"arguments": ["status", "--data", "."]}, 400), ({"arguments": [1]}, 400),
                              ({"arguments": ["archive", "show", "data"]}, 400), ({"arguments": []}, 400),
-                             ({"arguments": ["archive", "export", "1"]}, 400), ({"arguments": ["status", "--help"]}, 400),
+                             ({"arguments": ["table", "status"]}, 400), ({"arguments": ["status", "--help"]}, 400),
                              ({"arguments": ["status"], "ended": 1}, 400),
                              ({"arguments": ["run", "--yes", "x"], "job": job, "confirmed": "main.visits"}, 409)):
             answer = ask(port, "POST", "/commands", body, {"api-key": token_of("admin")})

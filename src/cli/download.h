@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fetches one file of an export from a daemon. Main thread. */
+#ifndef DR_CLI_DOWNLOAD_H
+#define DR_CLI_DOWNLOAD_H
+
+#include "archive/export.h"
+#include "cli/look_cmd.h"
+
+struct dr_download {
+    const struct dr_look *look;
+    const struct dr_export_options *options;
+    enum dr_code (*write)(void *arg, const char *data, size_t bytes, struct dr_err *err);
+    void *arg;
+};
+
+/* Exports from the operation that the command names. *summary_out has "rows", "warnings", "gaps"
+ * and "missing_key"; it is NULL unless the whole file has come. */
+DR_MUST enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *download,
+                                     json_t **summary_out, struct dr_err *err);
+
+#endif
