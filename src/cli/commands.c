@@ -22,7 +22,7 @@ static const struct dr_option global_options[] = {
      .type = DR_OPT_TEXT},
     {"key-file", "FILE", "secret keys of encrypted archives, or none (default $DROVER_KEY_FILE)",
      .type = DR_OPT_TEXT},
-    {"archive", "URL", "archive in s3://BUCKET/PREFIX (default $DROVER_ARCHIVE or the data folder)",
+    {"archive", "URL", "s3://BUCKET/PREFIX (default $DROVER_ARCHIVE or the data folder)",
      .type = DR_OPT_TEXT},
     {"state", "URL", "shared state: postgres://HOST/DATABASE (default $DROVER_STATE or none)",
      .type = DR_OPT_TEXT},
