@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "cli/cli_private.h"
 #include "cli/key_cmd.h"
+#include "tables/map.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };
 
@@ -148,6 +149,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     note_who(c);
+    dr_table_map_use_folder(c->data_dir);
     if (c->data_dir[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--data needs the path of a folder");
     }
@@ -177,6 +179,7 @@ void dr_cli_fini(struct dr_cli *c)
     dr_config_fini(&c->config);
     dr_text_wipe(c->state_url);
     c->state_url = NULL;
+    dr_table_map_use_folder(NULL);
     dr_free(c->state_dir);
     c->state_dir = NULL;
 }

@@ -14,6 +14,7 @@
 #include "store/mongodb/mongodb_store.h"
 #include "store/qdrant/qdrant_store.h"
 #include "store/redis/redis_store.h"
+#include "store/sharded.h"
 #include "store/sql/sql_store.h"
 #include "store/sqlite/sqlite_store.h"
 #include "store/store_private.h"
@@ -94,7 +95,7 @@ static const struct dr_store_ops *find_ops(const char *scheme)
             return registered[i];
         }
     }
-    return NULL;
+    return strcmp(scheme, DR_SHARDED_SCHEME) == 0 ? dr_store_sharded_ops() : NULL;
 }
 
 static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_err *err)

@@ -123,6 +123,7 @@ struct dr_sql_trigger {
     bool is_firm;    /* it cannot or must not be kept from firing during a restore */
     bool is_rule;
     bool is_replacing; /* a rule with DO INSTEAD */
+    bool is_ours;      /* drover logs or fences a move with it, so it must fire */
 };
 
 /* A partition (a leaf, on any level), or a table that inherits. */
@@ -185,6 +186,8 @@ struct dr_sql_table {
     struct dr_sql_relatives heirs; /* all that inherit from it, on any level */
     int64_t rows_estimate;         /* -1: not known */
     uint64_t bytes;
+    const char *shard_of; /* the sharded table of which this is a piece, or NULL */
+    bool is_only_copy;    /* of that piece, as far as the catalog here knows */
     bool has_foreign_partition;
     bool has_unreadable_column;
     bool has_hidden_cascade;      /* with DR_SQL_CHILDREN: one of the missed keys changes rows */
@@ -217,6 +220,7 @@ void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
 /* Whether an enabled trigger or rule runs for one of the events. */
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
+bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 
 struct dr_table_size; /* store/store.h */

@@ -145,6 +145,9 @@ struct dr_range {
     /* Optional. An SQL store then erases the whole batch in one quick transaction, which it commits
      * if this returns true. Otherwise, or if it has no such way, all items count as changed. */
     bool (*may_commit)(void *arg);
+    /* Optional. An SQL store's erase calls it before each commit, with has_stayed false for what is
+     * gone then. After a failure it rolls back. */
+    enum dr_code (*before_commit)(void *arg, struct dr_err *err);
     void *arg;
     const struct dr_parts *parts;     /* store/parts.h; NULL: values must fit into a batch */
     const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */

@@ -305,7 +305,7 @@ CASES = ((up_and_down_with_kills, KINDS), (a_rollback_keeps_new_rows, KINDS),
          (under_pgbench, ("postgres",) if IS_LONG else ()))
 
 
-def run_cases(kind, counts):
+def run_cases(cases, kind, counts):
     with contextlib.ExitStack() as stack:
         top = stack.enter_context(tempfile.TemporaryDirectory(prefix="drover-reshard."))
         os.chmod(top, 0o755)
@@ -321,18 +321,18 @@ def run_cases(kind, counts):
                 ask(gateway, "f1", "DROP TABLE IF EXISTS users")
             what(case)
 
-        for what, kinds in CASES:
+        for what, kinds in cases:
             if kind in kinds and any(word in what.__name__ for word in CHOSEN[1:] or [""]):
                 one_case(BUILD, nodes, top, what.__name__, run, counts)
 
 
-def main():
+def main(cases):
     counts = collections.Counter()
     for kind in CHOSEN[:1] or KINDS:
-        run_cases(kind, counts)
+        run_cases(cases, kind, counts)
     print(f"{counts['passed']} passed, {counts['failed']} failed")
     return 1 if counts["failed"] or not counts["passed"] else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(CASES))

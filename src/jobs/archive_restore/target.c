@@ -9,6 +9,7 @@
 #include "base/url.h"
 #include "engine/queue/archives.h"
 #include "engine/undo/address.h"
+#include "store/sharded.h"
 #include "store/sql_create.h"
 
 static bool is_engine(const char *url, const char *name)
@@ -73,7 +74,8 @@ static enum dr_code check_engines(const struct dr_request *r, const struct resto
     if (has_same_engine(own, r->store_url) || !job->has_url) {
         return DR_OK;
     }
-    if (!is_sql(own) || !is_sql(r->store_url) || job->is_same_database) {
+    const bool has_rows = is_sql(own) || strcmp(own, DR_SHARDED_URL) == 0;
+    if (!has_rows || !is_sql(r->store_url) || job->is_same_database) {
         return dr_fail(err, DR_INPUT,
                        "job.store: must be the same kind of database as that of operation %" PRId64,
                        s->source.id);

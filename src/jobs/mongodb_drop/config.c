@@ -306,9 +306,16 @@ static enum dr_code add_write_concern(const struct dr_mongodb_order *o, const ch
     return rc;
 }
 
+/* A name cannot take options or stand in one. Its record can, and gets the real address later. */
+#define RECORD_START "mongodb://name/?" DR_URL_STORE_OPTION
+
 static void add_own_options(const struct dr_mongodb_order *o, struct dr_str *out)
 {
-    if (o->config_uri != NULL) {
+    char record[sizeof RECORD_START + DR_NAMED_NAME_BYTES];
+    if (dr_named_is_name(o->config_uri)) {
+        (void)snprintf(record, sizeof record, RECORD_START "%s", o->config_uri);
+        add_option(out, "drover.configUri", record);
+    } else if (o->config_uri != NULL) {
         add_option(out, "drover.configUri", o->config_uri);
     }
     if (o->config_db != NULL) {
@@ -345,9 +352,7 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     if (rc != DR_OK) {
         return rc;
     }
-    /* A name cannot take options. Parsing the job puts the store's address into this record. */
-    dr_str_addf(&url, "%s%s",
-                dr_named_is_name(o->uri) ? "mongodb://name/?" DR_URL_STORE_OPTION : "", o->uri);
+    dr_str_addf(&url, "%s%s", dr_named_is_name(o->uri) ? RECORD_START : "", o->uri);
     rc = add_write_concern(o, name, &url, err);
     if (rc == DR_OK) {
         add_own_options(o, &url);

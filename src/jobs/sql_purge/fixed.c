@@ -72,6 +72,11 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
     return spec;
 }
 
+static bool is_file(const char *url)
+{
+    return strncmp(url, "sqlite:", strlen("sqlite:")) == 0;
+}
+
 static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_collection *c,
                                 struct dr_err *err)
 {
@@ -245,6 +250,29 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     return rc == DR_OK && s->extra == NULL ? dr_fail_nomem(err) : rc;
 }
 
+/* The keys of one shard cannot stand for the table, so an expression that needs them is refused. */
+static enum dr_code examine_on_shard(const struct dr_request *r, const json_t *model,
+                                     json_t *moment, struct dr_err *err)
+{
+    struct dr_request shard = *r;
+    struct dr_sql_purge details = *dr_sql_purge_of(r);
+    struct dr_sql_selection selection = {0};
+    struct dr_collection unused = {.name = r->target};
+    shard.store_url = text_of(model, "url");
+    shard.database = text_of(model, "schema");
+    shard.details = &details;
+    details.table = text_of(model, "table");
+    enum dr_code rc = dr_sql_purge_fix(&shard, &selection, moment, &unused, err);
+    if (details.fixed.why != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: each shard would judge the expression alone, and %s; list the keys "
+                       "with IN (...) instead",
+                       r->target, details.fixed.why);
+    }
+    ((struct dr_sql_purge *)r->details)->fixed.warning = details.fixed.warning;
+    return rc;
+}
+
 enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_store *store,
                                        struct dr_survey **survey, struct dr_err *err)
 {
@@ -252,12 +280,14 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     const char *history = p->move.dest.table;
     const char *dot = history == NULL || !p->move.may_split ? NULL : strrchr(history, '.');
     struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
-    bool names_key = strcmp(dr_url_engine(r->store_url), "sqlite") == 0;
+    bool names_key = is_file(r->store_url);
     json_t *extra = NULL;
     enum dr_code rc =
         dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err);
     json_t *moment = json_object_get(extra, "moment");
-    if (rc == DR_OK && json_is_object(moment)) {
+    if (rc == DR_OK && json_is_object(moment) && dr_sql_purge_is_sharded(r)) {
+        rc = examine_on_shard(r, json_object_get(extra, "model"), moment, err);
+    } else if (rc == DR_OK && json_is_object(moment)) {
         rc = dr_sql_purge_fix(r, &selection, moment, (*survey)->collection, err);
     }
     if (rc == DR_OK && dr_spool_count(r->slices) > 0) {
@@ -311,9 +341,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, struct dr_err *err
 
 void dr_sql_purge_tell_selection(struct dr_plan *plan)
 {
-    const char *owner = strcmp(dr_url_engine(plan->request->store_url), "sqlite") == 0
-                            ? "this machine's"
-                            : "the server's";
+    const char *owner = is_file(plan->request->store_url) ? "this machine's" : "the server's";
     const struct dr_sql_purge *p = plan->request->details;
     const struct dr_sql_fixed *f = &p->fixed;
     const json_t *moment = json_object_get(plan->request->json, "moment");

@@ -76,4 +76,10 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w);
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
 
+/* sharded.c */
+bool dr_sql_purge_is_sharded(const struct dr_request *r); /* and has no front */
+/* For a table of the catalog: takes the URL of its front, or refuses what needs one. */
+DR_MUST enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request *r,
+                                               struct dr_err *err);
+
 #endif

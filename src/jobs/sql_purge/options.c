@@ -7,10 +7,11 @@
 #include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "jobs/sql_family/kind.h"
+#include "store/sharded.h"
 
 static const struct dr_option options[] = {
     {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
-     .key = "store", .is_required = true, .is_url = true},
+     .key = "store", .is_url = true},
     {"database", "NAME", "the database (PostgreSQL: the schema; default: the URL's, or public)",
      DR_OPT_TEXT, .key = "database"},
     {"table", "NAME", "the table to purge, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
@@ -112,6 +113,10 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
         return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
     }
+    if (json_object_get(d->job, "store") == NULL &&
+        json_object_set_new(d->job, "store", json_string(DR_SHARDED_URL)) != 0) {
+        return dr_fail_nomem(err);
+    }
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
     enum dr_code rc = dr_sql_family_adopt(d, "with-children", err);
@@ -134,7 +139,8 @@ const struct dr_form dr_sql_purge_form = {
     .summary = "delete rows of an SQL table by an expression (short form of run)",
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
-        "SQLite. Needs --url, --table, and --where or --keys-from. Rows are deleted in batches "
+        "SQLite. Needs --table, --where or --keys-from, and --url unless drover has sharded the "
+        "table. Rows are deleted in batches "
         "along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "
         "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/url.h"
 #include "store/command.h"
+#include "store/sharded.h"
 #include "store/sqldb_url.h"
 #include "store/sqltext.h"
 
@@ -79,6 +80,14 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
                                     : has_engine(r->store_url, "mysql")  ? DR_SQL_MARIADB
                                                                          : DR_SQL_SQLITE;
     enum dr_code rc = dr_sql_translate_somehow(dialect, where, text, r->arena, &p->where, err);
+    if (rc == DR_INPUT && dr_sql_purge_is_sharded(r) && /* its nodes check it again */
+        (dr_sql_translate_somehow(DR_SQL_POSTGRES, where, text, r->arena, &p->where, NULL) ==
+             DR_OK ||
+         dr_sql_translate_somehow(DR_SQL_MARIADB, where, text, r->arena, &p->where, NULL) ==
+             DR_OK)) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
     p->where = rc == DR_OK ? dr_arena_strdup(r->arena, text) : NULL;
     return rc == DR_OK && p->where == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -262,6 +271,10 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     if (r->json == NULL) {
         return dr_fail_nomem(err);
     }
+    if (strcmp(json_string_value(json_object_get(r->json, "store")), DR_SHARDED_URL) == 0 &&
+        json_object_set_new(r->json, "store", json_string(r->store_url)) != 0) { /* its front */
+        return dr_fail_nomem(err);
+    }
     /* Without a database the adapter would read "a.b" as table b of schema a. */
     if (strchr(dr_sql_purge_of(r)->table, '.') != NULL &&
         json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
@@ -288,7 +301,11 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
-    if (jr->rc == DR_OK && !is_server(r->store_url) && !has_engine(r->store_url, "sqlite")) {
+    if (jr->rc == DR_OK) {
+        jr->rc = dr_sql_purge_read_sharded(jr, r, err);
+    }
+    if (jr->rc == DR_OK && !is_server(r->store_url) && !has_engine(r->store_url, "sqlite") &&
+        !dr_sql_purge_is_sharded(r)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
                        "URL",

@@ -59,7 +59,7 @@ enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store
                                      struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    const char *dot = find_dot(r);
+    const char *dot = dr_sql_purge_is_sharded(r) ? NULL : find_dot(r);
     bool is_literal = true;
     bool is_qualified = false;
     enum dr_code rc = dot == NULL ? DR_OK : has_table(r, store, r->target, &is_literal, err);

@@ -309,12 +309,17 @@ static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr
     return rc;
 }
 
+static void mark_stayers(const struct sa_change *c)
+{
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
+    }
+}
+
 static void tell_stayers(const struct sa_change *c)
 {
     if (c->range->before_partial_commit != NULL) {
-        for (uint64_t i = 0; i < c->batch->count; i++) {
-            c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
-        }
+        mark_stayers(c);
         c->range->before_partial_commit(c->range->arg);
     }
 }
@@ -342,6 +347,10 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
         if (rc == DR_OK) {
             tell_stayers(c);
         }
+    }
+    if (rc == DR_OK && c->range->before_commit != NULL) {
+        mark_stayers(c);
+        rc = c->range->before_commit(c->range->arg, err);
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.erase.deleted", err);
@@ -398,8 +407,9 @@ static enum dr_code erase_locked(struct sa_change *c, uint64_t *pick, struct dr_
             struct dr_err other = {0};
             enum dr_code rc =
                 try_erase(c, pick + from, count - from < each ? count - from : each, false, &other);
-            if (rc != DR_OK) {
-                return rc == DR_UNKNOWN ? dr_fail(err, rc, "%s", other.msg) : DR_OK;
+            if (rc != DR_OK) { /* before_commit may have changed something elsewhere */
+                const bool is_unknown = rc == DR_UNKNOWN || c->range->before_commit != NULL;
+                return is_unknown ? dr_fail(err, DR_UNKNOWN, "%s", other.msg) : DR_OK;
             }
             has_yielded = has_yielded || c->has_yielded;
         }

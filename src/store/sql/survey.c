@@ -73,7 +73,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     out->epoch = t->epoch;
     out->is_view = t->is_view;
     out->is_system = t->is_system;
-    out->has_triggers = dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+    out->has_triggers = dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE);
     for (uint32_t i = 0; i < t->child_count; i++) {
         out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
     }

@@ -65,6 +65,14 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
             add_reason(l, reasons[i].kind, reasons[i].text);
         }
     }
+    if (t->shard_of != NULL && !t->is_only_copy) {
+        add_reason(l, DR_OBSTACLE_SHARD,
+                   dr_arena_printf(l->arena,
+                                   "it is one copy of a shard of %s, and the others would keep the "
+                                   "rows; in the data folder that has the table, run drover sql "
+                                   "purge --table %s without --url",
+                                   t->shard_of, t->shard_of));
+    }
     if (t->publication != NULL) {
         add_reason(l, DR_OBSTACLE_DELETE,
                    dr_arena_printf(l->arena,
@@ -86,7 +94,7 @@ static void list_triggers(struct listing *l, const struct dr_sql_table *t)
                                        "rule %s runs instead of DELETE, so the rows would stay; "
                                        "purge the table that the rule writes to, if there is one",
                                        g->name));
-        } else if (g->is_enabled) {
+        } else if (g->is_enabled && !g->is_ours) {
             add(l, (struct dr_sql_obstacle){
                        .kind = DR_OBSTACLE_TRIGGER, .text = g->name, .events = g->events});
         }
@@ -163,6 +171,8 @@ static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_i
     switch (o->kind) {
     case DR_OBSTACLE_UNFIT:
         return true;
+    case DR_OBSTACLE_SHARD:
+        return !intent->allows_shard;
     case DR_OBSTACLE_DELETE:
         return deletes;
     case DR_OBSTACLE_ARCHIVE:
@@ -256,6 +266,7 @@ enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_trigg
                                                                    : DR_CHILDREN_IGNORED,
                                          .allows_triggers = allows_triggers,
                                          .allows_row_security = true,
+                                         .allows_shard = true,
                                          .covers = covers_all};
     struct dr_sql_obstacle *list = NULL;
     struct dr_arena *a = dr_arena_create(1024);

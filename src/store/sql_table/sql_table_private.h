@@ -22,7 +22,7 @@ struct sql_reading {
     enum dr_code rc;
     struct dr_err *err;
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
-    bool has_publications;
+    bool has_publications, has_shard_ledger;
     int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 
@@ -57,6 +57,7 @@ const char *sql_table_find_keyword(const char *statement, const char *words);
 void sql_table_read_parents(struct sql_reading *r);
 void sql_table_read_children(struct sql_reading *r);
 void sql_table_read_storage(struct sql_reading *r);
+void sql_table_read_shard(struct sql_reading *r); /* shard.c */
 void sql_table_read_privileges(struct sql_reading *r);
 
 #endif

@@ -33,6 +33,7 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {0, sql_table_read_triggers},
                  {DR_SQL_CHILDREN, sql_table_read_children},
                  {DR_SQL_STORAGE, sql_table_read_storage},
+                 {DR_SQL_STORAGE, sql_table_read_shard},
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);

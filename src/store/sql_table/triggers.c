@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the triggers and rules of a table. */
 #include <ctype.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -61,10 +62,25 @@ static void add_name(struct sql_reading *r, const char **list, const char *name)
     *list = sql_table_keep(r, &text);
 }
 
+static bool is_ours(const char *name)
+{
+    static const char *const patterns[] = {"drover_capture*",    "drover_fence*",
+                                           "drover_log_?_*",     "drover_mirror*",
+                                           "drover_[cf][iud]_*", "drover_key"};
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
+        if (fnmatch(patterns[i], name, 0) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void take_trigger(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
-    const struct dr_sql_trigger g = {.name = sql_table_text(r, &v[0]),
+    const char *name = sql_table_text(r, &v[0]);
+    const struct dr_sql_trigger g = {.name = name,
+                                     .is_ours = is_ours(name),
                                      .events = read_events(r, &v[1]),
                                      .is_enabled = sql_table_is_true(&v[2]),
                                      .is_firm = sql_table_is_true(&v[3]),
@@ -73,10 +89,10 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
     if (sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->trigger, t->trigger_count, r->room))) {
         t->trigger[t->trigger_count++] = g;
     }
-    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_enabled) {
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_enabled && !g.is_ours) {
         add_name(r, &t->triggers, g.name);
     }
-    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_firm) {
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_firm && !g.is_ours) {
         add_name(r, &t->firm_triggers, g.name);
     }
 }
@@ -90,6 +106,17 @@ bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)
 {
     for (uint32_t i = 0; i < t->trigger_count; i++) {
         if (t->trigger[i].is_enabled && (t->trigger[i].events & events) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        const struct dr_sql_trigger *g = &t->trigger[i];
+        if (g->is_enabled && !g->is_ours && (g->events & events) != 0) {
             return true;
         }
     }

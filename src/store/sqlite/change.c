@@ -441,6 +441,9 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
     if (rc == DR_OK && c->range->before_partial_commit != NULL) {
         c->range->before_partial_commit(c->range->arg);
     }
+    if (rc == DR_OK && c->range->before_commit != NULL) {
+        rc = c->range->before_commit(c->range->arg, err);
+    }
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sqlite.erase.deleted", err);
     }

@@ -359,7 +359,8 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
     uint64_t sum = 0;
     bool is_known = false;
     const char *missing = missing_field(t, v->filter);
-    v->at->has_triggers = v->at->has_triggers || dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+    v->at->has_triggers =
+        v->at->has_triggers || dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE);
     if (t->is_view || t->is_virtual) {
         return DR_OK;
     }

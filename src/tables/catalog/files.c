@@ -331,3 +331,23 @@ enum dr_code dr_port_read_files_with_secrets(const char *data_dir, json_t **out,
 {
     return read_files(data_dir, true, out, err);
 }
+
+enum dr_code dr_port_read_file_with_secrets(const char *data_dir, const char *table, json_t **out,
+                                            struct dr_err *err)
+{
+    char *folder = dr_asprintf("%s/cluster/tables", data_dir);
+    char *file = dr_asprintf("%s" SUFFIX, table);
+    json_t *list = json_array();
+    enum dr_code rc = folder == NULL || file == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK && dr_table_name_check(table, NULL) == DR_OK) {
+        rc = add_record(list, folder, file, true, err);
+    }
+    *out = json_incref(json_array_get(list, 0));
+    if (rc == DR_OK && *out == NULL) {
+        rc = dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%.64s\"", table);
+    }
+    json_decref(list);
+    dr_free(file);
+    dr_free(folder);
+    return rc;
+}

@@ -112,6 +112,9 @@ DR_MUST enum dr_code dr_port_read_files(const char *data_dir, json_t **out, stru
 /* The same with the nodes' full URLs, for connecting to them. */
 DR_MUST enum dr_code dr_port_read_files_with_secrets(const char *data_dir, json_t **out,
                                                      struct dr_err *err);
+/* One record in the same way, or DR_NOT_FOUND. */
+DR_MUST enum dr_code dr_port_read_file_with_secrets(const char *data_dir, const char *table,
+                                                    json_t **out, struct dr_err *err);
 /* The shard of a row: CRC-32 (zlib's) of the id's text, jump consistent hash over the shards (the
  * rule of Manticore's sharded tables, so that all engines agree; ids that are numbers in decimal).
  * Golden: 3 shards, ids 1..9: shard 0 gets 6 and 9, 1 gets 5 and 8, 2 the rest. */

@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: Apache-2.0
 WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid)
 SELECT x.relname::text, (SELECT amname::text FROM pg_am WHERE oid = x.relam), pg_get_expr(indpred, indrelid),
-       indisunique, indisprimary, NOT indimmediate, indisvalid, false, false, attname::text, 0,
+       indisunique, indisprimary, NOT indimmediate,
+       indisvalid OR x.relkind = 'I' AND starts_with(x.relname, 'drover_key_'), -- of a front; its shards enforce it
+       false, false, attname::text, 0,
        (SELECT collname::text FROM pg_collation WHERE oid = indcollation[k] AND oid <> attcollation),
        indoption[k] & 1 = 1, indoption[k] IN (1, 2) OR NOT (SELECT opcdefault FROM pg_opclass WHERE oid = indclass[k])
 FROM pg_index JOIN pg_class x ON x.oid = indexrelid CROSS JOIN generate_series(0, indnkeyatts - 1) k

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sharded tables without a front, as a store whose collections are "main.TABLE". The catalog lies
+ * on a higher floor, so the program lends it to this folder. */
+#ifndef DR_STORE_SHARDED_H
+#define DR_STORE_SHARDED_H
+
+#include "base/json.h"
+#include "store/store.h"
+
+#define DR_SHARDED_SCHEME "catalog"
+#define DR_SHARDED_URL DR_SHARDED_SCHEME ":tables"
+
+struct dr_sharded_catalog {
+    /* As dr_sharded_map. Any thread. */
+    enum dr_code (*read)(const char *table, json_t **out, struct dr_err *err);
+    uint32_t (*route)(uint32_t shard_count, const char *key, size_t key_bytes);
+};
+/* Keeps `catalog`. Call it before any thread starts. */
+void dr_sharded_use(const struct dr_sharded_catalog *catalog);
+
+/* Where a table is now; DR_NOT_FOUND if the catalog has none of that name.
+ *   {"version", "is_changing", "front": URL or null, "shards": [{"table", "urls": [URL]}]}
+ * The first of a shard's URLs is that of its first holder. */
+DR_MUST enum dr_code dr_sharded_map(const char *table, json_t **out, struct dr_err *err);
+/* Whether the catalog has a table of this name with one copy of each shard. */
+bool dr_sharded_has_single_copies(const char *table);
+
+const struct dr_store_ops *dr_store_sharded_ops(void);
+
+#endif

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out whether a table is a shard that drover made. */
+#include <ctype.h>
+#include <string.h>
+
+#include "store/shard.h"
+#include "store/sharded.h"
+#include "store/sql_table/sql_table_private.h"
+
+/* The length of `name` without a final _, `letter` and digits; else `bytes`. */
+static size_t cut_suffix(const char *name, size_t bytes, char letter)
+{
+    size_t at = bytes;
+    while (at > 0 && isdigit((unsigned char)name[at - 1])) {
+        at--;
+    }
+    return at < bytes && at > 2 && name[at - 1] == letter && name[at - 2] == '_' ? at - 2 : bytes;
+}
+
+static void take_mark(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    const char *mark = sql_table_text(r, v);
+    if (mark == NULL || strstr(mark, DR_SHARD_STAMP) == NULL) {
+        return;
+    }
+    const size_t bytes = cut_suffix(t->name, strlen(t->name), 's');
+    const int whole = (int)cut_suffix(t->name, bytes, 'g');
+    t->shard_of = dr_arena_printf(t->arena, "%.*s", whole, t->name);
+    if (sql_table_have(r, t->shard_of != NULL)) {
+        t->is_only_copy = dr_sharded_has_single_copies(t->shard_of);
+    }
+}
+
+static void take_ledger(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
+{
+    r->has_shard_ledger = true;
+}
+
+void sql_table_read_shard(struct sql_reading *r)
+{
+    static const char *const marks[] = {
+        [DR_SQL_MARIADB] = "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA "
+                           "= ? AND TABLE_NAME = ?",
+        [DR_SQL_POSTGRES] =
+            "SELECT obj_description(to_regclass(format('%I.%I', ?::text, ?::text)), "
+            "'pg_class')",
+        [DR_SQL_SQLITE] = "SELECT '" DR_SHARD_STAMP "' FROM drover_shards WHERE ?1 IS NOT NULL AND "
+                          "name = ?2 AND role = 'shard'"};
+    const struct dr_sql_table *t = r->table;
+    if (cut_suffix(t->name, strlen(t->name), 's') == strlen(t->name)) {
+        return;
+    }
+    if (t->dialect == DR_SQL_SQLITE) {
+        sql_table_ask_about(r,
+                            "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'role'",
+                            NULL, NULL, take_ledger);
+    }
+    if (t->dialect != DR_SQL_SQLITE || r->has_shard_ledger) {
+        sql_table_ask(r, marks[t->dialect], take_mark);
+    }
+}
