@@ -140,14 +140,15 @@ static enum dr_code take_line(const char *path, size_t number, const char *line,
 enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err *err)
 {
     char *text = NULL;
+    struct dr_err why = {0};
     out->public.count = 0;
-    enum dr_code rc = dr_text_load(path, FILE_BYTES_MAX, &text, err);
+    enum dr_code rc = dr_text_load(path, FILE_BYTES_MAX, &text, &why);
     const size_t bytes = text == NULL ? 0 : strlen(text);
     char *rest = text;
     for (size_t number = 1; rc == DR_OK && rest != NULL; number++) {
         const char *line = strsep(&rest, "\n");
         line += strspn(line, " \t");
-        rc = line[0] == '\0' || line[0] == '#' ? DR_OK : take_line(path, number, line, out, err);
+        rc = line[0] == '\0' || line[0] == '#' ? DR_OK : take_line(path, number, line, out, &why);
     }
     if (text != NULL) {
         sodium_memzero(text, bytes);
@@ -162,11 +163,10 @@ enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err
     if (rc == DR_OK && out->public.count == 0) {
         return dr_fail(err, DR_REFUSED, "the key file %s holds no key", path);
     }
-    if (rc == DR_OK || rc == DR_NOMEM) {
-        return rc;
+    if (rc == DR_NOMEM) {
+        return dr_fail_nomem(err);
     }
-    const struct dr_err why = *err;
-    return dr_fail(err, DR_REFUSED, "key file: %s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail(err, DR_REFUSED, "key file: %s", why.msg);
 }
 
 /* ---- writing ---- */
