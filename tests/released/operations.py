@@ -5,6 +5,7 @@ import json
 import re
 import signal
 
+import shared
 import snapshot
 from lost_folder import lose
 from program import same, same_or_more, wait_for
@@ -141,7 +142,7 @@ def restore(drover, store, case, expected):
 
 
 def check(new_drover, store, name, case):
-    more = ("run import rollback",) * (name in IMPORTED) + ("restore rollback",) * (name in RESTORED)
+    more = ("run import rollback",) * (name in IMPORTED and not shared.env) + ("restore rollback",) * (name in RESTORED)
     for future in case.futures + more:
         drover = new_drover()
         unpack(drover, store, name)
@@ -151,6 +152,10 @@ def check(new_drover, store, name, case):
         drover.json("steps", op)
         check_selection(drover, case, op)
         same_or_more("answer", answers(drover, case), expected.get("answers", {}))
+        if shared.env:
+            before = progress(drover, op)
+            shared.migrate(drover, store)
+            same("migrated", progress(drover, op) | {"status": ""}, before | {"status": ""})  # "pausing" is over
         if "wait" in future:
             run_into_hold(drover, op)
         if "run" in future:
@@ -165,7 +170,7 @@ def check(new_drover, store, name, case):
         if "restore" in future:
             restore(drover, store, case, expected)
         if "rollback" in future:
-            if (drover.folder / "drover-data/archive").exists():
+            if any((drover.folder / name).exists() for name in ("drover-data/archive", "archive.moved")):
                 drover.run("archive", "verify", op)
             drover.run("rollback", op, "--yes")
             same("data after the rollback", look(drover, store, case), expected["before"])

@@ -3,6 +3,7 @@
 """Checks that a build keeps what was released, or records that with the released program.
 
     released.py check PROGRAM [PREFIX...]
+    released.py migrate PROGRAM [PREFIX...]     as check, but operations go on in shared state
     released.py record PROGRAM RELEASE/[PREFIX]...
 
 A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/table-move-held".
@@ -23,6 +24,7 @@ import cases  # noqa: E402
 import catalog  # noqa: E402
 import fronts  # noqa: E402
 import operations  # noqa: E402
+import shared  # noqa: E402
 import snapshot  # noqa: E402
 import stores  # noqa: E402
 import surface  # noqa: E402
@@ -72,17 +74,18 @@ def run_group(program, top, chosen, group):
 
 
 def main():
-    if len(sys.argv) < 3 or sys.argv[1] not in ("check", "record"):
+    if len(sys.argv) < 3 or sys.argv[1] not in ("check", "migrate", "record"):
         sys.exit(__doc__)
     mode, program, prefixes = sys.argv[1], os.path.abspath(sys.argv[2]), tuple(sys.argv[3:]) or ""
-    chosen = {name: function for name, function in all_cases(mode).items()
+    chosen = {name: function for name, function in all_cases("record" if mode == "record" else "check").items()
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
     with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
         os.chmod(top, 0o755)  # SQL servers may run as another user.
         if mode == "record":
             version = Drover(program, top).json("version")["version"]
             same("the releases to record", {name.split("/")[0] for name in chosen}, {version})
-        results = sum(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS), [])
+        with shared.servers(pathlib.Path(top)) if mode == "migrate" else contextlib.nullcontext():
+            results = sum(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS), [])
     same("cases that ran", len(results), len(chosen))
     print(", ".join(f"{results.count(result)} {result}" for result in ("passed", "failed", "skipped")))
     return 0 if results and "failed" not in results else 1

@@ -67,7 +67,7 @@ static DR_UNUSED void remove_folder(const char *dir)
 }
 
 /* With $DROVER_TEST_STATE the queues are in that PostgreSQL database, each in a schema named after
- * its folder. tests/e2e/test_queue_postgres.sh sets it. */
+ * its folder. tests/e2e/shared_state.py sets it. */
 static DR_UNUSED bool is_on_postgres(void)
 {
     return getenv("DROVER_TEST_STATE") != NULL;
@@ -94,8 +94,10 @@ static enum dr_code run_lose_leases(struct dr_queue *q, DR_UNUSED struct queue_j
                                     struct dr_err *err)
 {
     static const char sql[] = "SELECT min(op_id) FROM steps WHERE status={leased}";
+    static const char forget[] =
+        "UPDATE operations SET waiting='', waiting_cause=''; UPDATE heartbeats SET is_ended=1";
     int64_t op_id = 0;
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = dr_q_script(&q->w, forget, err);
     while (rc == DR_OK && (rc = dr_q_int(&q->w, &op_id, 0, err, sql, "")) == DR_OK && op_id != 0) {
         rc = dr_q_lose_leases(q, op_id, err);
     }

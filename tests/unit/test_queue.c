@@ -205,9 +205,10 @@ static void a_hundred_thousand_steps_are_put_in_flat_memory(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    (void)put_long(r, 20000); /* fills caches */
+    const int64_t steps = is_on_postgres() ? 5000 : 100000; /* each is a statement */
+    (void)put_long(r, steps / 5);                           /* fills caches */
     long before = peak_kb();
-    int64_t id = put_long(r, 100000);
+    int64_t id = put_long(r, steps);
     long grown = peak_kb() - before;
 #if !defined(IS_SANITIZED) /* sanitizers keep what was freed */
     if (grown > 8 * 1024) {
@@ -218,8 +219,8 @@ static void a_hundred_thousand_steps_are_put_in_flat_memory(void **state)
     (void)grown;
 #endif
     struct dr_op op = op_of(r, id);
-    assert_int_equal(op.steps, 100000);
-    assert_int_equal(op.items_estimated, 100000);
+    assert_int_equal(op.steps, steps);
+    assert_int_equal(op.items_estimated, steps);
     struct dr_lease l;
     assert_true(lease(r, &l));
     finish(r, &l, DR_OUT_DONE);
@@ -239,7 +240,7 @@ static void the_view_of_steps_has_the_required_columns(void **state)
     run_step(r, id, 1, DR_OUT_DONE);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM (SELECT id, node, query, rollback_query,"
                                 " wait_for_id, rollback_wait_for_id, operation_group, tries,"
-                                " status, created_at, updated_at, duration FROM steps_view)"),
+                                " status, created_at, updated_at, duration FROM steps_view) v"),
                      2);
     assert_int_equal(
         raw_int(r, "SELECT count(*) FROM steps_view a JOIN steps_view b ON b.wait_for_id=a.id AND"

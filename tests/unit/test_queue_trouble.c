@@ -614,23 +614,49 @@ static void handles_put_side_by_side_without_mixing_steps(void **state)
     }
 }
 
+static void any_bytes_come_back_as_they_were(void **state)
+{
+    (void)state;
+    /* Quotes, placeholders, a cut character, a surrogate, and the code points that escape them. */
+    static const char text[] =
+        "'; ?1 $1 {leased} \\ \xc3\xa4 \xff \xed\xa0\x80 \xf4\x8f\xbf\xbf \xf4\x8f\xbc\x81 \xc3";
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    r->put.idempotency_key = text;
+    add(r, text, 1)->query = text;
+    const int64_t op = put(r);
+    int64_t found = 0;
+    OK(r, dr_queue_find_key(r->q, text, &found, &r->err));
+    assert_int_equal(found, op);
+    lease_step(r, op, 1, &l);
+    assert_string_equal(l.node, text);
+    assert_string_equal(l.query, text);
+    finish(r, &l, DR_OUT_DONE);
+    free_rig(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(there_is_one_owner_and_its_death_frees_the_folder),
         cmocka_unit_test(a_newer_queue_is_refused_and_left_alone),
         cmocka_unit_test(an_older_queue_is_brought_up_and_its_work_goes_on),
-        cmocka_unit_test(a_lease_has_the_whole_url_of_its_store),
         cmocka_unit_test(a_foreign_database_is_refused_and_left_alone),
         cmocka_unit_test(a_file_of_garbage_is_refused_and_left_alone),
         cmocka_unit_test(a_missing_folder_is_made_only_when_it_may_be_missing),
+        cmocka_unit_test(every_allocation_may_fail_and_the_queue_stays_whole),
+        cmocka_unit_test(every_commit_may_fail_and_the_queue_stays_whole),
+    };
+    const struct CMUnitTest any_dialect[] = {
+        cmocka_unit_test(a_lease_has_the_whole_url_of_its_store),
         cmocka_unit_test(a_posted_failure_shows_at_the_next_call),
         cmocka_unit_test(closing_writes_what_was_posted),
         cmocka_unit_test(one_that_fails_takes_nobody_of_its_group_along),
-        cmocka_unit_test(every_allocation_may_fail_and_the_queue_stays_whole),
-        cmocka_unit_test(every_commit_may_fail_and_the_queue_stays_whole),
         cmocka_unit_test(eight_threads_do_every_step_exactly_once),
         cmocka_unit_test(handles_put_side_by_side_without_mixing_steps),
+        cmocka_unit_test(any_bytes_come_back_as_they_were),
     };
-    return cmocka_run_group_tests_name("queue_trouble", tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests_name("queue_trouble", any_dialect, NULL, NULL);
+    return is_on_postgres() ? failed
+                            : failed + cmocka_run_group_tests_name("queue_file", tests, NULL, NULL);
 }

@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The queue in PostgreSQL: its unit tests, lost commits, standbys, refusals, and `drover state migrate`.
+
+shared_state.py BUILD [--long] [NAME...]. The kinds name the state's server. daemons.py tests who does the work."""
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import urllib.parse
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(TESTS / "support"))
+from daemons_site import Machine, Site, url_at, why_no_bucket  # noqa: E402
+from sql_cases import IS_LONG, case, run_cases  # noqa: E402
+from tcp_proxy import Rule  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+POOL = "pgbouncer-transaction"
+USAGE, REFUSED, INPUT, UNREACHABLE, DAMAGED, NOT_FOUND, KILLED = 2, 3, 4, 5, 7, 11, -9
+LOCAL = ("--state", "", "--archive", "")
+PLAIN = "sslmode=disable"  # so that a gate sees the statements
+
+
+def open_site(kind, folder):
+    folder = pathlib.Path(folder, kind)
+    folder.mkdir(0o755)
+    return Site(str(BUILD / "drover"), folder, kind)
+
+
+def run(machine, *args, code=0, **env):
+    """Returns all that it has printed, which never has a password."""
+    done = subprocess.run([machine.site.program, *map(str, args)], env=machine.env | env, capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL, timeout=300, check=False)
+    said = done.stdout + done.stderr
+    assert done.returncode == code, f"{args}: exit {done.returncode}\n{said}"
+    assert machine.site.state.password not in said and machine.site.state.password_url not in said, said
+    return said
+
+
+def make_table(site, name):
+    site.shop.sql(f"DROP TABLE IF EXISTS {name}; CREATE TABLE {name} (id int PRIMARY KEY, v text);"
+                  f"INSERT INTO {name} SELECT seq, md5(seq::text) FROM {site.shop.series(200)};")
+    return rows(site, name)
+
+
+def rows(site, name):
+    return site.shop.sql(f"SELECT * FROM {name} ORDER BY id;").splitlines()
+
+
+def purge(table, url="shop"):
+    return "sql", "purge", "--url", url, "--table", table, "--where", "id > 100", "--batch-max", "20", "--yes"
+
+
+def submit(machine, table, *options, **expected):
+    job = machine.folder / "job.json"
+    job.write_text(json.dumps({"kind": "sql.purge", "store": "shop", "table": table, "where": "id > 100"}))
+    return run(machine, "submit", job, "--yes", *options, **expected)
+
+
+@case("postgres", long=(POOL,))
+def the_unit_tests_of_the_queue_pass(site):
+    names = "_rounds _trouble _sim".split() + ["", "_keep", "_rollback", "_undo"] * IS_LONG
+    for name in names:
+        done = subprocess.run([BUILD / f"test_queue{name}"], capture_output=True, text=True, check=False,
+                              env=dict(os.environ, DROVER_TEST_STATE=site.state.url,
+                                       **({} if IS_LONG else {"DROVER_TEST_SEED": "1"})))
+        assert done.returncode == 0, done.stdout + done.stderr
+    assert site.number("SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'drover-queue-%'") > len(names)
+
+
+@case("postgres", long=(POOL,))
+def a_lost_commit_is_stored_once(site):
+    machine = Machine(site, has_key=False)
+    machine.env["DROVER_STATE"] += f"?{PLAIN}"
+    make_table(site, "t")
+    submit(machine, "t")
+    for what, stored, code in ("cut_after", 2, 0), ("late", 3, 0), ("cut_before", 3, UNREACHABLE):
+        rule = Rule(what, rb"INSERT INTO \S+\.audit.*COMMIT", seconds=0.3)
+        machine.gates[0].set(rule)
+        submit(machine, "t", code=code)
+        assert (rule.done, site.number("SELECT count(*) FROM operations")) == (1, stored), what
+
+    # Any other write is repeated. Here every third commit loses its answer, or never arrives.
+    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT", nth=n) for n, what in enumerate(["cut_after", "cut_before"] * 2, 2)]
+    machine.gates[0].set(*rules)
+    assert machine.drover("run", 1, "--yes")["items"]["done"] == 100
+    assert sum(rule.done for rule in rules) >= 2 and site.number("SELECT max(deaths + tries) FROM steps") == 0
+
+
+@case("postgres", long=(POOL,))
+def a_client_that_freezes_with_the_lock_is_ended(site):
+    frozen, other = Machine(site, has_key=False), Machine(site, has_key=False)
+    frozen.env["DROVER_STATE"] += f"?{PLAIN}"
+    make_table(site, "t")
+    submit(other, "t")
+    has_lock, may_go_on = threading.Event(), threading.Event()
+
+    def hold_commit(data):
+        if b"COMMIT" in data and b".audit" in data and not has_lock.is_set():
+            has_lock.set()
+            may_go_on.wait(120)
+    frozen.gates[0].watch = hold_commit
+    with subprocess.Popen([site.program, "tune", "1", "--priority", "7"], env=frozen.env, stdout=subprocess.DEVNULL) as process:
+        assert has_lock.wait(120)
+        process.send_signal(signal.SIGSTOP)
+        try:
+            other.drover("pause", 1)
+        finally:
+            may_go_on.set()
+            process.send_signal(signal.SIGCONT)
+    assert (process.returncode, site.column(1, "priority"), site.column(1, "tuning_version")) == (0, 7, 2)
+
+
+@case("postgres")
+def what_cannot_work_is_refused(site):
+    machine = Machine(site, has_key=False)
+    whole, url = make_table(site, "t"), machine.env["DROVER_STATE"]
+    run(machine, "status", code=NOT_FOUND)
+    run(machine, *purge("t"), "--dry-run")
+    assert site.number("SELECT count(to_regnamespace('drover_state'))") == 0, "neither has created anything"
+    for command in purge("t"), (*purge("t"), "--dry-run"), ("serve", "--listen", "127.0.0.1:0"):
+        assert "--archive" in run(machine, *command, code=REFUSED, DROVER_ARCHIVE="")
+    for bad in "mysql://u:p@127.0.0.1/db", "/some/folder", "nowhere", url + "?schema=" + "x" * 64:
+        run(machine, "--state", bad, "status", code=INPUT)
+    site.state.sql("CREATE TABLE IF NOT EXISTS public.operations (id int);")
+    run(machine, "--state", url + "?schema=public", *purge("t"), code=INPUT)
+    assert rows(site, "t") == whole
+
+    # The three spellings, an odd schema, a password from the environment, and cleanup's own --state.
+    odd = url_at(site.state, machine.gates[0].port, has_password=False) + "?schema=" + urllib.parse.quote("a \"b'; ?1")
+    submit(machine, "t", DROVER_STATE=odd, PGPASSWORD=site.state.password)
+    run(machine, "--state", odd, "status", 1, PGPASSWORD=site.state.password)
+    named = Machine(site, has_key=False, config={"state": "ours", "stores": {"ours": {"url": odd, "password_env": "P"}}})
+    run(named, "status", 1, DROVER_STATE="", P=site.state.password)
+    submit(machine, "t")
+    for words, parts in ((("--state",), ["state"]), (("--state", "--state", url), ["state"]), (("--queue", f"--state={url}"), ["queue"])):
+        assert [action["what"] for action in machine.drover("cleanup", "--dry-run", *words)["actions_taken"]] == parts
+
+    own = f"{site.state.url}?schema=drover_state"
+    run(machine, *LOCAL, "sql", "purge", "--url", own, "--table", "audit", "--where", "id > 0", "--yes", code=REFUSED)
+    run(machine, "purge", "--url", site.state.url, "--collection", "drover_state.audit", "--all", "--yes", code=REFUSED)
+    site.ask("UPDATE shared_state SET schema_version = 99")
+    assert "99" in run(machine, "status", code=DAMAGED)
+    machine.gates[0].close()
+    assert str(machine.gates[0].port) in run(machine, "status", code=UNREACHABLE)
+
+
+@case(long=("postgres",))
+def a_failover_gives_out_nothing_twice(site):
+    machine = Machine(site, has_key=False)
+    make_table(site, "t")
+    submit(machine, "t")
+    site.control_state("crash")
+    site.control_state("again")
+    site.copy_state()
+    submit(machine, "t")
+    machine.drover("run", 1, "--yes")
+    given = [site.number(f"SELECT max({column}) FROM steps") for column in ("op_id", "id", "lease_token")]
+    assert given[0] == 2, "a restart skips no numbers"
+    site.fail_over()
+    closed = Machine(site).gates[0]
+    closed.close()
+    machine.env["DROVER_STATE"] = site.state.url.replace("@", f"@127.0.0.1:{closed.port},")
+    make_table(site, "t")
+    op = machine.drover(*purge("t"))["id"]
+    first = [site.number(f"SELECT min({column}) FROM steps WHERE op_id = {op}") for column in ("op_id", "id", "lease_token")]
+    assert all(new > old for new, old in zip(first, given)), (first, given)
+    site.administer("ALTER DATABASE drover SET default_transaction_read_only = on;")
+    try:
+        run(machine, "pause", 1, code=UNREACHABLE)
+    finally:
+        site.administer("SET default_transaction_read_only = off; ALTER DATABASE drover RESET ALL;")
+
+
+def history(machine, op, *where):
+    report = machine.drover(*where, "report", op)
+    return report["certificate"] | {"operation": 0}, machine.drover(*where, "status", op)["items"]
+
+
+@case("postgres", long=(POOL,))
+def a_migration_is_killed_and_repeated(site):
+    old, new = Machine(site), Machine(site)
+    whole = {name: make_table(site, name) for name in ("done", "half")}
+    run(old, *LOCAL, *purge("done", site.shop.url.replace(f":{site.shop.port}", f":{site.shop_gate.port}")), "--with-children",
+        "--idempotency-key", "night", "--reason", "ticket 7")
+    run(old, *LOCAL, *purge("half"), code=KILLED, DROVER_FAULT="queue.save.saved=kill")
+    before = history(old, 1, *LOCAL)
+    copy = Machine(site)
+    shutil.copytree(old.folder, copy.folder, dirs_exist_ok=True)
+    run(old, "state", "migrate", code=REFUSED)  # without --yes
+    assert old.drover("state", "migrate", "--dry-run")["unfinished"] == 1
+    for point in "uploaded", "closed", "copying", "copied":
+        run(old, "state", "migrate", "--yes", code=KILLED, DROVER_FAULT=f"migrate.{point}=kill")
+        run(old, *LOCAL, "status", code=0 if point == "uploaded" else REFUSED)
+    result = old.drover("state", "migrate", "--yes")
+    assert [result[key] for key in ("operations", "archives", "number_shift", "needs_login")] == [2, 2, 0, []], result
+    assert old.drover("state", "migrate")["was_complete"]
+    run(old, *LOCAL, "run", 2, "--yes", code=REFUSED)
+    run(old, "state", "migrate", "--state", old.env["DROVER_STATE"] + "?schema=other", code=REFUSED)
+    run(copy, "state", "migrate", "--yes", code=REFUSED)
+    old.destroy()
+
+    dump = subprocess.check_output(["pg_dump", "-h127.0.0.1", f"-p{site.state.port}", "-Udrover", "-ndrover_state", "drover"],
+                                   env=site.state.env, text=True)
+    assert "ticket 7" in dump and site.shop.password_url not in dump
+    assert history(new, 1) == before
+    assert new.drover("run", 2, "--yes")["items"]["done"] == 100
+    for op, name in (1, "done"), (2, "half"):
+        assert rows(site, name) == whole[name][:100]
+        new.drover("archive", "verify", op)
+        new.drover("rollback", op, "--yes")
+        assert rows(site, name) == whole[name]
+    assert new.drover(*purge("done"))["id"] == 3
+
+
+@case("postgres")
+def a_second_folder_gets_new_numbers(site):
+    old, new = Machine(site), Machine(site)
+    whole = {name: make_table(site, name) for name in ("first", "second")}
+    new.drover(*purge("first"), "--idempotency-key", "night")
+    old.drover(*LOCAL, *purge("second"), "--with-children", "--idempotency-key", "night")
+    before = history(old, 1, *LOCAL)
+    submit(old, "second", *LOCAL)
+    run(old, "state", "migrate", "--yes", code=REFUSED)
+    old.drover(*LOCAL, "stop", 2, "--yes")
+    assert old.drover("state", "migrate", "--yes")["number_shift"] == 1
+    old.destroy()
+    assert history(new, 2) == before
+    for op, name in (2, "second"), (1, "first"):
+        new.drover("rollback", op, "--yes")
+        assert rows(site, name) == whole[name]
+
+
+@case("postgres")
+def folders_of_both_releases_go_on(site):
+    names = ("sqlite", "sharded", "postgres", "mariadb", "redis", "table") if IS_LONG else (
+        "0.1.0/sqlite-purge-killed", "0.2.0/sqlite-family-certified")
+    subprocess.run([sys.executable, "-B", TESTS / "released/released.py", "migrate", site.program, *names], check=True)
+
+
+if __name__ == "__main__":
+    if reason := why_no_bucket():
+        print(f"SKIP shared state: {reason}\n0 passed, 0 failed, 1 skipped")
+        sys.exit(0)
+    sys.exit(run_cases(open_site))
