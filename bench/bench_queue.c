@@ -3,7 +3,7 @@
  * size against one transaction per completion (what a script with a progress table does), the cost
  * of recording rollback commands, and memory at 1,000 and 1,000,000 steps.
  *
- *   bench_queue DIR [STEPS] [ROUNDS]
+ *   bench_queue DIR [STEPS] [ROUNDS] [POSTGRES-URL]
  *
  * Every measurement runs in a child process with a fresh data folder; contestants take turns inside
  * a round; medians over the rounds are printed. */
@@ -18,11 +18,13 @@
 
 #include "base/clock.h"
 #include "base/sql.h"
-#include "engine/queue/queue.h"
+#include "engine/queue/db/queue_private.h"
+#include "engine/queue/shared.h"
 
 enum { ROUNDS_MAX = 31, LEASE_MAX = 1024, THREADS_MAX = 8, MEMORY_STEPS = 1000000 };
 
 static struct dr_err err;
+static const char *state_url; /* NULL: a data folder */
 
 static void must(enum dr_code rc)
 {
@@ -131,7 +133,14 @@ static struct result measure(const struct task *t)
     struct result r = {0};
     struct dr_queue *q = NULL;
     struct rusage usage;
-    must(dr_queue_open(t->dir, false, &q, &err));
+    if (state_url == NULL) {
+        must(dr_queue_open(t->dir, false, &q, &err));
+    } else {
+        char url[DR_URL_BYTES];
+        (void)snprintf(url, sizeof url, "%s?schema=bench_%ld", state_url, (long)getpid());
+        must(dr_queue_open_shared(url, t->dir, false, &q, &err));
+        q->owner = 0; /* every operation is this process's */
+    }
     must(dr_queue_own(q, &err));
     int64_t begin = dr_mono_us();
     put(q, t->steps, t->with_rollback);
@@ -312,7 +321,7 @@ static void memory(const char *dir)
 int main(int argc, char **argv)
 {
     if (argc < 2) {
-        fprintf(stderr, "usage: bench_queue DIR [STEPS] [ROUNDS]\n");
+        fprintf(stderr, "usage: bench_queue DIR [STEPS] [ROUNDS] [POSTGRES-URL]\n");
         return 2;
     }
     char dir[4096];
@@ -324,8 +333,11 @@ int main(int argc, char **argv)
     }
     (void)snprintf(dir, sizeof dir, "%s/data", argv[1]);
     setvbuf(stdout, NULL, _IOLBF, 0);
+    state_url = argc > 4 ? argv[4] : NULL;
     contest(dir, steps, rounds);
-    cost_of_rollback(dir, steps, rounds);
-    memory(dir);
+    if (state_url == NULL) {
+        cost_of_rollback(dir, steps, rounds);
+        memory(dir);
+    }
     return 0;
 }

@@ -14,6 +14,11 @@ trap 'rm -rf "$dir"' EXIT
 echo "== the queue"
 mkdir "$dir/queue"
 build/bench/bench_queue "$dir/queue"
+echo "== the queue in PostgreSQL, which does not sync"
+server=$(mktemp -u)
+state=$(tests/support/sql_server.sh start postgres "$server" --owner $$ | sed -n 's/^URL=//p')
+build/bench/bench_queue "$dir/queue" "${BENCH_STATE_STEPS:-10000}" 3 "$state"
+tests/support/sql_server.sh stop "$server"
 echo "== key sequences"
 build/bench/bench_keyseq
 echo "== the catalog"

@@ -214,7 +214,9 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         rc = run_command(&c, &exit_code, &err);
     }
     if (rc != DR_OK) {
-        exit_code = (int)dr_exit_of(rc, c.place);
+        /* Shared state is a server, not a folder that cannot be written. */
+        const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);
+        exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.place);
         print_error(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
                     is_json_asked(argc, argv));
     }

@@ -142,7 +142,8 @@ def what_cannot_work_is_refused(site):
 
     own = f"{site.state.url}?schema=drover_state"
     run(machine, *LOCAL, "sql", "purge", "--url", own, "--table", "audit", "--where", "id > 0", "--yes", code=REFUSED)
-    run(machine, "purge", "--url", site.state.url, "--collection", "drover_state.audit", "--all", "--yes", code=REFUSED)
+    run(machine, "purge", "--url", site.state.url, "--database", "drover_state", "--collection", "audit",
+        "--filter", '{"id": {"gt": 0}}', "--yes", code=REFUSED)
     site.ask("UPDATE shared_state SET schema_version = 99")
     assert "99" in run(machine, "status", code=DAMAGED)
     machine.gates[0].close()
@@ -186,7 +187,7 @@ def a_migration_is_killed_and_repeated(site):
     old, new = Machine(site), Machine(site)
     whole = {name: make_table(site, name) for name in ("done", "half")}
     run(old, *LOCAL, *purge("done", site.shop.url.replace(f":{site.shop.port}", f":{site.shop_gate.port}")), "--with-children",
-        "--idempotency-key", "night", "--reason", "ticket 7")
+        "--idempotency-key", "night", "--note", "ticket 7")
     run(old, *LOCAL, *purge("half"), code=KILLED, DROVER_FAULT="queue.save.saved=kill")
     before = history(old, 1, *LOCAL)
     copy = Machine(site)
@@ -224,7 +225,8 @@ def a_second_folder_gets_new_numbers(site):
     new.drover(*purge("first"), "--idempotency-key", "night")
     old.drover(*LOCAL, *purge("second"), "--with-children", "--idempotency-key", "night")
     before = history(old, 1, *LOCAL)
-    submit(old, "second", *LOCAL)
+    make_table(site, "third")
+    submit(old, "third", *LOCAL)
     run(old, "state", "migrate", "--yes", code=REFUSED)
     old.drover(*LOCAL, "stop", 2, "--yes")
     assert old.drover("state", "migrate", "--yes")["number_shift"] == 1

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A rollback that runs again: on request, after a failover, and with new options or a new URL. */
+#include "base/url.h"
 #include "engine/undo/address.h"
 #include "unit/queue_help.h"
 

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A purge and its rollback through shared state, and the migration of a data folder."""
+import os
+
+import samples
+from host import same
+from servers import SUPPORT, postgres
+
+
+def prepare(host):
+    samples.app_db(host)
+    if reason := host.run(f"{SUPPORT}/s3_server.sh available || true").strip():
+        host.missing["drover"] = reason
+
+
+def servers(host):
+    postgres(host, "ops")
+    settings = host.run(f"setsid --wait {SUPPORT}/s3_server.sh start {host.top}/s3 my-bucket")
+    os.environ.update(line.split("=", 1) for line in settings.split())
+
+
+def old_folder(host):
+    host.run("drover --data old --state '' --archive '' sql purge --url sqlite:app.db --table sessions --where 'id < 9' --yes")
+
+
+def check(host):
+    same(sorted(host.statuses()), ["done", "rolled back"])
