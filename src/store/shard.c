@@ -156,7 +156,7 @@ enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id
 {
     enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK || s->ops->shard->arm_fence == NULL) {
-        return rc;
+        return rc == DR_OK ? dr_shard_fence(s, id, false, DR_SHARD_FENCE_WAIT_MS, err) : rc;
     }
     return wrap_shard(s, id, "prepare the fence of", s->ops->shard->arm_fence(s->impl, id, err),
                       err);

@@ -143,7 +143,8 @@ struct dr_shard_ops {
      * (NULL: it has no rows). NULL values are left out. "BEGIN", "COMMIT" and "ROLLBACK" work
      * everywhere. */
     enum dr_code (*sql)(void *impl, const char *statement, json_t *texts, struct dr_err *err);
-    /* Optional. Does the slow part of setting a fence beforehand, and lets writers through. */
+    /* Lets writers through, but keeps or makes the part of a fence that is slow to change. NULL: no
+     * part is. */
     enum dr_code (*arm_fence)(void *impl, const struct dr_shard_id *s, struct dr_err *err);
     const struct dr_shard_layout_ops *layout; /* store/shard_layout.h */
 };

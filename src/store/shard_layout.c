@@ -17,7 +17,9 @@ static enum dr_code check_layout(const struct dr_shard_layout *layout, const str
     enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < layout->shard_count; s++) {
         for (uint32_t i = 0; rc == DR_OK && i < layout->shard[s].count; i++) {
-            const struct dr_shard_place *p = &layout->shard[s].place[i];
+            struct dr_shard_place *p = &layout->shard[s].place[i];
+            p->impl = p->store->impl;
+            p->shown_url = p->store->shown_url;
             rc = dr_shard_check_id(p->store, &p->id, err);
             if (rc == DR_OK && p->store->ops->shard != model->ops->shard) {
                 rc = dr_fail(err, DR_INPUT, "%s and %s are not of one kind", model->shown_url,

@@ -13,6 +13,8 @@
 struct dr_shard_place {
     struct dr_store *store; /* several places, also of both layouts, may share one handle */
     struct dr_shard_id id;
+    void *impl; /* the calls below set these two for the adapter */
+    const char *shown_url;
 };
 
 struct dr_shard_copies {

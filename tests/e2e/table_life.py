@@ -24,7 +24,7 @@ from table_live import live_with_fronts, live_with_the_client
 from table_moves import holds, must
 from table_standby import postgres_program
 from table_steps import ADD_AGE, IS_LONG, YES, dead, fails, kill_at, leave_held
-from shard_nodes import KINDS, Nodes
+from shard_nodes import COLUMNS, KINDS, Nodes
 from tcp_proxy import Rule
 
 BUILD, *CHOSEN = (word for word in sys.argv[1:] if word != "--long")
@@ -46,6 +46,8 @@ def another_folder_cleans_nothing(case):
     case.nodes.all[0].ask("DROP TABLE drover_held_users_s0")
     case.drover.must("rollback", op, *YES, wanted=BLOCKED)
     must(case.drover.has_step_error(op, "CONFLICT", "users_s0*backup"), "the lost table is not named")
+    case.nodes.all[0].ask(f"CREATE TABLE drover_held_users_s0 ({COLUMNS[case.kind]})")
+    must(case.settle(op) == "rolled back", "an empty table does not release it")
 
 
 def a_copy_needs_to_adopt(case):

@@ -5,6 +5,7 @@
 --long kills drover at every fault point on every engine, and adds a run under pgbench."""
 import collections
 import contextlib
+import json
 import os
 import random
 import subprocess
@@ -12,10 +13,11 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.request
 
-from table import one_case
-from table_apps import admin_url, start_gateway
-from table_lib import REFUSED, ROLLED_BACK
+from table import Daemon, one_case
+from table_apps import admin_url, client, put, start_gateway
+from table_lib import BLOCKED, REFUSED, ROLLED_BACK
 from table_live import ask
 from table_moves import must
 from table_standby import postgres_program
@@ -100,6 +102,40 @@ def a_dropped_old_copy_is_rebuilt(case):
     case.check_all()
 
 
+def a_truncate_in_the_hold_stops_the_rollback(case):
+    node = case.nodes.all[0]
+    case.create(1, 1, (1,)).fill(50)
+    op = leave_held(case, *reshard("--shards", 2, hold="1h"))
+    case.base = node.rows("users_g1_s1")
+    node.ask("TRUNCATE users_g1_s0")
+    case.drover.must("rollback", op, *YES, wanted=BLOCKED)
+    must(len(node.rows("users_s0")) == 50, "the old shard has lost rows")
+    node.ask("DROP TABLE users_s0")
+    must(case.settle(op) == "rolled back", "it was not rolled back")
+    case.check_all()
+
+
+def a_daemon_pauses_and_resumes(case):
+    case.create(2, 1).fill(200)
+    daemon = Daemon(case)
+    try:
+        job = {"kind": "table.reshard", "table": "users", "shards": 3, "hold_s": 0, "tuning": {"rate": 5}}
+        with urllib.request.urlopen(urllib.request.Request(f"{daemon.url}/operations", json.dumps(job).encode(),
+                                                           {"Content-Type": "application/json"})):
+            op = case.drover.last_op()
+        case.until(lambda: case.drover.json("status", op)["items_done"] > 0, 120, pause=0.1)
+        case.drover.must("pause", op)
+        case.until(lambda: case.drover.status(op) == "paused", 120, pause=0.1)
+        must_have(case, 2)
+        case.drover.must("tune", op, "--rate", 0)
+        case.drover.must("resume", op)
+        case.until(lambda: case.drover.status(op) == "done", 120, pause=0.1)
+    finally:
+        daemon.stop()
+    must_have(case, 3)
+    case.check_all()
+
+
 def lax_values_move(case):
     def rows():
         shards = case.drover.table("users")["shards"]
@@ -110,7 +146,8 @@ def lax_values_move(case):
                "x BLOB, n INT, g TINYINT AS (n * 100) STORED")
     case.drover.must("table", "create", "users", "--columns", columns, "--shards", 1, "--rf", 1, "--node",
                      case.nodes.all[0].option, *YES)
-    case.nodes.all[0].ask("SET sql_mode = ALLOW_INVALID_DATES", "INSERT INTO users_s0 (id, e, d, t, b, f, u, x, n) VALUES "
+    case.nodes.all[0].ask("SET sql_mode = ALLOW_INVALID_DATES",
+                          "INSERT INTO users_s0 (id, e, d, t, b, f, u, x, n) VALUES "
                           "(1, 'z', '2020-02-31', 0, 300, 1.2345678, UUID(), x'00095C0A4EFF', 9), "
                           "(2, 'b', 0, NULL, 0, NULL, NULL, '', 1)")
     before, server = rows(), case.nodes.all[0].server
@@ -133,7 +170,11 @@ def the_table_stays_manageable(case):
     case.drover.must(*reshard("--shards", 2))
     must(must_have(case, 2)["version"] == 3, "a reshard to the same numbers changed the map")
     case.drover.must(*reshard("--rf", 3), wanted=REFUSED, says="--add")
-    case.drover.must(*reshard("--rf", 2))
+    with contextlib.closing(client(case)) as table:  # it keeps the old map
+        put(case, table, 1, "before")
+        case.drover.must(*reshard("--rf", 2))
+        put(case, table, 1, "after")
+        case.base[1] = "after"
     case.drover.must(*case.rebalance_args(add=(3,), remove=(1,)))
     case.drover.must("table", "exec", "users", "--do", index[1], "--undo", index[0], *YES)
     before = must_have(case, 2, 2)
@@ -145,20 +186,21 @@ def the_table_stays_manageable(case):
 
 
 def nothing_is_lost_in_silence(case):
-    def must_roll_back(says):
-        case.drover.must(*reshard("--shards", 1 if "unique" in says else 3), wanted=ROLLED_BACK, says=says)
+    def must_roll_back(shards):
+        case.drover.must(*reshard("--shards", shards), wanted=ROLLED_BACK)
+        must(case.drover.has_step_error(case.drover.last_op(), "CONFLICT", "users_s"), "the shard is not named")
         case.check_nodes()
 
     node = case.nodes.all[0]
     case.create(2, 1, (1,)).fill(50)
     key = min(node.rows("users_s1"))
     node.ask(f"INSERT INTO users_s0 (id, v) VALUES ({key}, 'misplaced')")
-    must_roll_back("belongs to shard 1")
+    must_roll_back(3)
     node.ask(f"DELETE FROM users_s0 WHERE id = {key}")
     for shard in ("users_s0", "users_s1"):
         node.ask(f"CREATE UNIQUE INDEX {shard}_v ON {shard} (v)")
     node.ask(f"UPDATE users_s0 SET v = 'base-{key}' WHERE id = {min(node.rows('users_s0'))}")
-    must_roll_back("unique index")
+    must_roll_back(1)
     node.ask(f"UPDATE users_s1 SET v = 'other' WHERE id = {key}")
     op = kill_at(case, "fleet.switch", *reshard("--shards", 1))
     if case.kind == "mariadb":
@@ -207,8 +249,9 @@ def banking(case):
 
 
 def create_fronted(case, columns, shards):
+    nodes = (word for node in case.nodes.all[:2] for word in ("--node", node.option))
     case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1, "--front",
-                     admin_url(case.gateway, "f1"), *(w for n in case.nodes.all[:2] for w in ("--node", n.option)), *YES)
+                     admin_url(case.gateway, "f1"), *nodes, *YES)
 
 
 def drop_fronted(case):
@@ -258,7 +301,8 @@ def the_front_finds_every_key(case):
         before = collections.Counter(ask(case.gateway, "f1", "SELECT * FROM users"))
         must(case.settle(op) == "done", "it was not done")
         found = (row for k in keys for row in ask(case.gateway, "f1", f"SELECT * FROM users WHERE k = {literal(k)}"))
-        must(collections.Counter(found) == before and len(before) == 2 * len(keys), f"{kind}: rows are not found")
+        must(len(before) == 2 * len(keys), before)
+        must(collections.Counter(found) == before, kind)
         drop_fronted(case)
 
 
@@ -299,8 +343,10 @@ def under_pgbench(case):
 
 CASES = ((up_and_down_with_kills, KINDS), (a_rollback_keeps_new_rows, KINDS),
          (a_killed_run_is_rolled_back, KINDS if IS_LONG else ("sqlite",)),
-         (the_table_stays_manageable, KINDS if IS_LONG else ("sqlite", "postgres")), (nothing_is_lost_in_silence, KINDS),
+         (the_table_stays_manageable, KINDS if IS_LONG else ("sqlite", "postgres")),
+         (nothing_is_lost_in_silence, KINDS), (a_truncate_in_the_hold_stops_the_rollback, SERVERS),
          (a_dropped_old_copy_is_rebuilt, KINDS if IS_LONG else ("sqlite", "mariadb")), (lax_values_move, ("mariadb",)),
+         (a_daemon_pauses_and_resumes, ("sqlite",)),
          (writers_get_no_error, SERVERS), (the_front_finds_every_key, SERVERS), (a_truncate_is_repeated, ("postgres",)),
          (under_pgbench, ("postgres",) if IS_LONG else ()))
 

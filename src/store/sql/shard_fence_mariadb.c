@@ -86,18 +86,20 @@ enum dr_code sh_fence_mariadb(struct sa_store *s, const struct dr_shard_id *id, 
     return is_on ? raise_fence(s, id, wait_ms, err) : lift_fence(s, id, wait_ms, err);
 }
 
-/* Creating triggers is quick on PostgreSQL. Here it takes several writes to disk. */
+/* Changing triggers is quick on PostgreSQL. Here it takes several writes to disk. */
 enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct sa_store *s = impl;
     bool is_all = false;
-    bool is_some = true;
-    enum dr_code rc =
-        s->is_pg ? DR_OK : sh_trigger_look(s, id->name, SH_FENCE, &is_all, &is_some, err);
-    if (rc != DR_OK || is_some) {
-        return rc;
+    bool is_some = false;
+    if (s->is_pg) {
+        return sh_fence(s, id, false, sh_lock_ms(id), err);
     }
-    rc = set_lifted(s, id->name, true, sh_lock_ms(id), err);
-    return rc == DR_OK ? sh_trigger_set(s, id, id->name, SH_FENCE, true, NULL, sh_lock_ms(id), err)
-                       : rc;
+    enum dr_code rc = set_lifted(s, id->name, true, sh_lock_ms(id), err);
+    if (rc == DR_OK) {
+        rc = sh_trigger_look(s, id->name, SH_FENCE, &is_all, &is_some, err);
+    }
+    return rc == DR_OK && !is_some
+               ? sh_trigger_set(s, id, id->name, SH_FENCE, true, NULL, sh_lock_ms(id), err)
+               : rc;
 }

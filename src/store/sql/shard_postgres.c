@@ -54,6 +54,8 @@ static enum dr_code take_unique(void *arg, const struct dr_value *v, uint32_t co
 /* Types whose equal values are equal bytes (not numeric: 1.0 is 1.00; not float: 0 is -0): boolean,
  * bytea, "char", integers, text, oid, varchar, date, time, timestamps, uuid. */
 #define EXACT_TYPES "(16, 17, 18, 20, 21, 23, 25, 26, 1043, 1082, 1083, 1114, 1184, 2950)"
+/* char(n) and numeric(p, s), whose values are padded alike. */
+#define EXACT_WITH_LENGTH "(1042, 1700)"
 
 #define RELATION                                                                                   \
     "(SELECT c.oid FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "          \
@@ -80,8 +82,10 @@ enum dr_code sh_load_postgres(struct sa_store *s, const char *table, struct sh_t
         "WHERE i.indrelid = a.attrelid AND i.indisprimary AND u.n = a.attnum AND u.o <= "
         "i.indnkeyatts), 0), (a.atttypid < " FIRST_OWN_OID ")::int, "
         "pg_catalog.pg_get_serial_sequence(a.attrelid::regclass::text, a.attname), a.attnum, "
-        "(pg_catalog.current_setting('server_version_num')::int >= 140000 AND a.atttypid "
-        "IN " EXACT_TYPES " AND NOT EXISTS (SELECT FROM pg_catalog.pg_collation d WHERE d.oid = "
+        "(pg_catalog.current_setting('server_version_num')::int >= 140000 AND (a.atttypid "
+        "IN " EXACT_TYPES " OR a.atttypid IN " EXACT_WITH_LENGTH
+        " AND a.atttypmod >= 0) AND NOT EXISTS (SELECT FROM pg_catalog.pg_collation d WHERE d.oid "
+        "= "
         "a.attcollation AND NOT d.collisdeterministic))::int FROM "
         "pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = a.atttypid WHERE "
         "a.attrelid = " RELATION " AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",

@@ -9,7 +9,6 @@
 
 #include "store/shard_plain.h"
 #include "store/sql/shard_parcel_private.h"
-#include "store/store_private.h"
 
 /* HASH_PARTITION_SEED and hash_combine64() of PostgreSQL. Partitions on disk depend on both. */
 #define PARTITION_HASH "pg_catalog.hash_record_extended(ROW(%s), 8816678312871386365)"
@@ -101,7 +100,7 @@ static struct sh_move router_place(const struct dr_shard_spread *x, const struct
 {
     struct sh_move place = *m;
     if (dr_plain_is_named(m->id)) {
-        place.source = x->to->shard[0].place->store->impl;
+        place.source = x->to->shard[0].place->impl;
         place.id = &x->to->shard[0].place->id;
     }
     return place;
@@ -266,8 +265,8 @@ enum dr_code shard_parcel_check(const struct dr_shard_spread *x, const struct sh
                                 const struct shard_parcel *p, struct dr_err *err)
 {
     struct dr_str key = {0};
-    const bool is_known =
-        dr_shard_spread_merges(x) && x->to->shard_count > 1 && !needs_router(x, m);
+    const bool is_hashed = m->source->is_pg && x->to->shard_count > 1;
+    const bool is_known = dr_shard_spread_merges(x) && (x->from->route != NULL || is_hashed);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; is_known && rc == DR_OK && i < p->count; i++) {
         uint32_t shard = shard_of(x->from, &p->line[i], &key);

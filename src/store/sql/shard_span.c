@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the tables of a layout range by range, for store/shard_layout.c. */
 #include "store/sql/shard_private.h"
-#include "store/store_private.h"
 
 struct view {
     struct sa_store *s;
@@ -13,7 +12,7 @@ struct view {
 static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_span *span,
                               struct view *v, struct dr_err *err)
 {
-    *v = (struct view){.s = p->store->impl};
+    *v = (struct view){.s = p->impl};
     if (span->shape == NULL) {
         enum dr_code rc = sh_table_load(v->s, p->id.name, span->arena, &v->table, err);
         if (rc != DR_OK) {
@@ -62,7 +61,7 @@ static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *s
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
     struct view v;
-    const char *log = sh_place(p->store->impl, span->arena, SH_LOG, p->id.name);
+    const char *log = sh_place(p->impl, span->arena, SH_LOG, p->id.name);
     enum dr_code rc = log == NULL ? dr_fail_nomem(err) : open_view(p, span, &v, err);
     return rc == DR_OK
                ? shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err)

@@ -8,7 +8,6 @@
 
 #include "base/fault.h"
 #include "store/sql/shard_parcel_private.h"
-#include "store/store_private.h"
 
 enum { ARENA_BYTES = 64 * 1024, BATCH_BYTES_MAX = 16 << 20, ENTRIES_MAX = 20000, LOCK_WAIT_S = 10 };
 
@@ -37,7 +36,7 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
     }
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            struct sa_store *node = to->shard[s].place[i].store->impl;
+            struct sa_store *node = to->shard[s].place[i].impl;
             uint32_t at = 0;
             while (at < b->node_count && b->node[at] != node) {
                 at++;
@@ -178,7 +177,7 @@ static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err
 static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard_place *p,
                                     struct dr_err *err)
 {
-    const struct sa_store *to = p->store->impl;
+    const struct sa_store *to = p->impl;
     const char *filter = shard_route_filter(b->x, &b->m);
     const char *place = sh_place(to, b->m.arena, "", p->id.name);
     if (filter == NULL) {
@@ -193,7 +192,7 @@ static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard
 static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr_shard_place *p,
                                 struct dr_err *err)
 {
-    struct sa_store *to = p->store->impl;
+    struct sa_store *to = p->impl;
     struct sh_move m = b->m;
     const bool is_reached =
         b->x->from->shard_count != b->x->to->shard_count || shard == b->x->shard;
@@ -278,7 +277,7 @@ static enum dr_code run_batch(struct batch *b, uint64_t items, struct dr_err *er
 static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, struct dr_err *err)
 {
     const struct dr_shard_place *source = x->from->shard[x->shard].place;
-    struct sa_store *s = source->store->impl;
+    struct sa_store *s = source->impl;
     *b = (struct batch){
         .x = x, .m = {.source = s, .id = &source->id, .arena = dr_arena_create(ARENA_BYTES)}};
     b->taken.m = &b->m;

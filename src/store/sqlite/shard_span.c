@@ -5,7 +5,6 @@
 #include <xxhash.h>
 
 #include "store/sqlite/shard_private.h"
-#include "store/store_private.h"
 
 enum dr_code sqlite_span_select(struct sq_node *n, const struct sqs_shape *shape,
                                 const struct dr_shard_span *span, const char *fields,
@@ -132,7 +131,7 @@ static enum dr_code read_table(const struct dr_shard_place *p, const struct read
     struct sqs x;
     struct sqs_shape shape;
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqs_begin_read(p->store->impl, &p->id, &x, err);
+    enum dr_code rc = sqs_begin_read(p->impl, &p->id, &x, err);
     if (rc != DR_OK) {
         return rc;
     }

@@ -8,13 +8,12 @@
 
 #include "base/fault.h"
 #include "store/sqlite/shard_private.h"
-#include "store/store_private.h"
 
 /* The application's writers wait for a batch. */
 enum { BATCH_ROWS_MAX = 5000 };
 
 struct file {
-    struct dr_store *store;
+    const struct dr_shard_place *place; /* one of those in it */
     struct sqs x;
     bool is_open;
 };
@@ -37,27 +36,27 @@ struct batch {
 
 /* ---- the files ---- */
 
-static struct file *find_file(const struct batch *b, const struct dr_store *store)
+static struct file *find_file(const struct batch *b, const struct dr_shard_place *place)
 {
     for (uint32_t i = 0; i < b->file_count; i++) {
-        if (b->file[i].store == store) {
+        if (b->file[i].place->impl == place->impl) {
             return &b->file[i];
         }
     }
     return NULL;
 }
 
-static void add_file(struct batch *b, struct dr_store *store)
+static void add_file(struct batch *b, const struct dr_shard_place *place)
 {
-    if (find_file(b, store) == NULL) {
-        b->file[b->file_count++] = (struct file){.store = store};
+    if (find_file(b, place) == NULL) {
+        b->file[b->file_count++] = (struct file){.place = place};
     }
 }
 
 static int compare_files(const void *a, const void *b)
 {
-    return strcmp(((const struct file *)a)->store->shown_url,
-                  ((const struct file *)b)->store->shown_url);
+    return strcmp(((const struct file *)a)->place->shown_url,
+                  ((const struct file *)b)->place->shown_url);
 }
 
 static enum dr_code lock_files(struct batch *b, struct dr_err *err)
@@ -73,17 +72,17 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
     if (b->file == NULL || b->target == NULL) {
         return dr_fail_nomem(err);
     }
-    add_file(b, b->from->store);
+    add_file(b, b->from);
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            add_file(b, to->shard[s].place[i].store);
+            add_file(b, &to->shard[s].place[i]);
         }
     }
     qsort(b->file, b->file_count, sizeof *b->file, compare_files);
-    b->source = &find_file(b, b->from->store)->x;
+    b->source = &find_file(b, b->from)->x;
     enum dr_code rc = DR_OK;
     for (struct file *f = b->file; rc == DR_OK && f < b->file + b->file_count; f++) {
-        rc = sqs_begin_write(f->store->impl, &b->from->id, true, &f->x, err);
+        rc = sqs_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
         f->is_open = rc == DR_OK;
         if (rc == DR_OK) { /* lets this transaction pass fences */
             rc = sqs_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
@@ -110,7 +109,7 @@ static enum dr_code end_batch(struct batch *b, enum dr_code rc, struct dr_err *e
         (void)sqlite3_finalize(b->target[i].drop);
     }
     for (uint32_t i = 0; i < b->file_count; i++) {
-        if (b->file[i].store != b->from->store) {
+        if (b->file[i].place->impl != b->from->impl) {
             rc = close_file(&b->file[i], rc, err);
         }
     }
@@ -224,7 +223,7 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
-        struct sq_node *n = find_file(b, copies->place[i].store)->x.n;
+        struct sq_node *n = find_file(b, &copies->place[i])->x.n;
         rc = t->put == NULL ? prepare_target(b, n, copies->place[i].id.name, t, err) : DR_OK;
         if (rc == DR_OK && (is_delete || !b->may_displace)) {
             rc = run_with(n, t->drop, row, 0, err);
@@ -240,7 +239,7 @@ static enum dr_code check_row(const struct batch *b, sqlite3_stmt *row, bool is_
                               struct dr_err *err)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
-    const bool is_checked = is_copy && dr_shard_spread_merges(b->x) && b->x->to->shard_count > 1;
+    const bool is_checked = is_copy && dr_shard_spread_merges(b->x);
     enum dr_code rc = sqs_read_values(b->source->n, row, 0, b->shape.key_count, key, err);
     if (rc == DR_OK) {
         rc = sqs_check_key(b->source->n, &b->from->id, key, b->shape.key_count, err);

@@ -23,8 +23,9 @@ static enum dr_code check_thing(const struct dr_table_command *c,
         if (!facts->is_held && !(facts->exists && facts->is_owned)) {
             return dr_fail(err, DR_CONFLICT,
                            "node %s: the held table of shard %s is gone, so its rows cannot be put "
-                           "back; restore it from a backup",
-                           node, c->shard.name);
+                           "back; restore drover_held_%s from a backup, or create it empty with "
+                           "the comment '" DR_SHARD_STAMP "%s'",
+                           node, c->shard.name, c->shard.name, c->shard.owner);
         }
         is_there = facts->is_held;
         break;

@@ -115,8 +115,9 @@ enum table_layout_action {
     TABLE_LAYOUT_HOLD,
     TABLE_LAYOUT_UNHOLD,
     TABLE_LAYOUT_ANALYZE,
-    TABLE_LAYOUT_CHECK_LOG, /* DR_CONFLICT unless changes are being logged */
-    TABLE_LAYOUT_ARM,       /* makes a later TABLE_LAYOUT_FENCE quick */
+    TABLE_LAYOUT_CHECK_GONE, /* DR_EXISTS if a table is there, held or not */
+    TABLE_LAYOUT_CHECK_LOG,  /* DR_CONFLICT unless changes are being logged */
+    TABLE_LAYOUT_ARM,        /* lets writers through; see dr_shard_ops.arm_fence */
 };
 /* Leaves out nodes that are down. DR_BUSY at `until`, unless that is 0. TABLE_LAYOUT_UNFENCE goes
  * on after a failure. */

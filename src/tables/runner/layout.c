@@ -318,6 +318,15 @@ static enum dr_code check_log(struct dr_store *s, const struct dr_shard_id *id, 
                                                       id->name);
 }
 
+static enum dr_code check_gone(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+{
+    struct dr_shard_facts facts;
+    enum dr_code rc = dr_shard_facts(s, id, &facts, err);
+    return rc == DR_OK && (facts.exists || facts.is_held)
+               ? dr_fail(err, DR_EXISTS, "%s is there", id->name)
+               : rc;
+}
+
 static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
                         enum table_layout_action action, struct dr_err *err)
 {
@@ -336,6 +345,8 @@ static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
         return dr_shard_arm_fence(s, id, err);
     case TABLE_LAYOUT_CHECK_LOG:
         return check_log(s, id, err);
+    case TABLE_LAYOUT_CHECK_GONE:
+        return check_gone(s, id, err);
     case TABLE_LAYOUT_ANALYZE:
         break;
     }

@@ -12,6 +12,7 @@ struct turn {
     struct fl_fleet *f;
     const struct dr_table_command *c;
     bool is_back;
+    bool is_pointed;   /* this try has pointed the fronts at `to` */
     json_t *from, *to; /* in the direction of this command */
     json_t *record;
 };
@@ -70,15 +71,36 @@ static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
     return rc == DR_OK ? dr_fault_pass(point, err) : rc;
 }
 
+/* When all old tables are rebuilt, nothing that was logged is needed. Dropping them is therefore
+ * the user's way back after a TRUNCATE or a lost log. */
+static enum dr_code restart_logs_if_all_gone(const struct turn *t, struct dr_err *err)
+{
+    enum dr_code rc = each(t, t->to, TABLE_LAYOUT_CHECK_GONE, err);
+    if (rc == DR_EXISTS) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err);
+    }
+    return rc == DR_OK ? each(t, t->from, TABLE_LAYOUT_CAPTURE, err) : rc;
+}
+
 /* Old tables are held without their logs, and stay fenced until the catalog names them. */
 static enum dr_code prepare(const struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err);
+    enum dr_code rc = t->is_back ? restart_logs_if_all_gone(t, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err);
+    }
     if (rc == DR_OK && t->is_back) {
         rc = table_rebuild_missing(t->f, &t->c->shard, t->from, t->to, err);
     }
     if (rc == DR_OK && t->is_back) {
         rc = each(t, t->to, TABLE_LAYOUT_UNHOLD, err);
+    }
+    if (rc == DR_OK && !t->is_back) { /* no map names them; a switch back has left them fenced */
+        rc = each(t, t->to, TABLE_LAYOUT_UNFENCE, err);
     }
     if (rc == DR_OK) {
         rc = each(t, t->to, TABLE_LAYOUT_CAPTURE, err);
@@ -125,9 +147,10 @@ static enum dr_code open_layout(const struct turn *t, const json_t *layout, stru
 {
     enum dr_code rc =
         pass(each(t, layout, TABLE_LAYOUT_UNFENCE, err), "fleet.switch.unfenced", err);
-    if (rc == DR_OK) {
-        rc = pass(fl_fronts_follow(t->f, t->c, err), "fleet.switch.pointed", err);
+    if (rc == DR_OK && !t->is_pointed) {
+        rc = fl_fronts_follow(t->f, t->c, err);
     }
+    rc = pass(rc, "fleet.switch.pointed", err);
     return rc == DR_OK ? publish(t, err) : rc;
 }
 
@@ -172,6 +195,13 @@ static enum dr_code turn_over(struct turn *t, struct dr_err *err)
         let_go(t, err);
     }
     rc = pass(rc, "fleet.switch.switched", err);
+    if (rc == DR_OK && t->is_back) {
+        rc = each(t, t->to, TABLE_LAYOUT_ARM, err);
+    }
+    if (rc == DR_OK) { /* the least that writers need; the rest is done while they work */
+        rc = fl_fronts_follow(t->f, t->c, err);
+        t->is_pointed = rc == DR_OK;
+    }
     return rc == DR_OK ? settle(t, err) : rc;
 }
 
