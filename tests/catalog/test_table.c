@@ -26,6 +26,9 @@
 #define SWITCH(op, shard, from, to)                                                                \
     "{'v':1,'op':'table_switch'," HEAD("t", U1, op) ",'shard':" shard ",'from':" from ",'to':" to  \
                                                     "}"
+#define LAYOUT(from, to, holders)                                                                  \
+    "{'v':1,'op':'table_layout'," HEAD("t", U1, OP2) ",'from':'" from "','to':'" to                \
+                                                     "','rf':1,'holders':" holders "}"
 #define N3 "[{'name':'n3','url':'mysql://u:secret@h3:3306/shop'}]"
 
 static struct world w;
@@ -222,6 +225,24 @@ static void a_drop_can_be_taken_back_until_it_is_done(void **state)
 }
 
 /* --- refusals --- */
+
+static void a_layout_is_replaced_as_a_whole(void **state)
+{
+    (void)state;
+    make_ready();
+    refuses(LAYOUT("t", "t_g1", "[['n2']]"), DR_CONFLICT, "`t`");
+    moves(BEGIN("[]", "[]"));
+    refuses(LAYOUT("t_g2", "t_g3", "[['n2']]"), DR_CONFLICT, "`t`");
+    refuses(LAYOUT("t", "u_g1", "[['n2']]"), DR_INPUT, "entry.to");
+    refuses(LAYOUT("t", "t_g1", "[['n9']]"), DR_INPUT, "n9");
+    refuses(LAYOUT("t", "t_g1", "[]"), DR_INPUT, "`t`");
+    moves(LAYOUT("t", "t_g1", "[['n2']]"));
+    assert_int_equal(table()->shard_count, 1);
+    assert_int_equal(table()->generation, 1);
+    moves(LAYOUT("t_g1", "t", "[['n1'],['n2'],['n1']]"));
+    assert_int_equal(table()->shard_count, 3);
+    assert_int_equal(table()->version, 3);
+}
 
 static void a_switch_is_a_compare_and_set(void **state)
 {
@@ -724,6 +745,7 @@ int main(void)
         T(undoing_what_was_refused_changes_nothing),
         T(a_cancelled_rebalance_leaves_the_table_as_it_was),
         T(a_drop_can_be_taken_back_until_it_is_done),
+        T(a_layout_is_replaced_as_a_whole),
         T(a_switch_is_a_compare_and_set),
         T(one_operation_at_a_time_holds_a_table),
         T(moves_that_the_drawing_has_not_are_refused),

@@ -123,7 +123,7 @@ def a_daemon_pauses_and_resumes(case):
         with urllib.request.urlopen(urllib.request.Request(f"{daemon.url}/operations", json.dumps(job).encode(),
                                                            {"Content-Type": "application/json"})):
             op = case.drover.last_op()
-        case.until(lambda: case.drover.json("status", op)["items_done"] > 0, 120, pause=0.1)
+        case.until(lambda: case.drover.json("status", op)["progress_percentage"] > 0, 120, pause=0.1)
         case.drover.must("pause", op)
         case.until(lambda: case.drover.status(op) == "paused", 120, pause=0.1)
         must_have(case, 2)
@@ -187,8 +187,7 @@ def the_table_stays_manageable(case):
 
 def nothing_is_lost_in_silence(case):
     def must_roll_back(shards):
-        case.drover.must(*reshard("--shards", shards), wanted=ROLLED_BACK)
-        must(case.drover.has_step_error(case.drover.last_op(), "CONFLICT", "users_s"), "the shard is not named")
+        case.drover.must(*reshard("--shards", shards), wanted=ROLLED_BACK, says="users_s*")
         case.check_nodes()
 
     node = case.nodes.all[0]

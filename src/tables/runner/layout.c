@@ -145,19 +145,20 @@ static enum dr_code follow_round(const struct transfer *t, uint64_t entries_max,
     return out->is_blocked && out->applied == 0 ? dr_fail(err, DR_BUSY, "%s", out->why.msg) : DR_OK;
 }
 
-/* Under heavy writes, the logs stay as long as what arrives during one round. */
+/* Goes on while the logs get shorter. Under heavy writes, they stay as long as what arrives during
+ * one round. */
 static enum dr_code catch_up(const struct transfer *t, dr_mono_ms until, bool *is_done_out,
                              struct dr_err *err)
 {
     struct round round = {.left = UINT64_MAX};
+    bool is_shrinking = true;
     enum dr_code rc = DR_OK;
     do {
         const uint64_t left_before = round.left;
         rc = follow_round(t, BATCH_ROWS, &round, err);
-        *is_done_out =
-            rc == DR_OK && !round.is_blocked &&
-            (round.left <= LEFT_ENOUGH || (round.left >= left_before && round.left < BATCH_ROWS));
-    } while (rc == DR_OK && !*is_done_out && dr_mono_now() < until);
+        is_shrinking = round.left > LEFT_ENOUGH && round.left < left_before;
+        *is_done_out = rc == DR_OK && !round.is_blocked && round.left < BATCH_ROWS;
+    } while (rc == DR_OK && (is_shrinking || !*is_done_out) && dr_mono_now() < until);
     return rc;
 }
 
