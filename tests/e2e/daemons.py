@@ -19,7 +19,7 @@ import sql_cases  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 POOL = "pgbouncer-transaction"
-ROWS, HALF = 1200, "id % 2 = 0"
+ROWS, HALF = 800, "id % 2 = 0"
 REFUSED = 3
 
 
@@ -70,12 +70,12 @@ class Purge:
     def job(self, machine, rate=0, **more):
         job = {"kind": "sql.purge-family" if len(self.tables) > 1 else "sql.purge", "store": "shop", "table": self.name,
                "where": HALF, "allow_scan": True,
-               "tuning": {"rate": rate, "batch_items_max": 20, "per_node": 16, **more.pop("tuning", {})}, **more}
+               "tuning": {"rate": rate, "batch_items_max": 50, "per_node": 16, **more.pop("tuning", {})}, **more}
         path = machine.folder / f"{self.name}.json"
         path.write_text(json.dumps(job))
         return path
 
-    def submit(self, machine, *options, rate=4, **more):
+    def submit(self, machine, *options, rate=2, **more):
         """Slowly by default, so that it is still running when the test strikes."""
         self.id = machine.drover("submit", self.job(machine, rate, **more), "--yes", *options)["operation"]
         return self
@@ -220,7 +220,7 @@ def a_daemon_leaves_what_it_cannot_run(site):
 
 @case(long=("postgres",))
 def guards_hold_after_a_takeover(site):
-    daemon, limit = Machine(site).start(), 150
+    daemon, limit = Machine(site).start(), 200
     purge = Purge(site).submit(daemon, rate=10)
     daemon.drover("tune", purge.id, "--max-items", limit)
     purge.wait_for_progress()
@@ -239,7 +239,7 @@ def a_frozen_rollback_is_taken_over(site):
     daemons = [Machine(site).start() for _ in range(2)]
     purge = Purge(site, has_children=True).submit(daemons[0], rate=0)
     site.wait_for_all()
-    asker = Machine(site).start("rollback", str(purge.id), "--yes", "--rate", "60", "--throttled")
+    asker = Machine(site).start("rollback", str(purge.id), "--yes", "--rate", "40", "--throttled")
     until(lambda: site.column(purge.id, "items_undone"))
     frozen = site.owner(purge.id)
     frozen.freeze()
