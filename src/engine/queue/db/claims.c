@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <text/engine/queue/db/sql/daemon_claim.sql.h>
 #include <text/engine/queue/db/sql/daemon_unable.sql.h>
 #include <unistd.h>
 
@@ -61,14 +60,14 @@ struct claim_work {
 
 static enum dr_code run_claim(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
+    static const char offer[] = "SELECT {schema}.find_offer(?, ?)";
     static const char chore[] = "SELECT min(op_id) FROM chores WHERE daemon=?";
     static const char forget[] = "DELETE FROM declines WHERE op_id=? AND daemon=?";
     struct claim_work *w = job->arg;
     const int64_t self = atomic_load(&q->owner);
-    enum dr_code rc =
-        w->what == DR_CLAIM_CHORE
-            ? dr_q_int(&q->w, &w->op_id, 0, err, chore, "i", self)
-            : dr_q_int(&q->w, &w->op_id, 0, err, daemon_claim_sql, "ii", self, (int64_t)w->what);
+    enum dr_code rc = w->what == DR_CLAIM_CHORE
+                          ? dr_q_int(&q->w, &w->op_id, 0, err, chore, "i", self)
+                          : dr_q_int(&q->w, &w->op_id, 0, err, offer, "ii", self, (int64_t)w->what);
     job->is_quiet = w->op_id == 0;
     if (rc != DR_OK || w->op_id == 0) {
         return rc;

@@ -115,3 +115,41 @@ CREATE VIEW chores AS
 SELECT d.id AS daemon, u.op_id FROM claimants d JOIN unfinished_endings u ON u.owner = 0
 WHERE NOT EXISTS(SELECT 1 FROM declines x
                  WHERE x.op_id = u.op_id AND x.daemon = d.id AND x.retry_at > d.now_ms);
+
+CREATE VIEW below_share AS
+SELECT d.id AS daemon FROM daemons d
+WHERE (SELECT count(*) FROM operations WHERE owner = d.id AND owner > 0 AND steps_leased > 0)
+      * (SELECT count(*) FROM live_daemons WHERE only_op = 0)
+      < (SELECT count(*) FROM operations
+         WHERE ended_at = 0 AND wish IN ({wish_run}, {wish_rollback}));
+
+-- Planning these views takes far longer than running them. A function keeps its plan, also behind a
+-- pooler. The settings keep a plan that was made for empty tables good for full ones.
+
+-- `rival`: 2 if an operation is blocked by the daemon, 1 if one is more urgent than its work.
+CREATE FUNCTION find_news(me bigint, OUT has_offer boolean, OUT has_chore boolean, OUT rival int)
+LANGUAGE plpgsql STABLE SET search_path FROM CURRENT SET plan_cache_mode = force_generic_plan
+SET enable_seqscan = off SET jit = off AS '
+BEGIN
+    has_offer := EXISTS(SELECT 1 FROM offers WHERE daemon = me AND has_room);
+    has_chore := EXISTS(SELECT 1 FROM chores WHERE daemon = me);
+    IF EXISTS(SELECT 1 FROM running_steps WHERE owner = me) THEN
+        SELECT max(CASE WHEN has_room THEN is_more_urgent::int ELSE 2 * is_blocked::int END)
+        INTO rival FROM offers WHERE daemon = me;
+    END IF;
+END';
+
+-- The operation that a daemon should claim. `what` is an enum dr_claim: 0 fair, 1 any, 2 urgent.
+CREATE FUNCTION find_offer(me bigint, what bigint) RETURNS bigint
+LANGUAGE plpgsql STABLE SET search_path FROM CURRENT SET plan_cache_mode = force_generic_plan
+SET enable_seqscan = off SET jit = off AS '
+DECLARE
+    may_take boolean := what = 1 OR EXISTS(SELECT 1 FROM below_share WHERE daemon = me);
+BEGIN
+    RETURN (SELECT op_id FROM offers
+            WHERE daemon = me AND CASE
+                WHEN what = 2 THEN CASE WHEN has_room THEN is_more_urgent ELSE is_blocked END
+                WHEN may_take OR only_op <> 0 THEN has_room
+                ELSE false END
+            ORDER BY priority DESC, op_id LIMIT 1);
+END';
