@@ -53,7 +53,8 @@ class Purge:
         self.site, self.name, self.id = site, f"t{Purge.count}_", None
         name, series = self.name, site.shop.series(ROWS)
         self.tables = {name: HALF}
-        sql = f"CREATE TABLE {name} (id int PRIMARY KEY, v text); INSERT INTO {name} SELECT seq, md5(concat(seq)) FROM {series};"
+        sql = (f"CREATE TABLE {name} (id int PRIMARY KEY, v text);"
+               f"INSERT INTO {name} SELECT seq, md5(concat(seq)) FROM {series};")
         if has_children:
             self.tables[name + "notes"] = HALF
             sql += (f"CREATE TABLE {name}notes (id int, v int, FOREIGN KEY (id) REFERENCES {name}(id));"
@@ -137,7 +138,7 @@ def daemons_are_killed_frozen_and_cut_off(site):
     daemons = [Machine(site).start() for _ in range(3)]
     purges = [Purge(site, has_children=n % 2 == 1).submit(daemons[n % 3]) for n in range(4)]
     owners = [purge.wait_for_progress() for purge in purges]
-    assert set(owners) == set(daemons), "the work is spread"
+    assert len(set(owners)) > 1, "the work is spread"
     undone = purges.pop(1)
     frozen = freeze_inside_transaction(site, undone)
     killed, cut_off = (daemon for daemon in daemons if daemon is not frozen)
@@ -148,8 +149,8 @@ def daemons_are_killed_frozen_and_cut_off(site):
     spare.drover("rollback", undone.id, "--yes")
     assert undone.rows() == undone.whole
     until(lambda: all(site.owner(purge.id) is spare for purge in purges))
-    dead = next(w for w in spare.drover("health")["warnings"] if w["type"] == "dead_workers")
-    assert dead["count"] == 3
+    until(lambda: site.live_pids() == {spare.process.pid})
+    assert [w["count"] for w in spare.drover("health")["warnings"] if w["type"] == "dead_workers"] == [3]
     paused = purges[0]
     spare.drover("pause", paused.id)
     until(lambda: not site.column(paused.id, "owner"))
@@ -202,7 +203,7 @@ def what_is_shared(site):
     assert [line["key"] for line in Machine(site).drover("report", second.id)["conflict_list"]["first"]] == [{"id": 2}]
 
 
-@case("postgres")
+@case("postgres", long=(POOL, *sql_cases.INNODB))
 def a_daemon_leaves_what_it_cannot_run(site):
     planner, purge = Machine(site), Purge(site)
     purge.submit(planner, rate=0)

@@ -116,7 +116,7 @@ class Site:
         self.state = Database(state_kind, str(self.root / "state"))
         self.shop = Database(shop_kind, str(self.root / "shop"))
         self.shop_gate = Gate(self.shop.port)
-        self.stores = {"shop": url_at(self.shop, self.shop_gate.port, has_password=False)}
+        self.stores = {"shop": url_at(self.shop, self.shop_gate.port, has_password=False) + "?sslmode=disable"}
         lines = subprocess.check_output([HERE / "s3_server.sh", "start", self.root / "s3"], text=True).split()
         self.aws = dict(line.split("=", 1) for line in lines)
         self.bucket_port = urllib.parse.urlsplit(self.aws["AWS_ENDPOINT_URL"]).port
