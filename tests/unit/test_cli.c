@@ -218,7 +218,9 @@ static void assert_options_are_sane(const struct dr_option *options, const char 
             assert_string_not_equal(o->name, other->name);
         }
         for (const struct dr_option *g = dr_global_options(); g->name != NULL; g++) {
-            if (options != dr_global_options() && strcmp(o->name, g->name) == 0) {
+            /* The flag of cleanup is older than the global --state, which takes a URL. */
+            const bool is_released = strcmp(of, "cleanup") == 0 && strcmp(o->name, "state") == 0;
+            if (options != dr_global_options() && strcmp(o->name, g->name) == 0 && !is_released) {
                 print_error("%s: --%s is an option of all commands\n", of, o->name);
                 fail();
             }

@@ -40,7 +40,7 @@ enum dr_code dr_queue_is_number_free(struct dr_queue *q, int64_t op_id, bool is_
 }
 
 struct reserve_work {
-    int64_t op_id;
+    int64_t wanted, op_id;
     bool is_in_place;
 };
 
@@ -49,6 +49,7 @@ static enum dr_code run_reserve(struct dr_queue *q, struct queue_job *job, struc
 
     struct reserve_work *w = job->arg;
     bool is_free = false;
+    w->op_id = w->wanted;
     enum dr_code rc = check_number(q, &q->w, w->op_id, w->is_in_place, &is_free, err);
     if (rc == DR_OK && !is_free) {
         rc = dr_q_choose_number(q, true, &w->op_id, err);
@@ -59,7 +60,7 @@ static enum dr_code run_reserve(struct dr_queue *q, struct queue_job *job, struc
 enum dr_code dr_queue_reserve_number(struct dr_queue *q, bool is_in_place, int64_t *op_id,
                                      struct dr_err *err)
 {
-    struct reserve_work w = {.op_id = *op_id, .is_in_place = is_in_place};
+    struct reserve_work w = {.wanted = *op_id, .is_in_place = is_in_place};
     enum dr_code rc = dr_q_commit(q, run_reserve, &w, err);
     *op_id = w.op_id;
     return rc;

@@ -13,6 +13,7 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 
+#include "base/file.h"
 #include "base/text.h"
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
@@ -86,6 +87,17 @@ static enum dr_code try_lock(struct queue_conn *c, const char *sql, struct found
     return DR_OK;
 }
 
+/* It fails if the holder belongs to another role; then the wait goes on. */
+static void evict_frozen_holder(struct queue_conn *c)
+{
+    int64_t ended = 0;
+    c->link->is_in_transaction = c->link->db != NULL; /* of this one statement */
+    const enum dr_code ignored = dr_q_int(c, &ended, 0, NULL, postgres_evict_sql, "ii",
+                                          (int64_t)QUEUE_APPLICATION_ID, lock_key(c));
+    (void)ignored;
+    c->link->is_in_transaction = false;
+}
+
 static enum dr_code lock(struct dr_queue *q, const char *sql, struct found *out, struct dr_err *err)
 {
     const dr_mono_ms begin = dr_mono_now();
@@ -97,13 +109,7 @@ static enum dr_code lock(struct dr_queue *q, const char *sql, struct found *out,
         rc = try_lock(&q->w, sql, out, err);
         const dr_mono_ms waited = dr_mono_now() - begin;
         if (rc == DR_BUSY && waited < QUEUE_BUSY_MS) {
-            /* Not on q->r, whose mutex a caller of the committer may hold. */
-            int64_t ended = 0;
-            q->w.link->is_in_transaction = true; /* of one statement */
-            const enum dr_code evicted = dr_q_int(&q->w, &ended, 0, NULL, postgres_evict_sql, "ii",
-                                                  (int64_t)QUEUE_APPLICATION_ID, lock_key(&q->w));
-            (void)evicted; /* it may belong to another role */
-            q->w.link->is_in_transaction = false;
+            evict_frozen_holder(&q->w);
         } else if (rc == DR_UNREACHABLE && waited < DR_STATE_PATIENCE_MS) {
             (void)dr_wait_ms(DR_STATE_PATIENCE_MS / 30, NULL, NULL);
         } else {
@@ -399,6 +405,10 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
         rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);
     }
     dr_sqldb_url_fini(&u);
+    if (rc == DR_OK && !must_exist) { /* what needs the folder says so if this fails */
+        const enum dr_code ignored = dr_dir_make(q->dir, NULL);
+        (void)ignored;
+    }
     return rc;
 }
 
