@@ -33,8 +33,8 @@ def open_site(kind, folder):
 
 def run(machine, *args, code=0, **env):
     """Returns all that it has printed, which never has a password."""
-    done = subprocess.run([machine.site.program, *map(str, args)], env=machine.env | env, capture_output=True, text=True,
-                          stdin=subprocess.DEVNULL, timeout=300, check=False)
+    done = subprocess.run([machine.site.program, *map(str, args)], env=machine.env | env, capture_output=True,
+                          text=True, stdin=subprocess.DEVNULL, timeout=300, check=False)
     said = done.stdout + done.stderr
     assert done.returncode == code, f"{args}: exit {done.returncode}\n{said}"
     assert machine.site.state.password not in said and machine.site.state.password_url not in said, said
@@ -84,8 +84,9 @@ def a_lost_commit_is_stored_once(site):
         submit(machine, "t", code=code)
         assert (rule.done, site.number("SELECT count(*) FROM operations")) == (1, stored), what
 
-    # Any other write is repeated. Here every third commit loses its answer, or never arrives.
-    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT", nth=n) for n, what in enumerate(["cut_after", "cut_before"] * 2, 2)]
+    # Any other write is repeated. Here commits lose their answers, or never arrive.
+    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT", nth=n)
+             for n, what in enumerate(["cut_after", "cut_before"] * 2, 2)]
     machine.gates[0].set(*rules)
     assert machine.drover("run", 1, "--yes")["items"]["done"] == 100
     assert sum(rule.done for rule in rules) >= 2 and site.number("SELECT max(deaths + tries) FROM steps") == 0
@@ -104,7 +105,8 @@ def a_client_that_freezes_with_the_lock_is_ended(site):
             has_lock.set()
             may_go_on.wait(120)
     frozen.gates[0].watch = hold_commit
-    with subprocess.Popen([site.program, "tune", "1", "--priority", "7"], env=frozen.env, stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen([site.program, "tune", "1", "--priority", "7"], env=frozen.env,
+                          stdout=subprocess.DEVNULL) as process:
         assert has_lock.wait(120)
         process.send_signal(signal.SIGSTOP)
         try:
@@ -134,10 +136,11 @@ def what_cannot_work_is_refused(site):
     odd = url_at(site.state, machine.gates[0].port, has_password=False) + "?schema=" + urllib.parse.quote("a \"b'; ?1")
     submit(machine, "t", DROVER_STATE=odd, PGPASSWORD=site.state.password)
     run(machine, "--state", odd, "status", 1, PGPASSWORD=site.state.password)
-    named = Machine(site, has_key=False, config={"state": "ours", "stores": {"ours": {"url": odd, "password_env": "P"}}})
+    named = Machine(site, config={"state": "ours", "stores": {"ours": {"url": odd, "password_env": "P"}}})
     run(named, "status", 1, DROVER_STATE="", P=site.state.password)
     submit(machine, "t")
-    for words, parts in ((("--state",), ["state"]), (("--state", "--state", url), ["state"]), (("--queue", f"--state={url}"), ["queue"])):
+    for words, parts in ((("--state",), ["state"]), (("--state", "--state", url), ["state"]),
+                         (("--queue", f"--state={url}"), ["queue"])):
         assert [action["what"] for action in machine.drover("cleanup", "--dry-run", *words)["actions_taken"]] == parts
 
     own = f"{site.state.url}?schema=drover_state"
@@ -168,7 +171,8 @@ def a_failover_gives_out_nothing_twice(site):
     machine.env["DROVER_STATE"] = site.state.url.replace("@", f"@127.0.0.1:{closed.port},")
     make_table(site, "t")
     op = machine.drover(*purge("t"))["id"]
-    first = [site.number(f"SELECT min({column}) FROM steps WHERE op_id = {op}") for column in ("op_id", "id", "lease_token")]
+    first = [site.number(f"SELECT min({column}) FROM steps WHERE op_id = {op}")
+             for column in ("op_id", "id", "lease_token")]
     assert all(new > old for new, old in zip(first, given)), (first, given)
     site.administer("ALTER DATABASE drover SET default_transaction_read_only = on;")
     try:
@@ -186,8 +190,7 @@ def history(machine, op, *where):
 def a_migration_is_killed_and_repeated(site):
     old, new = Machine(site), Machine(site)
     whole = {name: make_table(site, name) for name in ("done", "half")}
-    run(old, *LOCAL, *purge("done", site.shop.url.replace(f":{site.shop.port}", f":{site.shop_gate.port}")), "--with-children",
-        "--idempotency-key", "night", "--note", "ticket 7")
+    run(old, *LOCAL, *purge("done", url_at(site.shop, site.shop_gate.port)), "--with-children", "--note", "ticket 7")
     run(old, *LOCAL, *purge("half"), code=KILLED, DROVER_FAULT="queue.save.saved=kill")
     before = history(old, 1, *LOCAL)
     copy = Machine(site)
@@ -205,8 +208,8 @@ def a_migration_is_killed_and_repeated(site):
     run(copy, "state", "migrate", "--yes", code=REFUSED)
     old.destroy()
 
-    dump = subprocess.check_output(["pg_dump", "-h127.0.0.1", f"-p{site.state.port}", "-Udrover", "-ndrover_state", "drover"],
-                                   env=site.state.env, text=True)
+    dump = subprocess.check_output(["pg_dump", "-h127.0.0.1", f"-p{site.state.port}", "-Udrover", "-ndrover_state",
+                                    "drover"], env=site.state.env, text=True)
     assert "ticket 7" in dump and site.shop.password_url not in dump
     assert history(new, 1) == before
     assert new.drover("run", 2, "--yes")["items"]["done"] == 100

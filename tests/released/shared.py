@@ -26,7 +26,8 @@ def servers(top):
 def migrate(drover, store):
     """Afterwards the folder has neither queue nor archives nor certificates."""
     data, name = drover.folder / "drover-data", drover.folder.name[:20]
-    drover.env |= env | {"DROVER_STATE": f"{env['DROVER_STATE']}?schema={name}", "DROVER_ARCHIVE": f"s3://drover/{name}"}
+    drover.env |= env | {"DROVER_STATE": f"{env['DROVER_STATE']}?schema={name}",
+                         "DROVER_ARCHIVE": f"s3://drover/{name}"}
     if store.url and "://" in store.url:
         drover.write("drover-data/drover.json", json.dumps({"stores": {"shop": {"url": store.url}}}))
     same("stores without a login", drover.json("state", "migrate", "--yes")["needs_login"], [])

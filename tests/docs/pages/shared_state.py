@@ -20,7 +20,8 @@ def servers(host):
 
 
 def old_folder(host):
-    host.run("drover --data old --state '' --archive '' sql purge --url sqlite:app.db --table sessions --where 'id < 9' --yes")
+    host.run("drover --data old --state '' --archive '' sql purge --url sqlite:app.db"
+             " --table sessions --where 'id < 9' --yes")
 
 
 def check(host):
