@@ -89,7 +89,8 @@ def a_lost_commit_is_stored_once(site):
              for n, what in enumerate(["cut_after", "cut_before"] * 2, 2)]
     machine.gates[0].set(*rules)
     assert machine.drover("run", 1, "--yes")["items"]["done"] == 100
-    assert sum(rule.done for rule in rules) >= 2 and site.number("SELECT max(deaths + tries) FROM steps") == 0
+    assert sum(rule.done for rule in rules) >= 2
+    assert site.column(1, "steps_processed") == site.column(1, "steps") and len(rows(site, "t")) == 100
 
 
 @case("postgres", long=(POOL,))

@@ -358,7 +358,7 @@ static enum dr_code complete_url(struct dr_queue *q, const struct dr_sqldb_url *
     char *given = q->state_url;
     const int base = (int)strcspn(given, "?");
     const char *rest = given[base] == '?' ? given + base + 1 : "";
-    q->state_url = dr_asprintf("%.*s?connect_timeout=3&read_timeout=10&"
+    q->state_url = dr_asprintf("%.*s?read_timeout=10&"
                                "target_session_attrs=read-write%s%s",
                                base, given, rest[0] != '\0' ? "&" : "", rest);
     dr_text_wipe(given);
