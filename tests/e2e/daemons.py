@@ -9,12 +9,15 @@ import os
 import pathlib
 import random
 import re
+import shutil
+import subprocess
 import sys
 import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-from daemons_site import Machine, Site, until, why_no_bucket  # noqa: E402
+from daemons_site import HERE, Machine, Site, until, why_no_bucket  # noqa: E402
+from secrecy import MARK, Vault  # noqa: E402
 import sql_cases  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
@@ -288,6 +291,33 @@ def a_failover_loses_commits(site):
         Machine(site).drover("rollback", purge.id, "--yes")
         assert purge.rows() == purge.whole
     finish_and_roll_back_elsewhere(site, [running, finished, lost])
+
+
+@case("postgres")
+def state_and_bucket_show_no_value_of_a_row(site):
+    def fetch(path):
+        return subprocess.check_output([HERE / "s3_server.sh", "curl", site.root / "s3", f"/drover{path}"])
+
+    def objects():
+        return re.findall("<Key>([^<]*)", fetch(f"?list-type=2&prefix={site.folder.name}%2F").decode())
+    copies = Vault(DROVER, site.folder / "copies", has_key=False)
+    site.shop.sql(f"CREATE TABLE marked (id text PRIMARY KEY, n int); INSERT INTO marked SELECT '{MARK}' || seq, seq"
+                  f" FROM {site.shop.series(60)};")
+    Machine(site).drover("sql", "purge", "--url", "shop", "--table", "marked", "--where", "n > 10", "--key", "id",
+                         "--allow-scan", "--batch-max", 20, "--yes")
+    assert Machine(site).drover("key", "rotate")["resealed"] == 1
+    site.shop.sql(f"INSERT INTO marked VALUES ('{MARK}11', 0);")
+    machine = Machine(site)
+    assert machine.drover("rollback", 1, "--yes")["items"]["undone"] == 49
+    assert machine.drover("archive", "conflicts", 1)["key"] == {"id": f"{MARK}11"}
+    shutil.copytree(machine.folder, copies.data)
+    subprocess.run(["pg_dump", "-h127.0.0.1", f"-p{site.state.port}", "-Upostgres", "-ndrover_state", "-f",
+                    copies.data / "state.sql", "drover"], env=site.state.env, check=True)
+    for number, name in enumerate(objects()):
+        (copies.data / str(number)).write_bytes(fetch(f"/{name}"))
+    assert len(objects()) > 3 and not copies.leaks(), copies.leaks()
+    machine.drover("archive", "expire", 1, "--yes")
+    assert not objects()
 
 
 @case(long=("postgres", POOL, "mariadb"))
