@@ -159,9 +159,23 @@ void sql_rows_exec(struct sql_run *r, const char *sql)
     }
 }
 
+/* A savepoint takes nothing back in a table without transactions, and Spider refuses it. */
+static void run_if_useful(struct sql_run *r, const char *sql)
+{
+    bool is_useful = r->dialect != DR_SQL_MARIADB;
+    for (size_t i = 0; !is_useful && i < r->load->part_count; i++) {
+        is_useful = r->target[i].table != NULL && r->target[i].table->is_transactional;
+    }
+    if (is_useful) {
+        sql_rows_exec(r, sql);
+    } else {
+        r->refusal.kind = sql_rows_ok(r) ? r->refusal.kind : DR_REFUSAL_NONE;
+    }
+}
+
 void sql_rows_try(struct sql_run *r)
 {
-    sql_rows_exec(r, "SAVEPOINT drover_try");
+    run_if_useful(r, "SAVEPOINT drover_try");
 }
 
 bool sql_rows_forgive(struct sql_run *r)
@@ -175,9 +189,9 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
 {
     bool is_refused = sql_rows_forgive(r);
     if (is_refused || !is_wanted) {
-        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_try");
+        run_if_useful(r, "ROLLBACK TO SAVEPOINT drover_try");
     }
-    sql_rows_exec(r, "RELEASE SAVEPOINT drover_try");
+    run_if_useful(r, "RELEASE SAVEPOINT drover_try");
     return !is_refused;
 }
 
