@@ -236,13 +236,13 @@ static enum dr_code make_triggers(struct sa_store *s, const struct dr_shard_id *
 static enum dr_code remove_triggers(struct sa_store *s, const char *place, const char *name,
                                     struct dr_err *err)
 {
-    return sh_exec(
-        s->db, NULL, err,
-        "DO $$BEGIN SET LOCAL lock_timeout = %d; "
-        "BEGIN DROP TRIGGER IF EXISTS %s ON %s; DROP TRIGGER IF EXISTS %s_truncate ON %s; "
-        "EXCEPTION WHEN lock_not_available OR deadlock_detected THEN "
-        "ALTER TABLE %s DISABLE TRIGGER %s, DISABLE TRIGGER %s_truncate; END; END$$",
-        SH_READERS_WAIT_MS, name, place, name, place, place, name, name);
+    return sh_exec(s->db, NULL, err,
+                   "DO $$BEGIN SET LOCAL lock_timeout = %d; "
+                   "BEGIN LOCK TABLE ONLY %s NOWAIT; DROP TRIGGER IF EXISTS %s ON %s; DROP TRIGGER "
+                   "IF EXISTS %s_truncate ON %s; "
+                   "EXCEPTION WHEN lock_not_available OR deadlock_detected THEN "
+                   "ALTER TABLE %s DISABLE TRIGGER %s, DISABLE TRIGGER %s_truncate; END; END$$",
+                   SH_READERS_WAIT_MS, place, name, place, name, place, place, name, name);
 }
 
 enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_id *id,
@@ -252,6 +252,14 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
     struct dr_arena *a = dr_arena_create(4096);
     char *place = a == NULL ? NULL : sh_place(s, a, "", table);
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
+    /* Waiting for readers while writers are held would be a deadlock for a transaction that reads
+     * and then writes. So that wait comes first. */
+    if (rc == DR_OK && !is_on) {
+        rc = sh_exec(s->db, NULL, err,
+                     "DO $$BEGIN SET LOCAL lock_timeout = %d; LOCK TABLE ONLY %s; EXCEPTION WHEN "
+                     "lock_not_available OR deadlock_detected THEN END$$",
+                     SH_READERS_WAIT_MS, place);
+    }
     /* One lock for all that follows, taken within the time or not at all. */
     if (rc == DR_OK) {
         rc = sh_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms);
