@@ -127,6 +127,29 @@ static const char *front_columns(struct adm_script *x, const char *from, const c
     return adm_take(x, &out);
 }
 
+/* A DELETE that Spider sends to the nodes whole reports that it has deleted nothing, which an ORM
+ * takes for a stale row. With a trigger, the server deletes row by row and counts. A front whose
+ * account may not create triggers stays without. */
+static void count_deletes(struct adm_script *x)
+{
+    if (x->rc != DR_OK ||
+        json_array_size(adm_list(
+            x,
+            "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
+            "AND EVENT_OBJECT_TABLE = '%s' AND EVENT_MANIPULATION = 'DELETE'",
+            x->id->name)) > 0) {
+        return;
+    }
+    adm_run(x,
+            "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER \"drover_deletes_%s\" BEFORE "
+            "DELETE ON \"%s\" FOR EACH ROW BEGIN END",
+            ADM_UPDATE_WAIT_S, x->id->owner, x->id->name);
+    if (x->rc != DR_OK && dr_code_retry(x->rc) == DR_RETRY_NEVER) {
+        x->rc = DR_OK;
+        dr_err_clear(x->err);
+    }
+}
+
 static void make(struct adm_script *x, struct adm_script *model, struct adm_layout layout)
 {
     const char *shard = model->id->name;
@@ -145,6 +168,7 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
         adm_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
                 front_columns(x, from, upto, key), collation, comment(x),
                 partitioning(x, key, layout));
+        count_deletes(x);
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
@@ -162,6 +186,7 @@ static void update(struct adm_script *x, struct adm_script *model)
 {
     (void)model;
     adm_plain_spider_columns(x, ADM_UPDATE_WAIT_S);
+    count_deletes(x);
 }
 
 /* By default Spider would lock the shards as well, and drover could not fence them. */
