@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/remote.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/look_cmd.h"
@@ -52,6 +53,14 @@ static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *
     return DR_OK;
 }
 
+/* Reading the headers would cost a bucket one request for each frame. */
+static bool is_as_listed(const struct dr_inventory *v, const struct dr_archive_object *expected)
+{
+    const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
+    return dr_remote_is_repository(&v->place.repository) && expected->has_checksum &&
+           found != NULL && found->bytes == expected->bytes;
+}
+
 /* Damage is reported and counted. Other errors end the command. */
 static enum dr_code check_segments(struct segments *s, const struct dr_inventory *v,
                                    bool needs_manifest, struct dr_err *err)
@@ -59,8 +68,11 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
         struct dr_archive_portion portion = {.bytes = s->is_verify ? UINT64_MAX : 0};
-        struct dr_archive_summary found;
-        rc = dr_inventory_check(v, &v->expected.at[i], &portion, &found, err);
+        const struct dr_archive_object *o = &v->expected.at[i];
+        struct dr_archive_summary found = {
+            .frames = o->frames, .items = o->items, .bytes = o->bytes};
+        rc = !s->is_verify && is_as_listed(v, o) ? DR_OK
+                                                 : dr_inventory_check(v, o, &portion, &found, err);
         if (dr_inventory_is_damage(rc)) {
             note_damage(s, err);
             dr_err_clear(err);

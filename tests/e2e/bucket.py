@@ -19,7 +19,7 @@ from sql_cases import ALL, SERVERS, case, cases, run_cases
 from redis_site import Site as RedisSite
 from tcp_proxy import Rule, TcpProxy
 
-INPUT, STORE, DAMAGED, BLOCKED = 4, 5, 7, 9
+INPUT, STORE, DAMAGED, BLOCKED, UNHEALTHY = 4, 5, 7, 9, 13
 PIECE = rb"^PUT [^ ]*\.dra/[0-9a-f]+-"
 numbers = itertools.count()
 
@@ -167,8 +167,7 @@ def an_absent_bucket_is_a_brake_and_lost_replies_lose_nothing(db):
         with running(DROVER, "--data", db.data, *db.job(table, "id <= 500"), "--batch-max", "50") as purge:
             until(lambda: is_braked(db))
             proxy.set(Rule("cut_before", rb"^GET", times=999))
-            assert "unreachable_archives" in subprocess.run([DROVER, "--data", db.data, "--json", "health"], text=True,
-                                                            stdout=subprocess.PIPE, check=False).stdout
+            assert "unreachable_archives" in db.drover("--json", "health", code=UNHEALTHY)
             proxy.set()
             assert purge.wait(120) == 0
     assert len(db.rows(table)) == 100 and db.items()["done"] == 500
@@ -191,6 +190,8 @@ def a_lost_piece_costs_one_frame(db):
     db.purge(table, "id <= 500")
     s3("/drover/" + [name for name in objects() if name.count("-") > 5][2], "-X", "DELETE")
     db.drover("archive", "verify", "1", code=DAMAGED)
+    assert ask(db, "archive", "list")[0]["damaged"] == 1
+    assert "damaged_archives" in db.drover("--json", "health", code=UNHEALTHY)
     db.drover("rollback", "1", "--yes", code=BLOCKED)
     assert len(db.rows(table)) == 500
 
@@ -265,6 +266,31 @@ def a_row_that_changes_after_it_was_sent_comes_back_changed(db):
         purge.send_signal(signal.SIGCONT)
         assert purge.wait(120) == 0
     roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def an_import_follows_an_archive_to_another_prefix(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 500", batch=500)
+    for name in objects():
+        s3(f"/drover/moved-{name}", "-X", "PUT", "-H", f"x-amz-copy-source: /drover/{name}")
+        s3(f"/drover/{name}", "-X", "DELETE")
+    assert ask(db, "archive", "import", os.environ["DROVER_ARCHIVE"].replace("drover/", "drover/moved-"))["imported"]
+    db.drover("rollback", "1", "--yes")
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def installations_share_a_prefix(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 100")
+    db.purge(table, "id <= 300")  # in a new data folder
+    shutil.rmtree(db.data)
+    db.drover("archive", "show", "1", code=INPUT)
+    assert sorted(found["operation"] for found in ask(db, "archive", "import")["archives"]) == [1, 2]
+    for number in "1", "2":
+        db.drover("rollback", number, "--yes")
     assert db.rows(table) == whole
 
 

@@ -18,7 +18,7 @@
 static void expect_map(const struct remote_piece *piece, size_t count, const char *wanted)
 {
     char key[8][REMOTE_KEY_BYTES];
-    struct remote_object object[8];
+    struct remote_object object[8] = {0};
     struct remote_map map;
     struct dr_str text = {0};
     for (size_t i = 0; i < count; i++) {
@@ -40,7 +40,7 @@ static void expect_map(const struct remote_piece *piece, size_t count, const cha
 static void test_a_gap_is_a_torn_tail_unless_it_was_acknowledged(void **state DR_UNUSED)
 {
     const struct remote_piece piece[] = {
-        {1, 0, 10, 0, 0, 0, 0}, {1, 20, 30, 10, 0, 0, 0}, {1, 30, 40, 30, 0, 0, 0}};
+        {1, 0, 10, 0, 0, 0, 0, 0}, {1, 20, 30, 10, 0, 0, 0, 0}, {1, 30, 40, 30, 0, 0, 0, 0}};
     expect_map(piece, 2, "1:0-10 =10");
     expect_map(piece, 3, "1:0-10 1:20-30 1:30-40 =40");
 }
@@ -48,10 +48,11 @@ static void test_a_gap_is_a_torn_tail_unless_it_was_acknowledged(void **state DR
 static void test_late_pieces_and_claims_hide_nothing(void **state DR_UNUSED)
 {
     /* Attempt 3 saw both pieces of 1 and none of 2. Attempt 4 lost its lease after its claim. */
-    const struct remote_piece piece[] = {{1, 0, 10, 0, 0, 0, 0},        {1, 10, 20, 10, 0, 0, 0},
-                                         {1, 20, 90, 10, 0, 0, 0},      {2, 10, 15, 10, 1, 10, 0},
-                                         {3, 20, 20, 20, 1, 20, 0},     {3, 20, 30, 20, 1, 20, 0},
-                                         {4, 0, UINT64_MAX, 0, 0, 0, 0}};
+    const struct remote_piece piece[] = {
+        {1, 0, 10, 0, 0, 0, 0, 0},        {1, 10, 20, 10, 0, 0, 0, 0},
+        {1, 20, 90, 10, 0, 0, 0, 0},      {2, 10, 15, 10, 1, 10, 0, 0},
+        {3, 20, 20, 20, 1, 20, 0, 0},     {3, 20, 30, 20, 1, 20, 0, 0},
+        {4, 0, UINT64_MAX, 0, 0, 0, 0, 0}};
     expect_map(piece, 5, "1:0-10 1:10-20 =20");
     expect_map(piece, COUNT(piece), "1:0-10 1:10-20 3:20-30 =30");
 }

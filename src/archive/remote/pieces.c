@@ -87,6 +87,7 @@ static void keep_lineage(struct remote_map *m)
         }
         if (p.attempt == later.attempt && p.from < limit && p.from < p.upto) {
             p.end = p.upto < limit ? p.upto : limit;
+            m->held += p.stored < p.end - p.from ? p.stored : p.end - p.from;
             limit = p.from;
             m->at[--first] = p;
         }
@@ -105,7 +106,13 @@ enum dr_code remote_map_make(const struct remote_object *object, size_t count,
     for (size_t i = 0; i < count; i++) { /* names sort like their numbers */
         uint64_t f[FIELDS] = {0};
         const int fields = parse_name(object[i].name, f);
-        const struct remote_piece p = {f[0], f[1], f[2], f[3], f[4], f[5], 0};
+        const struct remote_piece p = {.attempt = f[0],
+                                       .from = f[1],
+                                       .upto = f[2],
+                                       .durable = f[3],
+                                       .parent = f[4],
+                                       .base = f[5],
+                                       .stored = object[i].bytes};
         if (fields == FIELDS && is_sound(&p)) {
             out->at[out->count++] = p;
             out->attempt = p.attempt;

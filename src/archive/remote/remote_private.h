@@ -58,11 +58,13 @@ struct remote_piece {
     uint64_t durable;      /* what the writer knew to be acknowledged when it sent this piece */
     uint64_t parent, base; /* the attempt that has the first `base` bytes */
     uint64_t end;          /* in a map: `upto`, unless a later attempt begins before that */
+    uint64_t stored;       /* in a map: the size of its object */
 };
 struct remote_map {
     struct remote_piece *at; /* those that count, in order; dr_free */
     size_t count;
     uint64_t bytes;
+    uint64_t held;    /* `bytes` without what is lost */
     uint64_t attempt; /* the last that has written; 0: there is no segment */
     uint64_t claimed; /* the last of all */
 };

@@ -142,7 +142,7 @@ static enum dr_code visit_entry(const char *folder, const struct remote_object *
     }
     enum dr_code rc = remote_map_make(object, *count_out, &map, err);
     dr_free(map.at);
-    entry.bytes = map.bytes;
+    entry.bytes = map.held; /* so that a lost piece shows without reading */
     return rc == DR_OK && map.attempt != 0 ? visit(arg, &entry, err) : rc;
 }
 

@@ -27,7 +27,7 @@ DR_MUST enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *o
 DR_MUST enum dr_code dr_custody_begin(struct dr_queue *q, const struct dr_lease *l,
                                       struct dr_err *err);
 /* Brings the manifests up to date of all operations that have ended or resumed since theirs was
- * written. Goes on after a failure, and returns the first. */
+ * written. Goes on after a failure other than DR_UNREACHABLE, and returns the first. */
 DR_MUST enum dr_code dr_custody_record(struct dr_queue *q, struct dr_err *err);
 /* Call after a certificate has changed: a manifest in a bucket has a copy of it. */
 DR_MUST enum dr_code dr_custody_record_certificate(struct dr_queue *q, const struct dr_op *op,

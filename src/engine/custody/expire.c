@@ -81,6 +81,7 @@ struct sweep {
     struct dr_queue *queue;
     const struct dr_expiry *expiry;
     struct dr_archive_objects folders;
+    bool is_bucket_away; /* so each further archive there would only cost another timeout */
 };
 
 static bool is_chosen(const struct sweep *s, const struct dr_op *op)
@@ -114,8 +115,7 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
            op->status == DR_O_DONE;
 }
 
-static enum dr_code remove_spent_key(const struct sweep *s, const struct dr_op *op,
-                                     struct dr_err *err)
+static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_archive_place place = dr_custody_place(s->queue, op);
     struct dr_err failure = {0};
@@ -126,17 +126,21 @@ static enum dr_code remove_spent_key(const struct sweep *s, const struct dr_op *
     if (rc == DR_OK) {
         rc = custody_leave_bucket(s->queue, op, &failure);
     }
+    s->is_bucket_away |= rc == DR_UNREACHABLE;
     return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
 }
 
 static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_err *err)
 {
-    const struct sweep *s = arg;
+    struct sweep *s = arg;
     const struct dr_expiry *x = s->expiry;
     struct dr_inventory v = {0};
     struct dr_err failure = {0};
     struct dr_op op;
     uint64_t bytes = 0;
+    if (s->is_bucket_away && listed->origin.archive_url[0] != '\0') {
+        return DR_OK;
+    }
     if (!x->is_dry_run && has_spent_key(s, listed)) {
         return remove_spent_key(s, listed, err);
     }
@@ -152,6 +156,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
         rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
     }
     dr_inventory_fini(&v);
+    s->is_bucket_away |= rc == DR_UNREACHABLE;
     if (rc == DR_OK && (is_kept || !is_news)) {
         return DR_OK;
     }

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/secret.h"
@@ -16,6 +17,9 @@ enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
 /* With more steps the manifest would be slow to write, and an import reads the segments' headers.
  * Those of format 1 lack the command. */
 enum { LISTED_STEPS_MAX = 5000, LISTED_OLD_STEPS_MAX = 100000 };
+
+/* Each costs two requests. With more segments, the manifest has the queue's lengths alone. */
+enum { SEALS_IN_BUCKET_MAX = 200 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
@@ -180,6 +184,9 @@ static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err
 {
     struct dr_archive_place place = v->place;
     enum dr_code rc = DR_OK;
+    if (dr_remote_is_repository(&place.repository) && v->expected.count > SEALS_IN_BUCKET_MAX) {
+        return DR_OK;
+    }
     for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
         struct dr_archive_object *object = &v->expected.at[i];
         const struct dr_archive_object *found = dr_archive_objects_find(&v->found, object->id);
@@ -277,7 +284,7 @@ enum dr_code dr_custody_record(struct dr_queue *q, struct dr_err *err)
         enum dr_code rc =
             record_next(q, from, INT64_MAX, WHEN_DUE, &op_id, first == DR_OK ? err : NULL);
         first = first == DR_OK ? rc : first;
-    } while (op_id != 0);
+    } while (op_id != 0 && first != DR_UNREACHABLE);
     return first;
 }
 
