@@ -281,6 +281,17 @@ def an_import_follows_an_archive_to_another_prefix(db):
     assert db.rows(table) == whole
 
 
+@case("postgres")
+def shared_state_that_has_lost_an_operation_gets_its_key_back(db):
+    table, _ = begin(db)
+    with variables(DROVER_STATE=db.url):
+        db.purge(table, "id <= 500", "--idempotency-key", "night")
+        db.sql("UPDATE drover_state.operations SET uid = md5('other'), idempotency_key = NULL;")
+        [found] = ask(db, "archive", "import")["archives"]
+        again = json.JSONDecoder().raw_decode(db.purge(table, "id <= 500", "--idempotency-key", "night", "--json"))[0]
+    assert again["id"] == found["operation"] == 2
+
+
 @case("sqlite")
 def installations_share_a_prefix(db):
     table, whole = begin(db)

@@ -267,6 +267,20 @@ static enum dr_code drop_conflicts(const struct import *x, int64_t op_id, struct
     return unlink(path) == 0 || errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "remove", path);
 }
 
+/* An operation that this installation has lost gets its key back, unless another has it by now. */
+static enum dr_code bring_key(const struct import *x, const struct candidate *c, struct dr_put *put,
+                              struct dr_err *err)
+{
+    const char *key = custody_text(c->past.manifest.facts, "idempotency_key");
+    int64_t holder = 0;
+    if (key[0] == '\0' || strcmp(c->source->installation, dr_queue_installation(x->queue)) != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_find_key(x->queue, key, &holder, err);
+    put->idempotency_key = holder == 0 ? key : NULL;
+    return rc;
+}
+
 static enum dr_code store(const struct import *x, struct candidate *c, bool is_in_place,
                           struct dr_err *err)
 {
@@ -291,7 +305,8 @@ static enum dr_code store(const struct import *x, struct candidate *c, bool is_i
     struct dr_past_op op = c->past.op;
     op.reason = reason;
     op.put.by = x->request->by;
-    return dr_queue_import(x->queue, c->op_id, &op, err);
+    rc = bring_key(x, c, &op.put, err);
+    return rc == DR_OK ? dr_queue_import(x->queue, c->op_id, &op, err) : rc;
 }
 
 static enum dr_code take_new(const struct import *x, struct candidate *c, struct dr_err *err)

@@ -108,7 +108,7 @@ static json_t *describe_op(const struct dr_op *op, const struct dr_store_identit
         name_json(store->database), "hosts", name_json(store->hosts));
 }
 
-static void add_texts(json_t **facts, const char *request, const char *summary)
+static void add_texts(json_t **facts, const char *request, const char *summary, bool has_key)
 {
     json_t *job = parse_stored(request);
     json_t *plan = parse_stored(summary);
@@ -118,7 +118,9 @@ static void add_texts(json_t **facts, const char *request, const char *summary)
     }
     dr_json_put(facts, "note", job != NULL && note != NULL ? json_incref(note) : json_null());
     dr_json_put(facts, "job", job);
-    (void)json_object_del(plan, "asked_hash"); /* a hash of the job with its password */
+    if (!has_key) { /* a hash of the job; in a data folder, with its password */
+        (void)json_object_del(plan, "asked_hash");
+    }
     dr_json_put(facts, "plan", plan);
 }
 
@@ -156,16 +158,23 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     struct dr_undo_facts undo = {0};
     char *request = NULL;
     char *summary = NULL;
+    json_t *key = NULL;
     enum dr_code rc = dr_queue_undo_facts(q, op->id, &undo, err);
+    if (rc == DR_OK && dr_queue_is_shared(q)) { /* a failover may lose it */
+        rc = dr_queue_key_of(q, op->id, &key, err);
+    }
     if (rc == DR_OK) {
         rc = dr_queue_texts(q, op->id, &request, &summary, NULL, err);
     }
     if (rc == DR_OK) {
         *out = describe_op(op, &undo.store);
-        add_texts(out, request, summary);
+        add_texts(out, request, summary, key != NULL);
         dr_json_put(out, "started_at", when_json(op->started_at));
         dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
         rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && key != NULL) {
+        dr_json_put(out, "idempotency_key", json_incref(key));
     }
     if (rc == DR_OK) {
         rc = add_steps(q, op, out, err);
@@ -173,6 +182,7 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     if (rc == DR_OK && op->origin.archive_url[0] != '\0') {
         rc = add_certificate(q, op, out, err);
     }
+    json_decref(key);
     json_decref(undo.fit);
     dr_free(request);
     dr_free(summary);

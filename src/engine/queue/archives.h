@@ -19,6 +19,10 @@ DR_MUST enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_
 DR_MUST enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op,
                                          bool wants_ranges, json_t **out, struct dr_err *err);
 
+/* Its idempotency key as a JSON string. *out is NULL if it has none. */
+DR_MUST enum dr_code dr_queue_key_of(struct dr_queue *q, int64_t op_id, json_t **out,
+                                     struct dr_err *err);
+
 /* The first operation with an id from `from` up to `upto` that keeps an archive, and has begun,
  * ended or resumed since its manifest was written. *op_id_out is 0 when there is none. */
 DR_MUST enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_t upto,

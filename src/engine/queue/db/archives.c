@@ -67,6 +67,19 @@ enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, boo
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
+static void take_key(struct queue_statement *st, void *out)
+{
+    *(json_t **)out = json_string(dr_q_text(st, 0));
+}
+
+enum dr_code dr_queue_key_of(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT idempotency_key FROM operations WHERE id=? AND idempotency_key IS NOT NULL";
+    *out = NULL;
+    return dr_q_each(&q->r, take_key, out, err, sql, "i", op_id);
+}
+
 enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_t upto,
                                         int64_t *op_id_out, struct dr_err *err)
 {
