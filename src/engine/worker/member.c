@@ -1,15 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The thread that renews the daemon's lease on shared state, and joins again when it is lost. It
  * does nothing else, so that no slow call can cost the lease. */
+#include <time.h>
+
 #include "engine/worker/worker_private.h"
 
 /* The interval grows with the number of daemons. New work is still noticed soon by one of them. */
 enum { BEAT_MS_EACH = 100, BEAT_MS_MIN = 200, BEAT_MS_MAX = 1000, REJOIN_MS = 500 };
 
+/* Unlike dr_mono_now, this goes on while the machine is suspended, as the lease does. */
+static int64_t boot_ms(void)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_BOOTTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 bool dr_member_may_work(struct pool *p, uint32_t term)
 {
-    return !p->control->is_shared || (dr_mono_now() < (dr_mono_ms)atomic_load(&p->member.until) &&
-                                      term == atomic_load(&p->control->term));
+    return !p->control->is_shared ||
+           (boot_ms() < atomic_load(&p->member.until) && term == atomic_load(&p->control->term));
 }
 
 static void publish(struct pool *p, const struct dr_heartbeat_reply *reply)
@@ -36,7 +46,7 @@ static uint64_t beat(struct pool *p, bool *is_joined)
     struct dr_heartbeat_reply reply = {0};
     struct dr_err err = {0};
     enum dr_code rc = *is_joined ? DR_OK : dr_queue_join(c->queue, c->until_op, p->threads, &err);
-    const dr_mono_ms begin = dr_mono_now(); /* before the database reads its clock */
+    const int64_t begin = boot_ms(); /* before the database reads its clock */
     *is_joined = rc == DR_OK;
     if (rc == DR_OK) {
         rc = dr_queue_beat(c->queue, &reply, &err);

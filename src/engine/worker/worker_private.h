@@ -271,7 +271,7 @@ void dr_pool_count_end(const struct pool_metrics *p, enum dr_outcome outcome);
 
 /* The pool as one of the daemons of shared state. */
 struct pool_member {
-    atomic_int_fast64_t until;         /* no work after this moment (mono ms) */
+    atomic_int_fast64_t until;         /* no work after this many ms since boot */
     atomic_int_fast64_t offered_since; /* operations have lacked an owner since then, or 0 */
     atomic_bool has_offer;             /* a claim is worth trying */
     pthread_mutex_t claiming;          /* held while an operation is admitted or released */
