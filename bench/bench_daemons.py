@@ -11,6 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" 
 from daemons_site import Machine, Site, until, why_no_bucket  # noqa: E402
 
 ROWS, BATCH, IDLE_DAEMONS, IDLE_SECONDS = 1000, 100, 10, 10
+WISH_RUN, WISH_PAUSE = 1, 2
 WORK = ("work", "--forever")
 
 
@@ -28,18 +29,20 @@ def submit(site: Site, operations: int, rate: int = 0) -> None:
 
 
 def seconds_for(site: Site, daemons: int, operations: int, latency_ms: int) -> float:
-    """From the start of the daemons until all operations have ended and have their manifests."""
+    """From the first step to the last. The operations are paused until all daemons have joined."""
     site.reset()
     submit(site, operations)
     site.shop_gate.watch = lambda _: time.sleep(latency_ms / 1000)
-    machines = [Machine(site) for _ in range(daemons)]
-    begin = time.monotonic()
-    for machine in machines:
-        machine.start(*WORK)
+    site.ask(f"UPDATE operations SET wish = {WISH_PAUSE}")
+    for _ in range(daemons):
+        Machine(site).start(*WORK)
+    site.ask(f"UPDATE operations SET wish = {WISH_RUN}")
     site.wait_for_all(3600)
-    seconds = time.monotonic() - begin
     if site.number("SELECT sum(items_done) FROM operations") != operations * (ROWS - 1):
         raise RuntimeError("the purges are not exact")
+    seconds = site.number("SELECT max(ended_at) - min(started_at) FROM operations") / 1000
+    at_once = site.number("SELECT sum(duration_ms) FROM steps") / 1000 / seconds
+    print(f"{daemons} x 4 threads: {seconds:.1f} s, {at_once:.1f} steps at once", flush=True)
     return seconds
 
 
@@ -85,8 +88,8 @@ def main() -> None:
     site = Site(program, top)
     try:
         one, three = (seconds_for(site, daemons, operations, latency_ms) for daemons in (1, 3))
-        print(f"{operations} purges, {latency_ms} ms away: one daemon {one:.1f} s, three {three:.1f} s:"
-              f" {one / three:.2f} times as fast (aim: 2.5)", flush=True)
+        print(f"{operations} purges, {latency_ms} ms away: three daemons are {one / three:.2f} times as fast as one"
+              " (aim: 2.5)", flush=True)
         print(f"takeover after SIGKILL {takeover_seconds(site, False):.1f} s (aim: 15),"
               f" after SIGTERM {takeover_seconds(site, True):.1f} s", flush=True)
         print(f"{IDLE_DAEMONS} idle daemons: {idle_statements(site):.1f} statements a second (aim: below 50)")
