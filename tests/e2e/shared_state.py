@@ -85,11 +85,10 @@ def a_lost_commit_is_stored_once(site):
         assert (rule.done, site.number("SELECT count(*) FROM operations")) == (1, stored), what
 
     # Any other write is repeated. Here commits lose their answers, or never arrive.
-    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT", nth=n)
-             for n, what in enumerate(["cut_after", "cut_before"] * 2, 2)]
+    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT") for what in ("cut_after", "cut_before", "cut_after")]
     machine.gates[0].set(*rules)
     assert machine.drover("run", 1, "--yes")["items"]["done"] == 100
-    assert sum(rule.done for rule in rules) >= 2
+    assert all(rule.done for rule in rules)
     assert site.column(1, "steps_processed") == site.column(1, "steps") and len(rows(site, "t")) == 100
 
 
