@@ -20,9 +20,10 @@ def servers(host):
 
 
 def old_folder(host):
-    host.run("drover --data old --state '' --archive '' sql purge --url sqlite:app.db"
+    host.run("drover --data old sql purge --url sqlite:app.db"
              " --table sessions --where 'id < 9' --yes")
 
 
 def check(host):
+    os.environ["DROVER_STATE"] = "postgres://app@ops/shop"
     same(sorted(host.statuses()), ["done", "rolled back"])

@@ -221,9 +221,9 @@ static enum dr_code next_of_lane(struct dr_queue *q, const struct lease_work *w,
         " ORDER BY priority DESC, id LIMIT 1";
     static const char undo[] =
         "SELECT id FROM steps s WHERE op_id=? AND stage=? AND node=? AND status={undoing} AND"
-        " (rollback_wait_for_id=0 OR NOT EXISTS(SELECT 1 FROM steps b WHERE"
-        " b.id=s.rollback_wait_for_id AND b.status NOT IN ({cancelled},{undone}))) ORDER BY id "
-        "DESC LIMIT 1";
+        " (rollback_wait_for_id=0 OR coalesce((SELECT b.status IN ({cancelled},{undone}) FROM "
+        "steps b"
+        " WHERE b.id=s.rollback_wait_for_id), true)) ORDER BY id DESC LIMIT 1";
     enum dr_code rc = dr_q_int(&q->w, step_out, 0, err, unknown, "iisii", w->now, op->id, node,
                                (int64_t)op->is_undo, op->stage);
     if (rc == DR_OK && *step_out == 0) {

@@ -4,6 +4,7 @@
 SELECT CASE WHEN set_config('idle_in_transaction_session_timeout', '3s', true)
                  || set_config('lock_timeout', '2s', true)
                  || set_config('statement_timeout', '0', true)
+                 || set_config('jit', 'off', true)
                  || set_config('synchronous_commit',
                                replace(current_setting('synchronous_commit'), 'off', 'on'), true)
                  <> ''
