@@ -219,6 +219,9 @@ def no_number_is_given_twice(f):
     f.fill("users", 1)
     must(int(f.value("SELECT max(id) FROM users")) > highest, "a number was given again")
     must(f.value("SELECT notes FROM noted") == "1", "the view did not survive the move")
+    with f.connect() as link:
+        link.query("DELETE FROM users WHERE id IN (10, 11, 12)")
+        must(link.affected == 3, f"DELETE reports {link.affected} rows")
 
 
 def a_backup_is_restored(f):

@@ -33,3 +33,6 @@ UNION ALL SELECT CONCAT('cautions Spider evaluates MIN, MAX and functions of TIM
 UNION ALL SELECT CONCAT('outdated inserts fail on the generated column ', name) FROM t, c WHERE INSTR(EXTRA, 'GENERATED')
 UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM t
     WHERE NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))
+UNION ALL SELECT 'outdated DELETE reports 0 rows until drover may create a trigger on the front' FROM t
+    WHERE NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS
+                      WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = '{shard}' AND EVENT_MANIPULATION = 'DELETE')
