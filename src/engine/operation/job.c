@@ -19,6 +19,7 @@
 #include "engine/operation/space.h"
 #include "engine/operation/steer.h"
 #include "obs/log.h"
+#include "store/sharded.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
 
@@ -133,7 +134,8 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 /* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
 static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
 {
-    if (r->kind->runner != NULL && r->kind->runner->needs_folder) {
+    if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
+ strcmp(r->store_url, DR_SHARDED_URL) == 0) {
         return dr_request_warn(r, err,
                                "this job keeps records in the data folder, which is not shared; "
                                "only a drover with this folder can run it or roll it back");

@@ -8,6 +8,7 @@
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
 #include "engine/worker/worker_private.h"
+#include "store/sharded.h"
 
 static bool is_file_url(const char *url)
 {
@@ -19,7 +20,8 @@ static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
                                 const struct dr_kind *kind, const json_t *job, struct dr_err *err)
 {
     struct dr_home home;
-    const bool needs_folder = kind->runner != NULL && kind->runner->needs_folder;
+    const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
+ strcmp(op->store_url, DR_SHARDED_URL) == 0;
     if (!needs_folder && !is_file_url(op->store_url) &&
         !is_file_url(json_string_value(json_object_get(job, "dest"))) &&
         !json_is_string(json_object_get(job, "log_deleted"))) {
