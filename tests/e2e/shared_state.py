@@ -72,6 +72,22 @@ def the_unit_tests_of_the_queue_pass(site):
     assert site.number("SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'drover-queue-%'") > len(names)
 
 
+@case("postgres")
+def a_password_in_a_url_serves_one_process_and_is_not_stored(site):
+    whole = make_table(site, "t")
+    giver, stranger, named = Machine(site, has_store=False), Machine(site, has_store=False), Machine(site)
+    url = site.stores["shop"].replace("@", f":{site.shop.password_url}@", 1)
+    run(giver, *purge("t", url), code=KILLED, DROVER_FAULT="erase.before@2=kill")
+    run(stranger, "rollback", 1, "--yes", code=INPUT)
+    run(named, "run", 1, "--yes")
+    assert len(rows(site, "t")) == 100
+    run(stranger, "rollback", 1, "--yes", "--url", url)
+    assert rows(site, "t") == whole
+    stored = site.state.sql("SELECT o::text, t::text FROM drover_state.operations o, drover_state.texts t;"
+                            "SELECT s::text FROM drover_state.steps s; SELECT a::text FROM drover_state.audit a;")
+    assert ":***@" in stored and site.shop.password_url not in stored
+
+
 @case("postgres", long=(POOL,))
 def a_lost_commit_is_stored_once(site):
     machine = Machine(site, has_key=False)

@@ -283,7 +283,25 @@ def a_table_without_a_front_is_gathered(site):
     site.check_tidy()
 
 
-SHORT = (there_and_back_under_writers, obstacles_are_accepted_by_name, what_cannot_work_is_refused,
+def a_purge_is_rolled_back_into_what_the_table_is_then(site):
+    def purge(where):
+        site.drover.must("sql", "purge", "--url", site.url("shop"), "--table", "users", "--where", where, *YES)
+        return site.drover.last_op()
+
+    base = make_users(site)
+    first = purge("id <= 60")
+    site.drover.must(*site.distribute("users"))
+    site.drover.must(*rollback(first))
+    must(dict(site.ask("SELECT id, v FROM users")) == base, "the front lacks rows")
+    second = purge("id > 100")
+    must(len(site.ask("SELECT id FROM users")) == 100, "the front has other rows")
+    site.drover.must(*site.undistribute("users"))
+    site.drover.must(*rollback(second))
+    must(dict(site.ask("SELECT id, v FROM users")) == base, "the table lacks rows")
+
+
+SHORT = (a_purge_is_rolled_back_into_what_the_table_is_then,
+         there_and_back_under_writers, obstacles_are_accepted_by_name, what_cannot_work_is_refused,
          a_table_in_a_schema_keeps_its_shape)
 LONG = (kills_at_every_point, an_open_transaction_delays_the_switch, rehearsals_change_nothing,
         a_migration_during_the_copy_stops_it, a_duplicate_is_not_lost_on_the_way_back, a_created_table_is_gathered,

@@ -135,7 +135,7 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
 {
     if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
- strcmp(r->store_url, DR_SHARDED_URL) == 0) {
+        strcmp(r->store_url, DR_SHARDED_URL) == 0) {
         return dr_request_warn(r, err,
                                "this job keeps records in the data folder, which is not shared; "
                                "only a drover with this folder can run it or roll it back");

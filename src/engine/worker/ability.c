@@ -21,7 +21,7 @@ static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
 {
     struct dr_home home;
     const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
- strcmp(op->store_url, DR_SHARDED_URL) == 0;
+                              strcmp(op->store_url, DR_SHARDED_URL) == 0;
     if (!needs_folder && !is_file_url(op->store_url) &&
         !is_file_url(json_string_value(json_object_get(job, "dest"))) &&
         !json_is_string(json_object_get(job, "log_deleted"))) {

@@ -90,14 +90,14 @@ static bool begins(const char *text, const char *with)
 }
 
 /* Spider would send the value of a generated column, which the shard refuses. So the front has an
- * ordinary column, which it only reads. */
+ * ordinary column, which it only reads. The comment keeps a rollback from writing it. */
 static const char *without_expression(struct adm_script *x, const char *line)
 {
     const char *from = begins(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
     if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
         return line;
     }
-    return adm_format(x, "%.*s%s", (int)(from - line), line,
+    return adm_format(x, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
                       strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
 }
 

@@ -146,7 +146,11 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     /* A partitioned table is walked by the indexes of its partitions, which have other names. */
     bool is_key = f.index != NULL && name != NULL &&
                   (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
-    r->out->uses_index = is_key && !f.has_sort;
+    /* A front asks its shards for rows in the order of their primary key. */
+    const bool is_front = name != NULL &&
+                          strncmp(name, "drover_key_", strlen("drover_key_")) == 0 &&
+                          f.scan != NULL && strcmp(f.scan, "Foreign Scan") == 0;
+    r->out->uses_index = (is_key || is_front) && !f.has_sort;
     r->out->is_narrowed =
         is_key &&
         (r->walk->ref_count == 0 ||
