@@ -71,7 +71,7 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "t
                   "test_restore", "test_rollback_model",
                   "test_sql_family", "test_sql_indexes", "test_sql_move", "test_sql_partitions",
                   "test_sql_rollback", "test_sql_servers",
-                  "test_table_reshard", "test_shared_state",
+                  "test_table_reshard", "test_table_purge", "test_named_stores", "test_shared_state",
                   "test_table_distribute",
                   "test_table", "test_table_life", "test_table_manticore", "test_week", "test_export_readers",
                   "test_sql_guards", "test_sql_moment", "test_sql_night", "test_sql_proxy", "test_sql_selection",
