@@ -340,14 +340,14 @@ def under_pgbench(case):
     drop_fronted(case)
 
 
-CASES = ((up_and_down_with_kills, KINDS), (a_rollback_keeps_new_rows, KINDS),
-         (a_killed_run_is_rolled_back, KINDS if IS_LONG else ("sqlite",)),
-         (the_table_stays_manageable, KINDS if IS_LONG else ("sqlite", "postgres")),
-         (nothing_is_lost_in_silence, KINDS), (a_truncate_in_the_hold_stops_the_rollback, SERVERS),
-         (a_dropped_old_copy_is_rebuilt, KINDS if IS_LONG else ("sqlite", "mariadb")), (lax_values_move, ("mariadb",)),
-         (a_daemon_pauses_and_resumes, ("sqlite",)),
-         (writers_get_no_error, SERVERS), (the_front_finds_every_key, SERVERS), (a_truncate_is_repeated, ("postgres",)),
-         (under_pgbench, ("postgres",) if IS_LONG else ()))
+# Each case, the engines that it fits, and those of the short form.
+CASES = ((up_and_down_with_kills, KINDS, KINDS), (a_rollback_keeps_new_rows, KINDS, ("sqlite",)),
+         (a_killed_run_is_rolled_back, KINDS, ("sqlite",)), (the_table_stays_manageable, KINDS, ("postgres",)),
+         (nothing_is_lost_in_silence, KINDS, KINDS), (a_truncate_in_the_hold_stops_the_rollback, SERVERS, ("mariadb",)),
+         (a_dropped_old_copy_is_rebuilt, KINDS, ("sqlite",)), (lax_values_move, ("mariadb",), ("mariadb",)),
+         (a_daemon_pauses_and_resumes, ("sqlite",), ("sqlite",)), (writers_get_no_error, SERVERS, SERVERS),
+         (the_front_finds_every_key, SERVERS, SERVERS), (a_truncate_is_repeated, ("postgres",), ("postgres",)),
+         (under_pgbench, ("postgres",), ()))
 
 
 def run_cases(cases, kind, counts):
@@ -380,4 +380,4 @@ def main(cases):
 
 
 if __name__ == "__main__":
-    sys.exit(main(CASES))
+    sys.exit(main([(what, kinds if IS_LONG else short_kinds) for what, kinds, short_kinds in CASES]))
