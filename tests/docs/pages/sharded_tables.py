@@ -18,5 +18,5 @@ def restart_db2(host):
 
 def check(host):
     host.run(f"drover rollback {host.operations()[-1]['id']}")
-    copies = "SELECT count(*) FROM information_schema.columns WHERE table_name ~ '^users_s.$' AND column_name = 'age'"
-    same([node.number(copies) for node in host.nodes.values()], [2, 0, 2, 2])
+    copies = "SELECT count(*) FROM information_schema.columns WHERE table_name ~ '^users_g1_s' AND column_name = 'age'"
+    same([node.number(copies) for node in host.nodes.values()], [4, 0, 4, 4])
