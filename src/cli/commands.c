@@ -250,7 +250,7 @@ static const struct dr_option find_options[] = {
 static const struct dr_option export_options[] = {
     {"format", "jsonl|csv|parquet|sql|bson", "format of the export (default jsonl)",
      .type = DR_OPT_TEXT},
-    {"output", "FOLDER", "write one file for each table here, not to standard output",
+    {"output", "FOLDER", "write one file for each table here, or to s3://BUCKET/PREFIX",
      .type = DR_OPT_TEXT},
     {"exact", NULL, "CSV for a database: do not protect text from spreadsheets",
      .type = DR_OPT_FLAG},
@@ -434,7 +434,8 @@ static const struct dr_command other_commands[] = {
      "back. "
      "PATH is one operation's folder, the folder that holds those, or a data folder, and is only "
      "read. "
-     "Without PATH, takes the archives that are in the data folder already. An operation keeps its "
+     "It may also be s3://BUCKET/PREFIX, whose archives are used where they are. "
+     "Without PATH, takes those of --archive, or else of the data folder. An operation keeps its "
      "number if that is free, and never goes on deleting. Exits with 7 if an archive is damaged.",
      import_options, .action = dr_cli_archive_import},
     {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
