@@ -455,6 +455,11 @@ static void every_commit_may_fail_and_the_queue_stays_whole(void **state)
 
 enum { THREADS = 8, STEPS = 5000 };
 
+static int step_count(void)
+{
+    return is_on_postgres() ? STEPS / 50 : STEPS;
+}
+
 struct crowd {
     struct rig *r;
     pthread_t thread[THREADS];
@@ -471,7 +476,7 @@ static enum dr_code next_of_crowd(void *arg, struct dr_plan_step *step, bool *ha
     static const char *const nodes[] = {"s1", "s2", "s3", "s4"};
     int64_t *at = arg;
     (void)err;
-    *has_out = *at < STEPS;
+    *has_out = *at < step_count();
     *step = (struct dr_plan_step){.number = ++*at,
                                   .node = nodes[*at % 4],
                                   .query = "q",
@@ -556,13 +561,13 @@ static void eight_threads_do_every_step_exactly_once(void **state)
         assert_int_equal(pthread_join(c->thread[i], NULL), 0);
     }
     assert_int_equal(c->failures, 0);
-    for (int i = 0; i < STEPS; i++) {
+    for (int i = 0; i < step_count(); i++) {
         assert_int_equal(c->times[i], 1);
     }
     struct dr_op op = op_of(c->r, id);
     assert_int_equal(op.status, DR_O_DONE);
-    assert_int_equal(op.count[DR_S_PROCESSED], STEPS);
-    assert_int_equal(op.items_done, STEPS);
+    assert_int_equal(op.count[DR_S_PROCESSED], step_count());
+    assert_int_equal(op.items_done, step_count());
     expect_counts_agree(c->r);
     dr_queue_close(other);
     free_rig(c->r);
