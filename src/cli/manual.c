@@ -35,6 +35,7 @@ static const struct {
     {"DROVER_DATA", "the data folder when --data is not given"},
     {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
     {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
+    {"DROVER_SERVER", "the daemon that runs commands, unless --server, --data or --state is given"},
     {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
     {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
     {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},

@@ -168,10 +168,25 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err)
     return rc == DR_OK ? check_options(c, err) : rc;
 }
 
-static bool names_own_state(const struct dr_args *a)
+/* A command may have an option of the same name. */
+static bool has_global(const struct dr_args *a, const char *name)
 {
-    const struct dr_option *state = dr_option_find(dr_global_options(), "state");
-    return dr_args_has(a, "data") || (state != NULL && dr_args_given(a, state) != NULL);
+    return dr_args_given(a, dr_option_find(dr_global_options(), name)) != NULL;
+}
+
+/* Ignoring them would put an archive in another place than was asked for, or in the clear. */
+static enum dr_code refuse_settings(const struct dr_args *a, struct dr_err *err)
+{
+    static const char *const settings[] = {"state", "archive", "key-file"};
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        if (has_global(a, settings[i])) {
+            return dr_fail(
+                err, DR_USAGE,
+                "--%s cannot be used with --server or $DROVER_SERVER; give it to drover serve",
+                settings[i]);
+        }
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err)
@@ -188,8 +203,8 @@ enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err)
     }
     c->server = given;
     if (given == NULL && why_local == NULL && variable != NULL && variable[0] != '\0' &&
-        !names_own_state(c->args)) {
+        !has_global(c->args, "data") && !has_global(c->args, "state")) {
         c->server = variable;
     }
-    return DR_OK;
+    return c->server != NULL ? refuse_settings(c->args, err) : DR_OK;
 }

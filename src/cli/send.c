@@ -6,11 +6,10 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "cli/remote_private.h"
+#include "engine/operation/logins.h"
 #include "store/sqldb_url.h"
 
 enum { WHAT_BYTES = 512 };
-
-static const char *const url_keys[] = {"store", "url", "dest"};
 
 static bool is_header_value(const char *text)
 {
@@ -21,13 +20,22 @@ static bool is_header_value(const char *text)
     return at != text && *at == '\0';
 }
 
-static bool has_url(const json_t *job, bool (*is_such)(const char *url))
+static bool has_open_ended_url(const json_t *job)
 {
-    bool is_found = false;
-    for (size_t i = 0; i < sizeof url_keys / sizeof url_keys[0]; i++) {
-        is_found = is_found || is_such(dr_cli_text_of(job, url_keys[i]));
-    }
-    return is_found;
+    return dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "store")) ||
+           dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "url")) ||
+           dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "dest"));
+}
+
+/* The client's own list of stores has no say, so any name is unknown here. */
+static bool names_a_store(json_t *job)
+{
+    struct dr_err unknown = {0};
+    json_t *copy = json_copy(job);
+    dr_named_clear();
+    const bool has_name = json_is_object(copy) && dr_logins_record_names(copy, &unknown) != DR_OK;
+    json_decref(copy);
+    return has_name;
 }
 
 /* Refuses here what needs no daemon to be refused. Only the daemon knows what the name of a store
@@ -41,7 +49,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
                        "--rehearse cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
     }
-    if (has_url(job, dr_sqldb_url_is_open_ended)) {
+    if (has_open_ended_url(job)) {
         return dr_fail(err, DR_USAGE,
                        "the daemon has other variables and client files than this command; give a "
                        "URL with the host and the database");
@@ -50,7 +58,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
         return dr_fail(err, DR_USAGE,
                        "an idempotency key for a daemon must be printable ASCII without spaces");
     }
-    if (has_url(job, dr_named_is_name)) {
+    if (c->server != NULL && names_a_store(job)) {
         return DR_OK;
     }
     enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);

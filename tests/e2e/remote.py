@@ -84,7 +84,8 @@ def purge(where, url="shop"):
 
 def prepare(folder):
     (folder.path / "data").mkdir()
-    folder.write("data/drover.json", {"stores": {"shop": {"url": f"sqlite:{folder.path}/app.db"}}})
+    folder.write("data/drover.json", {"stores": {"shop": {"url": f"sqlite:{folder.path}/app.db"},
+                                                 "n1": {"url": f"sqlite:{folder.path}/n1.db"}}})
 
 
 @contextlib.contextmanager
@@ -116,6 +117,8 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
     check.same(folder.run("version", env={"DROVER_SERVER": nowhere}).returncode, 0, "local commands ignore the variable")
     check.same(folder.run("status", env={"DROVER_SERVER": nowhere}).returncode, STORE, "others take it")
     check.same(folder.run("status", "--data", "data", env={"DROVER_SERVER": nowhere}).returncode, 0, "--data wins")
+    check.same(folder.run("run", job, "--archive", "s3://b", env={"DROVER_SERVER": nowhere}).returncode, USAGE,
+               "a setting of the daemon is not ignored")
     check.same(folder.run("status", "--server", "").returncode, USAGE, "an empty --server")
 
 
@@ -201,6 +204,20 @@ def test_questions_show_the_daemons_plan(folder):
         client.must("resume", op, code=REFUSED)
         client.answer(target, "run", op)
         check.same(rows(folder), 90, "a saved plan runs once it is approved")
+
+
+def test_tables_use_the_daemons_catalog(folder):
+    with folder.daemon() as port:
+        client = Client(folder, port)
+        wait_for("the catalog", lambda: ask(port, "GET", "/readyz")[0] == 200)
+        create = "table", "create", "users", "--columns", "id INTEGER PRIMARY KEY", "--shards", "2", "--rf", "1", "--node", "n1"
+        check.same(client.json(*create, "--dry-run")["target"], "users", "a dry run with a named node")
+        client.must(*create, "--rehearse", "--yes", code=USAGE)
+        client.must("watch", str(client.json(*create, "--yes")["operation"]))
+        check.same(len(client.json("table", "status", "users")["shards"]), 2, "table status")
+        check.same(len(client.json("table", "route", "users", "7", "8")), 2, "table route")
+        check.same(client.json("health", "--recover")["failed"], [], "health --recover")
+        check.same(client.json("cleanup", "--clusters")["errors"], [], "cleanup --clusters")
 
 
 def test_steering(folder):
