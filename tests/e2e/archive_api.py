@@ -311,7 +311,7 @@ def test_commands_with_a_server_never_read_the_local_folder(folder):
         server = ["--server", f"http://127.0.0.1:{client.port}", "--yes"]
         for words in (["show", "1"], ["export", "1"], ["find", "--key", "1"], ["import"]):
             done = elsewhere.run("archive", *words, *server)
-            check.same((done.returncode, done.stdout), (2, ""), f"archive {words}")
+            check.same((done.returncode, done.stdout), (5, ""), f"archive {words} needs a token, and is not run here")
         done = elsewhere.run("restore", "1", "--key", "2", *server, env={"DROVER_TOKEN": "operate=0123456789abcdef"})
         check.same((done.returncode, sql(folder, "SELECT * FROM users WHERE id > 0")), (0, USERS[1:2]),
                    "restored at the daemon")

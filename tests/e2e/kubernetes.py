@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kubernetes.py BUILD: runs the pods of packaging/kubernetes.yaml with their own arguments, files, variables and probes.
-Only addresses and the mount's path are replaced."""
+"""kubernetes.py BUILD: runs the pods of packaging/kubernetes.yaml with their own arguments, files, variables and
+probes. Only addresses and the mount's path are replaced."""
 import contextlib
 import http.client
 import json
@@ -45,20 +45,22 @@ class Cluster:
     def __init__(self, site):
         self.site, self.pods, self.count = site, [], 0
         key, cert = site.root / "tls.key", site.root / "tls.crt"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
-                        "/CN=drover", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", cert],
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", "/CN=drover", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", cert],
                        check=True, capture_output=True)
         self.secrets = {
             "drover-files": {"key": site.key.read_text(), "tokens": f"operate:cron:{TOKEN}\n"},
             "drover-cron": {"token": TOKEN},
             "drover-tls": {"tls.key": key.read_text(), "tls.crt": cert.read_text(), "ca.crt": cert.read_text()},
-            "drover-passwords": {"STATE_PASSWORD": site.state.password, "SHOP_PASSWORD": site.shop.password, **site.aws}}
+            "drover-passwords": {"STATE_PASSWORD": site.state.password, "SHOP_PASSWORD": site.shop.password,
+                                 **site.aws}}
         self.service = Service(self.pods)
 
     def files_of(self, source):
         if "configMap" in source:
             text = OBJECTS["ConfigMap"]["data"]["drover.json"]
-            text = text.replace("postgres://drover@state-db/drover", url_at(self.site.state, self.site.state.port, False))
+            state = url_at(self.site.state, self.site.state.port, has_password=False)
+            text = text.replace("postgres://drover@state-db/drover", state)
             return {"drover.json": text.replace("postgres://app@shop-db/shop", self.site.stores["shop"])}
         secret = self.secrets[source["secret"]["name"]]
         return {item["path"]: secret[item["key"]] for item in source["secret"].get("items", [])} or secret
@@ -90,20 +92,23 @@ class Pod:
         def here(text):
             text = re.sub(r"\$\((\w+)\)", lambda name: env[name[1]], text)
             text = text.replace(self.container["volumeMounts"][0]["mountPath"], str(self.folder))
-            return text.replace("0.0.0.0:8350", f"127.0.0.1:{self.port}").replace("drover:8350", f"127.0.0.1:{cluster.service.port}")
+            text = text.replace("0.0.0.0:8350", f"127.0.0.1:{self.port}")
+            return text.replace("drover:8350", f"127.0.0.1:{cluster.service.port}")
 
         self.log = self.folder.with_suffix(".log")
         with self.log.open("w") as log:  # no folder can be made below a file, as on a read-only root
             self.process = subprocess.Popen(
                 [cluster.site.program, *map(here, args or self.container["args"])], stdout=subprocess.PIPE, stderr=log,
-                env={**os.environ, "DROVER_DATA": f"{self.log}/data", **{name: here(text) for name, text in env.items()}})
+                env={**os.environ, "DROVER_DATA": f"{self.log}/data",
+                     **{name: here(text) for name, text in env.items()}})
 
     def probe(self, name):
         get = self.container[name]["httpGet"]
         assert get["scheme"] == "HTTPS" and {"name": get["port"], "containerPort": 8350} in self.container["ports"]
         assert self.process.poll() is None, self.log.read_text()
         tls = ssl.create_default_context(cafile=self.folder / "ca.crt")
-        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", self.port, context=tls, timeout=PATIENCE_S)) as link:
+        link = http.client.HTTPSConnection("127.0.0.1", self.port, context=tls, timeout=PATIENCE_S)
+        with contextlib.closing(link):
             try:
                 link.request("GET", get["path"])
             except ConnectionRefusedError:
@@ -129,12 +134,14 @@ def test_the_example(cluster):
             wait_for(probe, lambda: all(pod.probe(probe) for pod in daemons))
 
     site.shop.sql("CREATE TABLE sessions (id int PRIMARY KEY, expires timestamptz);"
-                  "INSERT INTO sessions SELECT n, now() + (n % 2 * 2 - 1) * interval '9 days' FROM generate_series(1, 200) n;")
+                  "INSERT INTO sessions SELECT n, now() + (n % 2 * 2 - 1) * interval '9 days'"
+                  " FROM generate_series(1, 200) n;")
     whole = site.shop.sql("SELECT * FROM sessions ORDER BY id;")
     daemons += [Pod(cluster, deployment["template"]["spec"]) for _ in range(deployment["replicas"])]
     wait_until_ready()
     wait_for("a leader", lambda: sum(daemon["leader"] for daemon in drover("daemons")["daemons"]) == 1)
-    check.same({daemon["pid"] for daemon in drover("daemons")["daemons"]}, {pod.process.pid for pod in daemons}, "daemons")
+    check.same({daemon["pid"] for daemon in drover("daemons")["daemons"]}, {pod.process.pid for pod in daemons},
+               "the list of daemons")
 
     for _ in "the job", "its second pod":
         Pod(cluster, job).result()
@@ -142,7 +149,7 @@ def test_the_example(cluster):
     check.that(drover("archive", "verify", "1")["encrypted"], "its archive is encrypted")
 
     site.control_state("halt")
-    wait_for("readiness to fail", lambda: not any(pod.probe("readinessProbe") for pod in daemons[:1]))
+    wait_for("readiness to fail", lambda: not daemons[0].probe("readinessProbe"))
     check.that(all(pod.probe("livenessProbe") for pod in daemons), "liveness does not fail with the state")
     daemons[2].process.terminate()
     rollback = Pod(cluster, job, ["rollback", "1", "--yes", "--json", "--server-wait", "3m"])

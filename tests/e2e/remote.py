@@ -20,8 +20,8 @@ from tcp_proxy import Rule, TcpProxy
 check = Checks()
 USAGE, REFUSED, INPUT, STORE, EARLY, NOT_FOUND = 2, 3, 4, 5, 8, 11
 ROLES = ("read", "operate", "admin", "read+rows")
-LOCAL = {"serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal", "help",
-         "manual", "completion", "version"}
+LOCAL = {"serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal",
+         "help", "manual", "completion", "version"}
 # What differs between two runs of one command.
 MOMENTS = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:[\d.]+)?Z?|[\d.]+ ?(ms|s)\b|\d\d:\d\d:\d\d|\d+ [GM]iB|"
                      r'"(\w+_(ms|s|seconds|bytes)|timestamp)": [\d.e-]+|in use by .*')
@@ -105,16 +105,17 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
     job = folder.write("job.json", {"kind": "sql.purge", "store": "shop", "table": "visits", "where": "id = 1"})
     nowhere = f"http://127.0.0.1:{reserve_port()}"
     with served(folder) as (_, port):
-        kinds = {kind["command"]["name"] for kind in json.loads(ask(port, "GET", "/kinds")[1])["kinds"] if kind["command"]}
+        described = json.loads(ask(port, "GET", "/kinds")[1])["kinds"]
+    kinds = {kind["command"]["name"] for kind in described if kind["command"]}
     for name in commands_of(folder):
         usage = re.search(rf"drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
         words = [job if word == "JOB" else "1" for word in re.sub(r"\[.*?\]", "", usage).split()]
         done = folder.run(*name.split(), *words, "--yes", "--server", nowhere)
         if name in LOCAL:
-            check.that(done.returncode == USAGE and re.fullmatch(r".*--server: .{10,}\n", done.stderr), (name, done.stderr))
+            check.that(done.returncode == USAGE and re.fullmatch(r".*--server: .{10,}\n", done.stderr), done)
         elif name not in kinds:  # kinds.py sends each of those
             check.that(done.returncode == STORE and nowhere in done.stderr, (name, done.stderr))
-    check.same(folder.run("version", env={"DROVER_SERVER": nowhere}).returncode, 0, "local commands ignore the variable")
+    check.same(folder.run("version", env={"DROVER_SERVER": nowhere}).returncode, 0, "local ones ignore the variable")
     check.same(folder.run("status", env={"DROVER_SERVER": nowhere}).returncode, STORE, "others take it")
     check.same(folder.run("status", "--data", "data", env={"DROVER_SERVER": nowhere}).returncode, 0, "--data wins")
     check.same(folder.run("run", job, "--archive", "s3://b", env={"DROVER_SERVER": nowhere}).returncode, USAGE,
@@ -137,12 +138,13 @@ def test_output_and_exit_code_are_those_of_the_local_command(folder):
         client.must(*purge("id BETWEEN 41 AND 50"), "--yes")
         sql(folder, "INSERT INTO visits VALUES (45)")
         client.must("rollback", "2", "--yes")
-        lines = """status|status 1|status 99|status x|watch|watch 1|watch 2|explain 1|report 1|steps 1|steps 1 --status nonsense
-            |audit 1|rollbacks|tune 1|quarantine list|quarantine retry 1|daemons|stores --connect|alerts rules|key list
-            |alerts check --dry-run|cleanup --dry-run|cleanup --dry-run --state|rollback 1 --dry-run|rollback 1|pause 1|run 1
-            |run 2|archive list|archive verify 1|archive conflicts 2|archive show 1 --limit 3|archive show 1 --table none
-            |archive find --key 7|archive find|archive import --dry-run|archive expire 1|archive restore 1 --dry-run
-            |archive export 1 --format csv|archive export 1 --key 7 --key 777|archive export 1 --filter {|archive export 9
+        lines = """status|status 1|status 99|status x|watch|watch 1|watch 2|explain 1|report 1|steps 1
+            |steps 1 --status nonsense|audit 1|rollbacks|tune 1|quarantine list|quarantine retry 1|daemons
+            |stores --connect|alerts rules|key list|alerts check --dry-run|cleanup --dry-run|cleanup --dry-run --state
+            |rollback 1 --dry-run|rollback 1|pause 1|run 1|run 2|archive list|archive verify 1|archive conflicts 2
+            |archive show 1 --limit 3|archive show 1 --table none|archive find --key 7|archive find
+            |archive import --dry-run|archive expire 1|archive restore 1 --dry-run|archive export 1 --format csv
+            |archive export 1 --key 7 --key 777|archive export 1 --filter {|archive export 9
             |restore 1 --key 7 --dry-run|archive restore 1 --key 7 --dry-run"""
         lines = [line.split() for line in lines.split("|")] + [
             ["plan", job, "--sample", "2"], ["run", job], [*purge("id > 90"), "--dry-run"], [*purge("id < 0"), "--yes"],
@@ -178,7 +180,8 @@ def test_files_are_written_on_the_client(folder):
                            for path in (folder.path, client.path))
             check.that(len(here) >= 2 and here == there, f"the files of {form}")
         client.must(*words, code=REFUSED)
-        segment = max((folder.path / "data").glob("archive*/op-1/*.*"), key=lambda file: file.stat().st_size * (file.suffix != ".json"))
+        segment = max((folder.path / "data").glob("archive*/op-1/*.*"),
+                      key=lambda file: file.stat().st_size * (file.suffix != ".json"))
         segment.write_bytes(segment.read_bytes()[:-200])
         for words in ("archive", "export", "1", "--table", "visits"), ("archive", "verify", "1"):
             here, there = folder.run(*words), client.run(*words)
@@ -210,7 +213,7 @@ def test_tables_use_the_daemons_catalog(folder):
     with folder.daemon() as port:
         client = Client(folder, port)
         wait_for("the catalog", lambda: ask(port, "GET", "/readyz")[0] == 200)
-        create = "table", "create", "users", "--columns", "id INTEGER PRIMARY KEY", "--shards", "2", "--rf", "1", "--node", "n1"
+        create = *"table create users --shards 2 --rf 1 --node n1 --columns".split(), "id INTEGER PRIMARY KEY"
         check.same(client.json(*create, "--dry-run")["target"], "users", "a dry run with a named node")
         client.must(*create, "--rehearse", "--yes", code=USAGE)
         client.must("watch", str(client.json(*create, "--yes")["operation"]))
@@ -229,7 +232,7 @@ def test_steering(folder):
         check.same(client.json("tune", "1", "--rate", "3")["rate"], 3, "tune")
         client.must("resume", "1")
         run.send_signal(signal.SIGINT)
-        check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "run"), "Ctrl-C only stops watching")
+        check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "run"), "Ctrl-C")
         client.must("stop", "1", "--now", "--yes")
         check.same(rows(folder), 100, "stop --now")
         client.must("archive", "expire", "1", "--yes")
@@ -252,10 +255,11 @@ def test_roles_are_those_of_the_routes(folder):
         for roles, lines in ((ROLES, "status|tune 1|health|archive verify 1"),
                              (ROLES[1:3], "pause 1|tune 1 --rate 5|rollback 1 --dry-run|health --recover|plan job.json"
                                           "|cleanup --dry-run|archive conflicts 1"),
-                             (["admin"], "tune 1 --max-items 5|cleanup|archive expire 1|archive import --dry-run|run 2|resume 2"
-                                         "|rollback 1 --dry-run --url shop|rollback 1 --dry-run --rename-table visits=other"),
+                             (["admin"], "tune 1 --max-items 5|cleanup|archive expire 1|archive import --dry-run"
+                                         "|run 2|resume 2|rollback 1 --dry-run --url shop"
+                                         "|rollback 1 --dry-run --rename-table visits=other"),
                              (["read+rows"], "archive show 1|archive find --key 7|archive export 1"),
-                             ([], "plan job.json --sample 1|restore 1 --key 7 --into other --dry-run|archive import /")):
+                             ([], "plan job.json --sample 1|restore 1 --key 7 --into t --dry-run|archive import /")):
             for line in lines.split("|"):
                 check.same(allowed(*line.split()), list(roles), line)
         audit = json.loads(folder.run("audit", "1", "--json").stdout)
@@ -281,7 +285,7 @@ def test_a_restart_is_waited_out(folder):
         return running([folder.program, "serve", "--no-catalog", "--listen", f"127.0.0.1:{port}"], port, env=folder.env,
                        stderr=subprocess.DEVNULL)
 
-    check.same(client.must("status", code=STORE).stderr.count("\n"), 1, "a daemon that was never there is not waited for")
+    check.same(client.must("status", code=STORE).stderr.count("\n"), 1, "no wait for a daemon that never was")
     client.must("status", "--server-wait", "1s", code=STORE)
     early = client.start("status", "--server-wait", "2m")
     early.stderr.readline()
