@@ -79,6 +79,8 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "t
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()
+# e2e/shared_state.py runs the first three of these on PostgreSQL, and all of them in `make soak`.
+ON_POSTGRES = [f"test_queue{name}" for name in ("_rounds", "_trouble", "_sim", "", "_keep", "_rollback", "_undo")]
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|"
@@ -179,7 +181,8 @@ def other_tests(mode):
 
 def choose_tasks(mode, is_wanted):
     one = ["tests/one.sh", str(SOAK_SECONDS_MAX if mode == "soak" else TEST_SECONDS_MAX)]
-    program = build("drover", MODES[mode][0], ["drover", "drover-sample", *["installed"] * (mode != "coverage")])
+    program = build("drover", MODES[mode][0], ["drover", "drover-sample", *["installed"] * (mode != "coverage"),
+                                               *ON_POSTGRES[:{"quick": 0, "soak": None}.get(mode, 3)]])
     # Tests have no network: they install their clients from npm's cache, which this fills.
     npm = Task("fetch npm clients",
                ["sh", "-c", "mkdir -p build/npm && cd build/npm && for lock in ../../tests/e2e/*/package-lock.json; do "
