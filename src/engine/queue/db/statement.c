@@ -121,9 +121,10 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
                               struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    struct dr_str text = {0};
     lock(c);
     while (rc == DR_OK && *sql != '\0') {
-        struct dr_str text = {0};
+        dr_str_clear(&text);
         sql = dr_q_translate(c, sql, "", &text);
         struct queue_statement st = {.conn = c, .text = text.data};
         if (text.is_short) {
@@ -132,9 +133,9 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
             rc = c->dialect->run(&st, NULL, 0, changed, err);
             c->dialect->finalize(&st);
         }
-        dr_str_fini(&text);
     }
     unlock(c);
+    dr_str_fini(&text);
     return rc;
 }
 
