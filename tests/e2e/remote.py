@@ -178,7 +178,7 @@ def test_files_are_written_on_the_client(folder):
             check.same(client.must(*words).stdout, folder.run(*words).stdout, f"the summary of {form}")
             here, there = ({file.name: file.read_bytes() for file in (path / form).iterdir()}
                            for path in (folder.path, client.path))
-            check.that(len(here) >= 2 and here == there, f"the files of {form}")
+            check.same((there, len(here) >= 2), (here, True), form)
         client.must(*words, code=REFUSED)
         segment = max((folder.path / "data").glob("archive*/op-1/*.*"),
                       key=lambda file: file.stat().st_size * (file.suffix != ".json"))
