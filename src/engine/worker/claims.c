@@ -264,6 +264,8 @@ void dr_claims_tend(struct pool *p)
     (void)pthread_mutex_unlock(&p->mutex);
     if (is_new && reply.is_tending_due) {
         dr_pool_note(p, dr_queue_tend(p->config->queue, &err), &err);
+        atomic_store(&m->has_offer, true); /* a takeover need not wait for the next heartbeat */
+        dr_bell_ring(&p->more_work);
     }
     if (!dr_member_may_work(p, term) || pthread_mutex_trylock(&m->claiming) != 0) {
         return;
