@@ -8,7 +8,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
-from daemons_site import Machine, Site, until, why_no_bucket  # noqa: E402
+from daemons_site import Machine, Site, until, why_no_bucket  # type: ignore[import]  # noqa: E402
 
 ROWS, BATCH, IDLE_DAEMONS, IDLE_SECONDS = 1000, 100, 10, 10
 WISH_RUN, WISH_PAUSE = 1, 2
@@ -40,7 +40,7 @@ def seconds_for(site: Site, daemons: int, operations: int, latency_ms: int) -> f
     site.wait_for_all(3600)
     if site.number("SELECT sum(items_done) FROM operations") != operations * (ROWS - 1):
         raise RuntimeError("the purges are not exact")
-    seconds = site.number("SELECT max(ended_at) - min(started_at) FROM operations") / 1000
+    seconds: float = site.number("SELECT max(ended_at) - min(started_at) FROM operations") / 1000
     at_once = site.number("SELECT sum(duration_ms) FROM steps") / 1000 / seconds
     print(f"{daemons} x 4 threads: {seconds:.1f} s, {at_once:.1f} steps at once", flush=True)
     return seconds

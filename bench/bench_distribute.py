@@ -12,13 +12,14 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Iterable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "e2e"))
-from table_distribute_site import PATIENT, Site, start_server  # noqa: E402
-from table_standby import postgres_program  # noqa: E402
+from table_distribute_site import PATIENT, Site, start_server  # type: ignore[import]  # noqa: E402
+from table_standby import postgres_program  # type: ignore[import]  # noqa: E402
 
 
-def dump_and_load(site):
+def dump_and_load(site: Site) -> float:
     if site.kind == "postgres":
         dump = [postgres_program("pg_dump"), "-t", "accounts", site.url("shop")]
         load = [postgres_program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", site.url("n1")]
@@ -36,9 +37,10 @@ def dump_and_load(site):
     return seconds
 
 
-def write(site, rows, is_ending):
+def write(site: Site, rows: int, is_ending: threading.Event) -> list[float]:
     """Returns the time of each update. An error ends the benchmark."""
-    link, seconds = site.server.connect("shop", is_admin=True), []
+    link = site.server.connect("shop", is_admin=True)
+    seconds: list[float] = []
     while not is_ending.wait(0.02):
         begin = time.perf_counter()
         link.query(f"UPDATE accounts SET balance = balance + 1 WHERE id = {len(seconds) * 7919 % rows + 1}")
@@ -47,7 +49,7 @@ def write(site, rows, is_ending):
     return seconds
 
 
-def run(site, job, rows):
+def run(site: Site, job: Iterable[object], rows: int) -> tuple[float, float, list[float]]:
     """Returns the seconds, the peak memory in MB and the writer's times."""
     is_ending = threading.Event()
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -62,7 +64,7 @@ def run(site, job, rows):
     return seconds, usage.ru_maxrss / 1024, writer.result()
 
 
-def compare(site, rows):
+def compare(site: Site, rows: int) -> None:
     series = f"generate_series(1, {rows}) seq" if site.kind == "postgres" else f"seq_1_to_{rows}"
     site.ask("CREATE TABLE accounts (id BIGINT PRIMARY KEY, branch INT, balance INT, filler VARCHAR(96))",
              f"INSERT INTO accounts SELECT seq, seq % 1000, 0, repeat(md5(concat(seq)), 3) FROM {series}",
@@ -79,7 +81,7 @@ def compare(site, rows):
         sys.exit("bench_distribute: rows or updates are missing")
 
 
-def main():
+def main() -> None:
     for kind in sys.argv[3:] or ("postgres", "mariadb"):
         with tempfile.TemporaryDirectory() as top:
             server = start_server(kind, top)

@@ -11,7 +11,7 @@ import sys
 import time
 
 from bench_sql import AGAIN, BATCH, COLUMNS, OPTIONS, WHERE
-from sql_database import Database
+from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
 
 # Values that compress to about half. The cost of encryption grows with the compressed size.
 FILL = ("CREATE TABLE base (%s); INSERT INTO base SELECT n, n * 7919::bigint %% 1000000, 'user' || n || '@example.com',"

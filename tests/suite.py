@@ -58,24 +58,22 @@ ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker"
 # These mostly wait for servers that were killed, and would say the same a second time.
 ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|points|page|docs|released|cluster)|"
+SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
+                  "points|page|docs|released|cluster)|"
                   "test_(rollback_model|conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "test_daemons", "test_export",
-                  "test_bucket", "test_encryption", "test_mongodb_purge",
-                  "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
-                  "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
-                  "test_restore", "test_rollback_model",
-                  "test_sql_family", "test_sql_indexes", "test_sql_move", "test_sql_partitions",
-                  "test_sql_rollback", "test_sql_servers",
-                  "test_table_reshard", "test_table_purge", "test_named_stores", "test_shared_state",
-                  "test_table_distribute",
-                  "test_table", "test_table_life", "test_table_manticore", "test_week", "test_export_readers",
-                  "test_sql_guards", "test_sql_moment", "test_sql_night", "test_sql_proxy", "test_sql_selection",
-                  "test_tokenserver"}
+WITH_LONG_FORM = {"test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting", "test_daemons",
+                  "test_encryption", "test_export", "test_export_readers", "test_import", "test_mongodb_purge",
+                  "test_named_stores", "test_passwords", "test_peers", "test_redis", "test_redis_archive",
+                  "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_restore",
+                  "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",
+                  "test_sql_indexes", "test_sql_moment", "test_sql_move", "test_sql_night", "test_sql_partitions",
+                  "test_sql_proxy", "test_sql_rollback", "test_sql_selection", "test_sql_servers", "test_table",
+                  "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
+                  "test_table_reshard", "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()

@@ -126,7 +126,7 @@ def a_name_follows_its_database_but_not_to_another(s):
     left = s.count()
     s.admin("CREATE DATABASE staging OWNER drover;")
     staging = [*s.shell[:-1], "staging", "-c"]
-    subprocess.run([*staging, "CREATE TABLE t AS SELECT generate_series(1, 300) id; ALTER TABLE t ADD PRIMARY KEY (id)"],
+    subprocess.run([*staging, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 300)"],
                    env=s.env, check=True)
     s.name(shop=s.url.rsplit("/", 1)[0] + "/staging")
     s.drover("rollback", "1", "--yes", code=REFUSED)

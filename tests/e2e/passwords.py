@@ -145,7 +145,7 @@ def test_routes(folder):
         name = urllib.parse.quote(f"postgres://app:heron@{HOST}/shop", safe="")
         for path in (f"/collections/{name}", f"/tables/{name}", f"/operations?{name}"):
             look(f"GET {path}", ask(port, "GET", path)[1])
-    look("the daemon's log", (folder.path / "serve.log").read_text())
+    look("serve.log", (folder.path / "serve.log").read_text())
 
 
 def main():

@@ -10,6 +10,7 @@ from table_moves import must
 from table_steps import YES, dead
 
 IN_USE = 6
+# wording: MariaDB's
 WAITING = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for table%'"
 
 

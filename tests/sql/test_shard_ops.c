@@ -701,6 +701,7 @@ static int read_facts(void *arg)
 static void a_log_that_is_dropped_while_it_is_counted_is_gone(void **state)
 {
     static const char *const waiting[KINDS] = {
+        /* wording: MariaDB's */
         "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for table%'",
         "SELECT count(*) FROM pg_locks WHERE NOT granted"};
     (void)state;
