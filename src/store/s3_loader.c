@@ -28,7 +28,8 @@ void dr_s3_destroy(struct dr_s3 *s3)
 
 const char *dr_s3_url(const struct dr_s3 *s3)
 {
-    return CALL(dr_s3_url)(s3);
+    const char *url = CALL(dr_s3_url)(s3);
+    return url;
 }
 
 enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,

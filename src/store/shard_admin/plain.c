@@ -121,7 +121,7 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
                           "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
     };
     struct adm_script x = adm_begin(s, NULL, err);
-    for (int i = 0; i <= is_front; i++) {
+    for (int i = 0; i < (is_front ? 2 : 1); i++) {
         const char *flaw = adm_at(adm_query(&x, flaws[x.dialect][i]), 0);
         if (flaw[0] != '\0') {
             x.rc = dr_fail(err, DR_REFUSED, "%s", flaw);
