@@ -36,7 +36,7 @@ struct dr_finding {
                       "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
                       "locked_tables" "non_primary_clusters" "incomplete_rollbacks"
                       "damaged_archives" "overdue_archives" "orphaned_archives" "outdated_queue"
-                      "locked_archives" "low_disk_space" */
+                      "locked_archives" "unreachable_archives" "low_disk_space" */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */

@@ -236,6 +236,7 @@ static const struct answer {
     {"incomplete_rollbacks", TELL},   {"overdue_archives", TELL},
     {"orphaned_archives", TELL},      {"outdated_queue", TELL},
     {"low_disk_space", TELL},         {"locked_archives", TELL},
+    {"unreachable_archives", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

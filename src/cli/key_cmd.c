@@ -78,7 +78,7 @@ static enum dr_code write_note(const struct dr_cli *c, const char *key_file,
     char *text = j == NULL ? NULL : dr_json_text_in_order(j);
     enum dr_code rc = text == NULL ? dr_fail(err, DR_INPUT, "the path of a key file must be UTF-8")
                                    : dr_dir_make(c->data_dir, err);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && text != NULL) {
         rc = dr_file_replace(note_path(c, path), text, strlen(text), err);
     }
     dr_free(text);

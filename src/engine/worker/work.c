@@ -725,7 +725,8 @@ void *dr_worker_main(void *arg)
             if (was_busy && atomic_load(&w->pool->busy) == 0) {
                 dr_bell_ring(&w->pool->no_work);
             }
-            (void)dr_bell_wait(&w->pool->more_work, rc == DR_OK ? idle_ms : 4 * IDLE_WAIT_MS);
+            (void)dr_bell_wait(&w->pool->more_work,
+                               rc == DR_OK ? idle_ms : UINT64_C(4) * IDLE_WAIT_MS);
         }
         was_busy = count > 0;
     }

@@ -146,7 +146,7 @@ static enum dr_code fetch_json(struct search *s, const char *source, struct dr_h
     if (rc != DR_OK) {
         return rc;
     }
-    if (dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
+    if (body == NULL || dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
         rc = dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
     } else {
         rc = keep(s->found, source, json_string_value(json_object_get(json, "AccessKeyId")),

@@ -17,7 +17,8 @@ def prepare(host):
 
 
 def check(host):
-    assert host.output != host.default_rules, "the example changes no threshold"
+    host.write("first.json", next(iter(host.page.blocks())).text)
+    assert host.run("drover alerts rules --config first.json") != host.default_rules, "it changes no threshold"
     for title, config in SECTIONS.items():
         same(set(host.page.keys(title)), host.known_keys("alerts rules --config", config))
 

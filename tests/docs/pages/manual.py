@@ -24,7 +24,7 @@ def prepare(host):
 
 def marks_of(command):
     """A manual page has no place for marks."""
-    return {"holds": ""} if "--hold" in command else {}
+    return {"holds": ""} if "--hold" in command and "--hold 0s" not in command else {}
 
 
 def check(host):
