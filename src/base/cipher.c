@@ -70,7 +70,7 @@ char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, co
     uint8_t *message = dr_malloc(bytes);
     char *sealed = message == NULL ? NULL : dr_malloc(room);
     if (sealed != NULL) {
-        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length);
+        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
         dr_cipher_seal(key, label, strlen(label), message, length);
         (void)sodium_bin2base64(sealed, room, message, bytes, BASE64);
     }

@@ -84,7 +84,7 @@ enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *e
     }
     enum dr_code rc = s->fd < 0 ? open_file(s, err) : DR_OK;
     if (rc == DR_OK) {
-        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length);
+        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
         dr_cipher_seal(&s->key, NULL, 0, message, length);
         rc = dr_file_write_all(s->fd, s->path, message, bytes, err);
     }

@@ -45,7 +45,7 @@ enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
 {
     char host[DR_NAME_BYTES / 2];
     char content[256];
-    char holder[256];
+    char holder[256] = "";
     if (q->owner_fd >= 0) {
         return DR_OK;
     }
