@@ -69,7 +69,7 @@ class Spider(Fronted):
     kind, scheme, admin, client = "mariadb", "mysql", "root", sql_wire.MariaDb
     options = ("--plugin-load-add=ha_spider", "--spider-same-server-link=1")
     tables = "SHOW TABLES"
-    triggers = "SHOW TRIGGERS"
+    triggers = "SHOW TRIGGERS WHERE `Trigger` NOT LIKE 'drover_deletes_%'"  # that one is part of a front
 
     def seed(self, folder):
         servers = self.query("drover", "SELECT Server_name FROM mysql.servers")
