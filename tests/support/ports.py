@@ -45,4 +45,5 @@ def reserve_port():
 
 
 if __name__ == "__main__":
-    print(*reserve_ports(int(sys.argv[1]) if sys.argv[1:] else 1))
+    chosen = reserve_ports(int(sys.argv[1]) if sys.argv[1:] else 1)
+    sys.stdout.write(" ".join(map(str, chosen)) + "\n")  # one write, since several of these may share a pipe
