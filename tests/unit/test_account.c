@@ -249,6 +249,7 @@ static void many_steps_take_no_more_memory_than_few(void **state)
         struct flood f = {.left = counts[i], .count = counts[i]};
         int64_t op = 0;
         OK(r, dr_queue_put(r->q, &r->put, next_of_flood, &f, &op, &r->err));
+        dr_account_destroy(account_of(r, op)); /* the queue prepares its statements once */
         (void)dr_mem_fail_at(0);
         struct dr_account *a = account_of(r, op);
         made[i] = dr_mem_fail_at(0);
