@@ -359,6 +359,8 @@ static void wrong_input_ends_with_4(void **state)
                      4);
     assert_has(said, "options.writeConcern");
     assert_int_equal(DROP("--uri", "localhost", "--database", "acme"), 4);
+    assert_names(said, "\"localhost\"*\"stores\"");
+    assert_int_equal(DROP("--uri", "localhost:27017", "--database", "acme"), 4);
     assert_names(said, "mongodb://*mongodb+srv://");
 }
 

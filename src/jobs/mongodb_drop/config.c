@@ -352,7 +352,12 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     if (rc != DR_OK) {
         return rc;
     }
-    dr_str_addf(&url, "%s%s", dr_named_is_name(o->uri) ? RECORD_START : "", o->uri);
+    char *record = NULL;
+    if (dr_named_record(o->uri, &record, NULL) != DR_OK && dr_named_is_name(o->uri)) {
+        dr_str_add(&url, RECORD_START); /* a daemon may know the name */
+    }
+    dr_str_add(&url, record != NULL && dr_named_is_name(o->uri) ? record : o->uri);
+    dr_free(record);
     rc = add_write_concern(o, name, &url, err);
     if (rc == DR_OK) {
         add_own_options(o, &url);
