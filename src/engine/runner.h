@@ -29,6 +29,9 @@ struct dr_runner {
     bool obeys_choice; /* its undo can serve a restore (undo/choice.h) */
     bool needs_folder; /* it uses files in the data folder of its plan */
     bool needs_catalog;
+    /* It destroys nothing, or leaves out what its store holds (store/legal_hold.h). Any other
+     * runner is refused under a legal hold. */
+    bool obeys_legal_holds;
     /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);

@@ -285,6 +285,7 @@ struct dr_health {
 
 struct dr_shard_ops;     /* store/shard.h */
 struct dr_partition_ops; /* store/partition.h */
+struct dr_legal_ops;     /* store/legal_hold.h */
 
 struct dr_store; /* opaque handle */
 
@@ -341,6 +342,7 @@ struct dr_store_ops {
                           struct dr_err *err);
     const struct dr_shard_ops *shard;         /* store/shard.h; NULL: this store holds no shards */
     const struct dr_partition_ops *partition; /* optional */
+    const struct dr_legal_ops *legal;         /* NULL: it refuses to work under a legal hold */
 };
 
 /* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL or an unknown scheme

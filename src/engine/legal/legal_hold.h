@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds: named orders not to delete. Any thread. All calls block.
+ *
+ * A record, as all functions give it:
+ *
+ *     {"name", "active": true, "store": URL without secrets, "selection": {...},
+ *      "selection_text", "reason", "items": as counted when it was added, "added_by", "added_at",
+ *      "released_by", "released_at", "release_reason"}
+ *
+ * Times are UTC texts. The last three are null while it is active. store/legal_hold.h describes the
+ * selection. */
+#ifndef DR_ENGINE_LEGAL_LEGAL_HOLD_H
+#define DR_ENGINE_LEGAL_LEGAL_HOLD_H
+
+#include "engine/queue/queue.h"
+#include "store/legal_hold.h"
+
+/* `request` has "name", "store", "reason" and the keys of a selection. Returns when no batch that
+ * was begun without the hold can commit any more. *out is the record, with "warnings". Repeating it
+ * is harmless; DR_EXISTS if an active hold of that name selects something else. */
+DR_MUST enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
+                                       json_t **out, struct dr_err *err);
+/* `reason` may be NULL. DR_NOT_FOUND unless a hold of that name is active. */
+DR_MUST enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const char *reason,
+                                           const char *by, json_t **out, struct dr_err *err);
+/* An array of records, oldest first. */
+DR_MUST enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t **out,
+                                        struct dr_err *err);
+
+/* Gives a store, which was opened by `url`, the active holds that may concern it. `q` may be NULL.
+ * The engine does this for every plan and every step. After a failure nothing may be deleted. */
+DR_MUST enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url,
+                                         struct dr_store *store, struct dr_err *err);
+/* DR_REFUSED, naming the hold, if the operation's archive may contain held items. After any failure
+ * the archive and its key must stay. */
+DR_MUST enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
+                                                 struct dr_err *err);
+/* How many selected items an operation has left because of holds: as its verification has counted,
+ * or until then as its plan has. */
+DR_MUST enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
+                                              struct dr_err *err);
+
+#endif

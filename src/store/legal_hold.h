@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds in a store. The engine gives a handle the holds on its database (engine/legal). From
+ * then on its surveys, counts, scans and erases leave out what is held. A store whose adapter has
+ * no `legal` functions refuses them instead. One thread per handle.
+ *
+ * A hold is a JSON object with "name", "certain" (false if the store only may be the hold's), and
+ * its selection:
+ *
+ *     "database", "table"          a schema and a table or collection; without "table", all of them
+ *     "where"                      SQL
+ *     "filter"                     MongoDB, Qdrant
+ *     "match", "keys", "prefixes"  lists, for stores whose items are known by name */
+#ifndef DR_STORE_LEGAL_HOLD_H
+#define DR_STORE_LEGAL_HOLD_H
+
+#include "base/json.h"
+#include "store/store.h"
+
+struct dr_legal_holds {
+    json_t *list;      /* NULL: there are none */
+    bool is_inverted;  /* for a count: select only what is held */
+    uint64_t surveyed; /* a survey adds the selected items that it has left out */
+};
+
+struct dr_legal_count {
+    uint64_t items;
+    uint64_t undecided; /* those of them for which an SQL expression is NULL */
+};
+
+struct dr_legal_ops {
+    const char *keys; /* of a selection that this store takes, separated by spaces */
+    /* Checks a new hold's selection against the server, completes its names, and counts. */
+    enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
+                            struct dr_err *err);
+    /* The holds have changed. The pointer is valid as long as the handle. */
+    void (*use)(void *impl, struct dr_legal_holds *holds);
+    /* Optional. Sets *name_out to a hold on any item of a table, or to NULL. The default compares
+     * names. */
+    enum dr_code (*find)(void *impl, const char *database, const char *table,
+                         const char **name_out, struct dr_err *err);
+};
+
+/* Keeps a reference to `list`, which may be NULL or empty. */
+void dr_store_set_legal_holds(struct dr_store *s, json_t *list);
+struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s); /* never NULL */
+/* DR_REFUSED if there are holds that the adapter cannot honour. */
+DR_MUST enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err);
+/* DR_REFUSED if a hold concerns any item of the table; `table` NULL: of the database. */
+DR_MUST enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database,
+                                                const char *table, struct dr_err *err);
+/* DR_REFUSED if one of a step's commands could destroy held items. */
+DR_MUST enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
+                                                   struct dr_err *err);
+/* See dr_legal_ops.examine. DR_INPUT for a key that is not for this kind of store. */
+DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
+                                            struct dr_legal_count *out, struct dr_err *err);
+
+/* ---- for adapters; pure ---- */
+
+static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
+{
+    return holds != NULL && holds->list != NULL;
+}
+
+/* A text of a hold, or NULL. */
+static inline const char *dr_legal_text(const json_t *hold, const char *key)
+{
+    return json_string_value(json_object_get(hold, key));
+}
+
+/* Whether the hold's names include the table. A NULL name stands for any. */
+bool dr_legal_names(const json_t *hold, const char *database, const char *table);
+/* Whether a hold in `database` selects the item of this name. `holds` may be NULL. */
+bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
+                      size_t len);
+
+#endif
