@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The map that says where a person is (docs/erasure.md). Parsing connects to nothing. A parsed map
+ * is constant, so any thread may read it. */
+#ifndef DR_ENGINE_SUBJECT_MAP_H
+#define DR_ENGINE_SUBJECT_MAP_H
+
+#include "base/json.h"
+#include "base/mem.h"
+
+enum {
+    DR_SUBJECT_IDENTITIES_MAX = 32,
+    DR_SUBJECT_PLACES_MAX = 2000,
+    DR_SUBJECT_TERMS_MAX = 8,   /* fields that one lookup compares */
+    DR_SUBJECT_PIECES_MAX = 16, /* texts and references in one template */
+};
+
+enum dr_subject_store {
+    DR_SUBJECT_SQL,
+    DR_SUBJECT_MONGODB,
+    DR_SUBJECT_REDIS,
+    DR_SUBJECT_OBJECTS,
+    DR_SUBJECT_QDRANT
+};
+enum dr_subject_action { DR_SUBJECT_DELETE, DR_SUBJECT_MASK, DR_SUBJECT_KEEP };
+const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" */
+
+/* "as". ANY matches every type in which the value can be written. */
+enum dr_subject_type {
+    DR_SUBJECT_ANY,
+    DR_SUBJECT_STRING,
+    DR_SUBJECT_INTEGER,
+    DR_SUBJECT_OBJECT_ID,
+    DR_SUBJECT_UUID,
+    DR_SUBJECT_HEX
+};
+
+/* A piece of a template such as "user:{users.id}". */
+struct dr_subject_piece {
+    const char *text; /* as it stands; or an identity, or the dotted path of a source's field */
+    bool is_reference;
+};
+
+struct dr_subject_term {
+    const char *field; /* the column or field that is compared; NULL unless BY_FIELDS */
+    const char *where; /* "FILE:LINE: KEY", for messages */
+    enum dr_subject_type type;
+    bool ignores_case;
+    uint32_t piece_count;
+    struct dr_subject_piece piece[DR_SUBJECT_PIECES_MAX];
+};
+
+enum dr_subject_by {
+    DR_SUBJECT_BY_FIELDS,
+    DR_SUBJECT_BY_KEY, /* of Redis, of an object or of a point */
+    DR_SUBJECT_BY_PATTERN,
+    DR_SUBJECT_BY_PREFIX
+};
+
+/* One way to find items: all terms must match, with the values of one item of `source`. */
+struct dr_subject_lookup {
+    enum dr_subject_by by;
+    const struct dr_subject_place *source; /* NULL: the values are identities */
+    uint32_t term_count;
+    struct dr_subject_term *term;
+};
+
+struct dr_subject_place {
+    const char *name;
+    const char *where; /* "FILE:LINE: KEY", for messages */
+    uint32_t index;    /* in the map */
+    enum dr_subject_store kind;
+    const char *store;    /* for people: its name, or its URL without a password */
+    const char *url;      /* for a job's "store"; a named store's record (base/named.h) */
+    const char *database; /* or schema; NULL: the store's default */
+    const char *table;    /* or collection; NULL in Redis and S3 */
+    /* A table under "children": its rows are found by foreign keys, starting at this place. */
+    const struct dr_subject_place *root;
+    uint32_t lookup_count; /* an item is found if any of them finds it; 0 with a root */
+    struct dr_subject_lookup *lookup;
+    enum dr_subject_action action;
+    const char *reason;   /* NULL unless given; "keep" has one */
+    const json_t *mask;   /* with MASK */
+    const json_t *when;   /* {FIELD: VALUE} that an item must have as well, or NULL */
+    const json_t *option; /* further keys for its jobs, or NULL */
+};
+
+struct dr_subject_map {
+    struct dr_arena *arena;
+    json_t *json; /* as it was read */
+    uint32_t identity_count, place_count;
+    const char *identity[DR_SUBJECT_IDENTITIES_MAX];
+    struct dr_subject_place **place; /* sources and roots come before those that need them */
+    /* "not_personal": {STORE: {TABLE: REASON}}, which `subject check` accepts; or NULL. */
+    const json_t *not_personal;
+};
+
+/* Parses YAML or JSON. `name` is shown in messages. DR_INPUT, with the line, for a mistake, a
+ * cycle, an unknown store, or a place that no identity reaches. */
+DR_MUST enum dr_code dr_subject_map_parse(const char *name, const char *text,
+                                          struct dr_subject_map **out, struct dr_err *err);
+/* The same from a file. NULL: the default map, and DR_INPUT if there is none. */
+DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out,
+                                         struct dr_err *err);
+void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
+
+/* Sets the default map: `configured` (may be NULL), or else subject-map.yaml or .json in the data
+ * folder. Call it before any thread starts. */
+void dr_subject_map_set_default(const char *configured, const char *data_dir);
+
+#endif

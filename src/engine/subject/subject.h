@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finding a person, for the interfaces. The kind of operation that erases people knows the other
+ * kinds, so it does the work, and registers itself here. Any thread. */
+#ifndef DR_ENGINE_SUBJECT_SUBJECT_H
+#define DR_ENGINE_SUBJECT_SUBJECT_H
+
+#include "engine/kind.h"
+#include "engine/subject/map.h"
+
+enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
+
+enum dr_subject_detail {
+    DR_SUBJECT_COUNTS,
+    DR_SUBJECT_IDENTIFIERS, /* adds "identifiers" */
+    DR_SUBJECT_ITEMS,       /* adds "items" to each place */
+};
+
+struct dr_subject_service {
+    const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
+    /* Looks everywhere. `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
+     *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "warnings": [TEXT],
+     *    "places": [{"place", "store", "engine", "database", "table", "action", "reason",
+     *                "searched": BOOL, "count": N}],
+     *    "identifiers": [{"place", "store", "database", "table", "fields": [NAME] or null,
+     *                     "by": "fields", "key", "pattern" or "prefix", "is_identity": BOOL,
+     *                     "values": [[TEXT for each field]]}]} */
+    enum dr_code (*find)(const struct dr_subject_map *map, const json_t *people,
+                         enum dr_subject_detail detail, json_t **out, struct dr_err *err);
+};
+
+void dr_subject_service_register(const struct dr_subject_service *service); /* keeps the pointer */
+const struct dr_subject_service *dr_subject_service(void);
+
+/* Reads people into [{IDENTITY: VALUE}]. `given` is such a list, with strings or whole numbers, or
+ * one such object, or the text of a CSV file whose header names identities, or one value a line.
+ * `identity` (may be NULL) says what the lines of a file without a header are. No message shows a
+ * value. Pure. */
+DR_MUST enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json_t *given,
+                                            const char *identity, json_t **out, struct dr_err *err);
+
+#endif
