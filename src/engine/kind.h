@@ -37,6 +37,17 @@ struct dr_kind_key {
     bool is_in_target; /* need not be shown in a confirmation */
 };
 
+/* How a retention policy finds its kind. Lists are words separated by spaces. */
+struct dr_kind_policy {
+    /* As dr_url_engine names them, or else the URL's scheme. NULL: it cannot be a policy. */
+    const char *engines;
+    /* One of these keys chooses it. NULL: it is the engine's default. "": only "kind" does. */
+    const char *keys;
+    /* Its key for a policy's "table" or "collection"; "collections" gets a list. May be NULL. */
+    const char *table_key;
+    bool has_database_in_url; /* the default of "database" is the URL's path */
+};
+
 struct dr_kind {
     const char *name;    /* the "kind" of a job */
     const char *summary; /* one line, for help, manual and OpenAPI */
@@ -51,6 +62,8 @@ struct dr_kind {
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */
+
+    struct dr_kind_policy policy;
 
     /* The functions are called in this order. Only `parse` and `plan` are required. */
 

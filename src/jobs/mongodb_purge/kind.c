@@ -20,6 +20,7 @@ const struct dr_kind dr_mongodb_purge_kind = {
     .name = "mongodb.purge",
     .summary = "Erase MongoDB documents by age, by tenant or by filter",
     .say = {"erase", "erases", "erased", "documents"},
+    .policy = {.engines = "mongodb", .table_key = "collections", .has_database_in_url = true},
     .form = &dr_mongodb_purge_form,
     .selecting = selecting,
     .needs_spec = true,

@@ -36,6 +36,7 @@ const struct dr_kind dr_qdrant_purge_kind = {
     .name = "qdrant.purge",
     .summary = "Erase the points of a Qdrant collection that match a filter",
     .say = {"erase", "erases", "erased", "points"},
+    .policy = {.engines = "qdrant", .table_key = "collection"},
     .form = &form,
     .selecting = selecting,
     .has_own_database = true,

@@ -25,6 +25,7 @@ const struct dr_kind dr_redis_purge_kind = {
     .name = "redis.purge",
     .summary = "Erase Redis keys by pattern, type, expiry, idle time or size",
     .say = {"erase", "erases", "erased", "keys"},
+    .policy = {.engines = "redis"},
     .form = &dr_redis_purge_form,
     COMMON,
 };
@@ -33,5 +34,6 @@ const struct dr_kind dr_redis_expire_kind = {
     .name = "redis.expire",
     .summary = "Give Redis keys an expiry, spread over time",
     .say = {"expire", "sets an expiry on", "set to expire", "keys"},
+    .policy = {.engines = "redis", .keys = "expire"},
     COMMON,
 };

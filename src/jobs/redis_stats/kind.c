@@ -20,6 +20,7 @@ const struct dr_kind dr_redis_stats_kind = {
     .name = "redis.purge-stats",
     .summary = "Erase the statistics of services from Redis",
     .say = {"erase", "erases", "erased", "keys"},
+    .policy = {.engines = "redis", .keys = "services marked zero_values"},
     .form = &dr_redis_stats_form,
     .selecting = selecting,
     .file_key = "log_deleted",

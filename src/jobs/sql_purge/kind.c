@@ -25,6 +25,7 @@ const struct dr_kind dr_sql_purge_kind = {
     .name = "sql.purge",
     .summary = "Erase the rows of an SQL table that an expression selects",
     .say = {"erase", "erases", "erased", "rows"},
+    .policy = {.engines = "sqlite mysql postgres catalog", .table_key = "table"},
     .form = &dr_sql_purge_form,
     .selecting = selecting,
     .has_own_database = true,

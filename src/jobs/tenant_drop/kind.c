@@ -27,6 +27,7 @@ const struct dr_kind dr_tenant_drop_kind = {
     .name = "tenant.drop",
     .summary = "Erase everything in a database, or the collections named",
     .say = {"erase", "erases", "erased", "items"},
+    .policy = {.engines = "sqlite mysql postgres mongodb", .keys = "", .table_key = "collections"},
     .form = &dr_tenant_drop_form,
     .selecting = selecting,
     .details_bytes = sizeof(struct dr_tenant_drop),
