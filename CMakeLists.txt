@@ -74,7 +74,7 @@ endif()
 
 file(GLOB_RECURSE DROVER_SOURCES CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} src/*.c)
 list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/drover/main|_loader[.]c$")
-set(DROVER_LIBRARIES jansson>=2.14 sqlite3>=3.37 libzstd libxxhash libsodium)
+set(DROVER_LIBRARIES jansson>=2.14 yaml-0.1 sqlite3>=3.37 libzstd libxxhash libsodium)
 
 # An optional part: its switch, a pattern for its sources below src/, and its libraries.
 macro(part switch sources)

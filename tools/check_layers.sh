@@ -63,6 +63,8 @@ check_library_header() {
         *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/db" ;; esac ;;
     jansson.h) case "$path" in base/json.[ch]) ;;
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
+    yaml.h) case "$path" in base/yaml_read.c) ;;
+        *) complain "$file: <yaml.h> belongs to base/yaml_read.c" ;; esac ;;
     zstd.h) case "$path" in archive/*) ;;
         *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
     sodium.h) case "$path" in base/cipher.c | archive/keys/*) ;;

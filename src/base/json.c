@@ -14,6 +14,7 @@
 #include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "base/yaml_private.h"
 
 enum {
     SHOWN_BYTES = 64,
@@ -157,18 +158,10 @@ enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t byte
 
 enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
-    char *text = NULL;
-    enum dr_code rc = dr_text_load(path, DR_JSON_BYTES_MAX, &text, err);
-    if (rc == DR_REFUSED) {
-        return dr_fail(err, DR_INPUT, "%s: JSON file of more than %d bytes", dr_text_source(path),
-                       DR_JSON_BYTES_MAX);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_json_parse(dr_text_source(path), text, strlen(text), out, err);
-    dr_free(text);
+    struct dr_yaml *d = NULL;
+    const enum dr_code rc = dr_yaml_load(path, DR_JSON_BYTES_MAX, &d, err);
+    *out = rc == DR_OK ? json_incref(dr_yaml_root(d)) : NULL;
+    dr_yaml_destroy(d);
     return rc;
 }
 
@@ -201,8 +194,7 @@ char *dr_json_text_in_order(const json_t *j)
     return write_text(j, JSON_PRESERVE_ORDER);
 }
 
-/* A key from the document, safe to print: cut at a character's border, no control characters. */
-static const char *show_text(const char *text, char *buf, size_t buf_bytes)
+const char *dr_json_show(const char *text, char *buf, size_t buf_bytes)
 {
     char shown[2 * SHOWN_BYTES];
     assert(buf_bytes < sizeof shown);
@@ -310,7 +302,7 @@ static void refuse_missing(struct dr_jr *r, const char *key)
         if (distance <= DISTANCE_MAX && distance < strlen(key)) {
             char shown[SHOWN_BYTES];
             r->rc = dr_fail(r->err, DR_INPUT, "%s: unknown key \"%s\" (did you mean \"%s\"?)",
-                            r->path, show_text(other, shown, sizeof shown), key);
+                            r->path, dr_json_show(other, shown, sizeof shown), key);
             return;
         }
     }
@@ -475,7 +467,7 @@ bool dr_jr_duration(struct dr_jr *r, const char *key, bool is_required, uint64_t
         r->rc = dr_fail(r->err, DR_INPUT,
                         "%s.%s: expected a duration such as \"90s\", \"30m\", \"2h\" or a number "
                         "of seconds, found \"%s\"",
-                        r->path, key, show_text(json_string_value(value), text, sizeof text));
+                        r->path, key, dr_json_show(json_string_value(value), text, sizeof text));
         return false;
     }
     double seconds = json_number_value(value);
@@ -498,7 +490,7 @@ static void refuse_spelling(struct dr_jr *r, const char *key, const char *expect
         return;
     }
     r->rc = dr_fail(r->err, DR_INPUT, "%s.%s: expected %s, found \"%s\"", r->path, key, expected,
-                    show_text(json_string_value(found), text, sizeof text));
+                    dr_json_show(json_string_value(found), text, sizeof text));
 }
 
 /* The text of a string or the digits of a whole number; NULL for any other value. */
@@ -624,7 +616,7 @@ enum dr_code dr_jr_finish(struct dr_jr *r)
             continue;
         }
         char shown[SHOWN_BYTES];
-        (void)show_text(key, shown, sizeof shown);
+        (void)dr_json_show(key, shown, sizeof shown);
         const char *nearest = find_nearest(r, key);
         if (nearest != NULL) {
             r->rc = dr_fail(r->err, DR_INPUT, "%s: unknown key \"%s\" (did you mean \"%s\"?)",

@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses between JSON and YAML, and finds the line of a key for messages. Any thread. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "base/secret.h"
+#include "base/str.h"
+#include "base/text.h"
+#include "base/yaml_private.h"
+
+enum { SHOWN_BYTES = 100 };
+
+static bool has_ending(const char *name, const char *ending)
+{
+    const char *dot = strrchr(name, '.');
+    return dot != NULL && strcasecmp(dot, ending) == 0;
+}
+
+/* Broken JSON is often valid YAML with another meaning, so it must not get a second chance. */
+static bool must_be_json(const char *name, const char *text)
+{
+    if (has_ending(name, ".yaml") || has_ending(name, ".yml")) {
+        return false;
+    }
+    text += strspn(text, " \t\n");
+    return has_ending(name, ".json") || text[0] == '\0' || strchr("[/`", text[0]) != NULL ||
+           (text[0] == '{' && !isalpha((unsigned char)text[1 + strspn(text + 1, " \t\n")]));
+}
+
+static enum dr_code read_text(struct dr_yaml *d, const char *text, struct dr_err *err)
+{
+    struct dr_err json_err = {0};
+    const enum dr_code rc =
+        dr_json_parse_upto(d->name, text, strlen(text), SIZE_MAX, &d->root, &json_err);
+    if (rc == DR_OK) {
+        d->json_text = dr_strdup(text);
+        return d->json_text == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail(err, rc, "%s", json_err.msg)
+                                                         : dr_yaml_read(d, text, err);
+}
+
+enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **out,
+                           struct dr_err *err)
+{
+    struct dr_yaml *d = dr_calloc(1, sizeof *d);
+    *out = NULL;
+    if (d == NULL) {
+        return dr_fail_nomem(err);
+    }
+    d->name = dr_strdup(name);
+    const enum dr_code rc = d->name == NULL ? dr_fail_nomem(err) : read_text(d, text, err);
+    if (rc != DR_OK) {
+        dr_yaml_destroy(d);
+        return rc;
+    }
+    *out = d;
+    return DR_OK;
+}
+
+enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,
+                          struct dr_err *err)
+{
+    char *text = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_text_load(path, bytes_max, &text, err);
+    if (rc == DR_REFUSED) {
+        return dr_fail(err, DR_INPUT, "%s: file of more than %zu bytes", dr_text_source(path),
+                       bytes_max);
+    }
+    if (rc == DR_OK) {
+        rc = dr_yaml_parse(dr_text_source(path), text, out, err);
+    }
+    dr_free(text);
+    return rc;
+}
+
+void dr_yaml_destroy(struct dr_yaml *d)
+{
+    if (d != NULL) {
+        json_decref(d->root);
+        json_decref(d->place);
+        dr_free(d->json_text);
+        dr_free(d->name);
+        dr_free(d);
+    }
+}
+
+json_t *dr_yaml_root(const struct dr_yaml *d)
+{
+    return d->root;
+}
+
+const char *dr_yaml_name(const struct dr_yaml *d)
+{
+    return d->name;
+}
+
+bool dr_yaml_is_json(const struct dr_yaml *d)
+{
+    return d->json_text != NULL;
+}
+
+/* Walks a text that jansson has accepted. */
+struct scanner {
+    const char *at;
+    size_t line;
+};
+
+static void skip_separators(struct scanner *s)
+{
+    for (; *s->at != '\0' && strchr(" \t\r\n,:", *s->at) != NULL; s->at++) {
+        s->line += *s->at == '\n';
+    }
+}
+
+static void skip_scalar(struct scanner *s)
+{
+    if (*s->at != '"') {
+        s->at += strcspn(s->at, " \t\r\n,]}");
+        return;
+    }
+    for (s->at++; *s->at != '"'; s->at++) {
+        s->at += *s->at == '\\';
+    }
+    s->at++;
+}
+
+/* The inside of the next value's place. It is incomplete when memory is short. */
+static json_t *scan_inside(struct scanner *s)
+{
+    const bool is_object = *s->at == '{';
+    if (!is_object && *s->at != '[') {
+        skip_scalar(s);
+        return json_null();
+    }
+    json_t *inside = is_object ? json_object() : json_array();
+    s->at++;
+    for (skip_separators(s); *s->at != '}' && *s->at != ']'; skip_separators(s)) {
+        const struct scanner start = *s;
+        if (!is_object) {
+            (void)json_array_append_new(inside, place_create(start.line, scan_inside(s)));
+            continue;
+        }
+        skip_scalar(s);
+        json_t *key = json_loadb(start.at, (size_t)(s->at - start.at), JSON_DECODE_ANY, NULL);
+        skip_separators(s);
+        (void)json_object_set_new(inside, json_string_value(key),
+                                  place_create(start.line, scan_inside(s)));
+        json_decref(key);
+    }
+    s->at++;
+    return inside;
+}
+
+/* A position in the document: the deepest place found so far, and the way to it as text. */
+struct cursor {
+    const json_t *place;
+    struct dr_str path;
+};
+
+/* Moves to a key, or with NULL to the item `index`. The path grows even if there is no such place.
+ */
+static void step(struct cursor *c, const char *key, size_t index)
+{
+    char shown[SHOWN_BYTES];
+    const json_t *inside = place_inside(c->place);
+    const json_t *next = key != NULL ? json_object_get(inside, key) : json_array_get(inside, index);
+    c->place = next != NULL ? next : c->place;
+    if (key != NULL) {
+        dr_str_addf(&c->path, "%s%s", c->path.len > 0 ? "." : "",
+                    dr_json_show(key, shown, sizeof shown));
+    } else {
+        dr_str_addf(&c->path, "[%zu]", index);
+    }
+}
+
+struct way {
+    const struct way *up;
+    const char *key;
+    size_t index;
+};
+
+static void follow(struct cursor *c, const struct way *way)
+{
+    if (way != NULL) {
+        follow(c, way->up);
+        step(c, way->key, way->index);
+    }
+}
+
+static bool search(json_t *from, const json_t *node, const struct way *way, struct cursor *c)
+{
+    if (from == node) {
+        follow(c, way);
+        return true;
+    }
+    struct way next = {.up = way};
+    for (; next.index < json_array_size(from); next.index++) {
+        if (search(json_array_get(from, next.index), node, &next, c)) {
+            return true;
+        }
+    }
+    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
+        next.key = json_object_iter_key(at);
+        if (search(json_object_iter_value(at), node, &next, c)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node, const char *key)
+{
+    if (d->place == NULL) {
+        struct scanner s = {.at = d->json_text, .line = 1};
+        skip_separators(&s);
+        const size_t line = s.line;
+        d->place = place_create(line, scan_inside(&s));
+    }
+    c->place = d->place;
+    dr_str_init(&c->path);
+    if (node != NULL) {
+        (void)search(d->root, node, NULL, c);
+    }
+    if (key != NULL) {
+        step(c, key, 0);
+    }
+}
+
+/* Releases the cursor. */
+static enum dr_code fail_at(const struct dr_yaml *d, struct cursor *c, enum dr_code code,
+                            const char *what, struct dr_err *err)
+{
+    (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, place_line(c->place), dr_str_text(&c->path),
+                  c->path.len > 0 ? ": " : "", what);
+    dr_str_fini(&c->path);
+    return code;
+}
+
+unsigned dr_yaml_line(struct dr_yaml *d, const json_t *node, const char *key)
+{
+    struct cursor c;
+    cursor_init(&c, d, node, key);
+    dr_str_fini(&c.path);
+    return place_line(c.place);
+}
+
+enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key,
+                          struct dr_err *err, const char *fmt, ...)
+{
+    char what[DR_ERR_BYTES];
+    struct cursor c;
+    va_list args;
+    va_start(args, fmt);
+    (void)dr_secret_vformat(what, sizeof what, fmt, args);
+    va_end(args);
+    cursor_init(&c, d, node, key);
+    return fail_at(d, &c, DR_INPUT, what, err);
+}
+
+/* The longest key at the cursor that `text` begins with, followed by one of `ends`. Keys may hold
+ * dots, so the text cannot be split first. */
+static const char *key_at(const struct cursor *c, const char *text, const char *ends)
+{
+    json_t *inside = place_inside(c->place);
+    const char *best = NULL;
+    for (void *at = json_object_iter(inside); at != NULL; at = json_object_iter_next(inside, at)) {
+        const char *key = json_object_iter_key(at);
+        const size_t length = strlen(key);
+        if (length > 0 && strncmp(text, key, length) == 0 && strchr(ends, text[length]) != NULL &&
+            (best == NULL || length > strlen(best))) {
+            best = key;
+        }
+    }
+    return best;
+}
+
+/* Follows the path that `text` begins with, such as ".tuning.windows[2]: ", and returns the rest.
+ */
+static const char *follow_text(struct cursor *c, const char *text)
+{
+    for (;;) {
+        char *end = NULL;
+        const size_t skipped = text[0] == '.' ? 1 : strncmp(text, ": ", 2) == 0 ? 2 : 0;
+        const char *key = skipped > 0 ? key_at(c, text + skipped, ".[:") : NULL;
+        const size_t index = text[0] == '[' ? strtoul(text + 1, &end, 10) : 0;
+        if (key != NULL) {
+            step(c, key, 0);
+            text += skipped + strlen(key);
+        } else if (end != NULL && *end == ']') {
+            step(c, NULL, index);
+            text = end + 1;
+        } else {
+            break;
+        }
+    }
+    if (text[0] == '.') { /* a key that the file does not have */
+        const size_t length = strcspn(text, ": ");
+        const size_t dot = c->path.len == 0;
+        dr_str_addn(&c->path, text + dot, length - dot);
+        text += length;
+    }
+    return text + strspn(text, ": ");
+}
+
+void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, struct dr_err *err)
+{
+    if (d == NULL || err == NULL || err->code == DR_OK || err->code == DR_NOMEM) {
+        return;
+    }
+    struct cursor c;
+    const char *what = err->msg;
+    const size_t length = strlen(name);
+    cursor_init(&c, d, node, NULL);
+    if (strncmp(what, name, length) == 0 && strchr(".[:", what[length]) != NULL) {
+        what = follow_text(&c, what + length);
+    }
+    /* The first key that the message quotes, as in: unknown key "tabel". */
+    const char *quote = strchr(what, '"');
+    const char *key = quote != NULL ? key_at(&c, quote + 1, "\"") : NULL;
+    if (key != NULL) {
+        c.place = json_object_get(place_inside(c.place), key);
+    }
+    (void)fail_at(d, &c, err->code, what, err);
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files behind base/yaml.h share.
+ *
+ * A place is the list [line, inside] and mirrors one value. For an object or a list, `inside` has
+ * the same shape and holds places. For an unquoted YAML value it is the text as written, and else
+ * null. The line is that of the value's key, if it has one. */
+#ifndef DR_BASE_YAML_PRIVATE_H
+#define DR_BASE_YAML_PRIVATE_H
+
+#include "base/yaml.h"
+
+struct dr_yaml {
+    char *name;
+    json_t *root;
+    json_t *place;   /* of the root; for JSON it is made when a line is first asked for */
+    char *json_text; /* NULL for YAML */
+};
+
+static inline unsigned place_line(const json_t *place)
+{
+    return (unsigned)json_integer_value(json_array_get(place, 0));
+}
+
+static inline json_t *place_inside(const json_t *place)
+{
+    return json_array_get(place, 1);
+}
+
+/* Takes the reference to `inside`. NULL when memory is short. */
+static inline json_t *place_create(size_t line, json_t *inside)
+{
+    return json_pack("[Io]", (json_int_t)line, inside);
+}
+
+/* json.c: a text from a document, safe to print: shortened, without passwords and control
+ * characters. `buf_bytes` is below 128. */
+const char *dr_json_show(const char *text, char *buf, size_t buf_bytes);
+
+/* yaml_read.c: sets the root and its place. */
+DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err);
+
+/* yaml_types.c: what an unquoted text means where any type is allowed. NULL: memory is short. */
+json_t *dr_yaml_plain_value(const char *text);
+
+#endif

@@ -1,0 +1,390 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Builds values and their places from libyaml's events. No message quotes a value, which may be a
+ * password. No state; any thread. */
+#include <string.h>
+#include <yaml.h>
+
+#include "base/mem.h"
+#include "base/str.h"
+#include "base/yaml_private.h"
+
+enum { VALUE_BYTES = 32, SHOWN_BYTES = 64 };
+
+struct reader {
+    yaml_parser_t parser;
+    yaml_event_t event; /* the current one */
+    const char *name, *text;
+    json_t *anchors;    /* name: [value, inside, bytes, height] */
+    size_t bytes;       /* of all values so far, with aliases expanded */
+    size_t alias_bytes; /* the part of it that aliases added */
+    struct dr_err *err;
+};
+
+struct node {
+    json_t *value, *inside;
+    unsigned height; /* levels of objects and lists in it */
+};
+
+static void node_fini(struct node *n)
+{
+    json_decref(n->value);
+    json_decref(n->inside);
+    *n = (struct node){0};
+}
+
+static enum dr_code refuse_at(const struct reader *r, yaml_mark_t mark, const char *what,
+                              const char *more)
+{
+    return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: %s%s", r->name, mark.line + 1, mark.column + 1,
+                   what, more);
+}
+
+static enum dr_code refuse(const struct reader *r, const char *what)
+{
+    return refuse_at(r, r->event.start_mark, what, "");
+}
+
+static enum dr_code refuse_key(const struct reader *r, const yaml_event_t *key, const char *what)
+{
+    char shown[SHOWN_BYTES];
+    return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: key \"%s\" %s", r->name, key->start_mark.line + 1,
+                   key->start_mark.column + 1,
+                   dr_json_show((const char *)key->data.scalar.value, shown, sizeof shown), what);
+}
+
+static const char *line_at(const char *text, size_t line)
+{
+    for (; line > 0 && strchr(text, '\n') != NULL; line--) {
+        text = strchr(text, '\n') + 1;
+    }
+    return text;
+}
+
+static const char *likely_cause(const struct reader *r)
+{
+    static const struct {
+        const char *sign, *cause;
+    } causes[] = {
+        {"alphabetic or numeric", "; put a value that begins with * or & in quotes"},
+        {"mapping values are not",
+         "; check the indentation, and put a value with \": \" in quotes"},
+        {"cannot start any token", "; put a value that begins with @, % or ` in quotes"},
+        {"unknown escape", "; use single quotes around a value with a backslash"},
+        {"end of stream", "; a closing quote is missing"},
+        {"expected key", "; check the indentation, and that quotes enclose the whole value"},
+        {"expected ':'", "; write a colon and a space after the key"},
+    };
+    const char *line = line_at(r->text, r->parser.problem_mark.line);
+    if (line[strspn(line, " ")] == '\t') {
+        return "; indent with spaces, not tabs";
+    }
+    if (strncmp(line, "```", 3) == 0) {
+        return "; remove the Markdown fence";
+    }
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
+        if (strstr(r->parser.problem, causes[i].sign) != NULL) {
+            return causes[i].cause;
+        }
+    }
+    return "";
+}
+
+static enum dr_code refuse_syntax(const struct reader *r)
+{
+    const yaml_parser_t *p = &r->parser;
+    if (p->error == YAML_MEMORY_ERROR || p->problem == NULL) {
+        return dr_fail_nomem(r->err);
+    }
+    if (p->error == YAML_READER_ERROR) { /* it has an offset instead of a mark */
+        yaml_mark_t mark = {0};
+        for (size_t i = 0; i < p->problem_offset && r->text[i] != '\0'; i++) {
+            mark.column = r->text[i] == '\n' ? 0 : mark.column + 1;
+            mark.line += r->text[i] == '\n';
+        }
+        return refuse_at(r, mark, p->problem, "; save the file as UTF-8 text");
+    }
+    /* An open quote or a key without a colon is only noticed on a later line. */
+    const bool is_late =
+        p->error == YAML_SCANNER_ERROR && p->context != NULL &&
+        (strstr(p->problem, "end of stream") != NULL || strstr(p->problem, "expected ':'") != NULL);
+    return refuse_at(r, is_late ? p->context_mark : p->problem_mark, p->problem, likely_cause(r));
+}
+
+static enum dr_code advance(struct reader *r)
+{
+    yaml_event_delete(&r->event);
+    return yaml_parser_parse(&r->parser, &r->event) ? DR_OK : refuse_syntax(r);
+}
+
+static bool is_plain(const yaml_event_t *e, const char *text)
+{
+    return e->type == YAML_SCALAR_EVENT && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           e->data.scalar.tag == NULL &&
+           (text == NULL || strcmp((const char *)e->data.scalar.value, text) == 0);
+}
+
+/* A tag that was ignored would turn `where: ! deleted` into its opposite. */
+static enum dr_code check_tag(const struct reader *r, const yaml_char_t *tag, const char *allowed)
+{
+    return tag == NULL || strcmp((const char *)tag, allowed) == 0
+               ? DR_OK
+               : refuse(r, "tags are not supported; put a value that begins with ! in quotes");
+}
+
+static enum dr_code check_scalar(struct reader *r)
+{
+    const yaml_event_t *e = &r->event;
+    if (strlen((const char *)e->data.scalar.value) != e->data.scalar.length) {
+        return refuse(r, "a text cannot hold a NUL character");
+    }
+    r->bytes += e->data.scalar.length;
+    return check_tag(r, e->data.scalar.tag, YAML_STR_TAG);
+}
+
+static enum dr_code read_scalar(struct reader *r, struct node *out)
+{
+    const char *text = (const char *)r->event.data.scalar.value;
+    const enum dr_code rc = check_scalar(r);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const bool is_unquoted = is_plain(&r->event, NULL);
+    out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
+    out->inside = is_unquoted ? json_string(text) : json_null();
+    return out->value == NULL || out->inside == NULL ? dr_fail_nomem(r->err) : DR_OK;
+}
+
+static enum dr_code check_depth(const struct reader *r, unsigned depth)
+{
+    return depth <= DR_JSON_DEPTH_MAX
+               ? DR_OK
+               : dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: nested deeper than %d levels", r->name,
+                         r->event.start_mark.line + 1, r->event.start_mark.column + 1,
+                         DR_JSON_DEPTH_MAX);
+}
+
+/* The value is shared until the whole text is read, so that refusing a huge expansion is cheap. */
+static enum dr_code read_alias(struct reader *r, unsigned depth, struct node *out)
+{
+    const json_t *anchor = json_object_get(r->anchors, (const char *)r->event.data.alias.anchor);
+    if (anchor == NULL) {
+        return refuse(r, "no complete anchor of this name stands before the alias; put a value "
+                         "that begins with * in quotes");
+    }
+    const size_t bytes = (size_t)json_integer_value(json_array_get(anchor, 2));
+    r->bytes += bytes;
+    r->alias_bytes += bytes;
+    if (r->alias_bytes > DR_YAML_ALIAS_BYTES_MAX) {
+        return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: aliases expand to more than %d bytes",
+                       r->name, r->event.start_mark.line + 1, r->event.start_mark.column + 1,
+                       DR_YAML_ALIAS_BYTES_MAX);
+    }
+    out->value = json_incref(json_array_get(anchor, 0));
+    out->inside = json_incref(json_array_get(anchor, 1));
+    out->height = (unsigned)json_integer_value(json_array_get(anchor, 3));
+    return check_depth(r, depth + out->height);
+}
+
+static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out);
+
+static void raise_height(struct node *parent, unsigned height)
+{
+    parent->height = height > parent->height ? height : parent->height;
+}
+
+static enum dr_code read_item(struct reader *r, unsigned depth, struct node *list)
+{
+    const size_t line = r->event.start_mark.line + 1;
+    struct node item = {0};
+    enum dr_code rc = read_node(r, depth, &item);
+    if (rc == DR_OK &&
+        (json_array_append(list->value, item.value) != 0 ||
+         json_array_append_new(list->inside, place_create(line, json_incref(item.inside))) != 0)) {
+        rc = dr_fail_nomem(r->err);
+    }
+    raise_height(list, item.height + 1);
+    node_fini(&item);
+    return rc;
+}
+
+/* `<<`: adds the keys that the object lacks, from one object or from a list of them. */
+static enum dr_code merge(struct reader *r, const yaml_event_t *key, const struct node *from,
+                          struct node *object)
+{
+    const bool is_list = json_is_array(from->value);
+    for (size_t i = 0; i < (is_list ? json_array_size(from->value) : 1); i++) {
+        json_t *value = is_list ? json_array_get(from->value, i) : from->value;
+        json_t *inside = is_list ? place_inside(json_array_get(from->inside, i)) : from->inside;
+        if (!json_is_object(value)) {
+            return refuse_key(r, key, "takes an alias of a mapping, or a list of such aliases");
+        }
+        if (json_object_update_missing(object->value, value) != 0 ||
+            json_object_update_missing(object->inside, inside) != 0) {
+            return dr_fail_nomem(r->err);
+        }
+    }
+    raise_height(object, from->height - is_list);
+    return DR_OK;
+}
+
+static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const struct node *value,
+                             struct node *object)
+{
+    const char *name = (const char *)key->data.scalar.value;
+    raise_height(object, value->height + 1);
+    return json_object_set(object->value, name, value->value) != 0 ||
+                   json_object_set_new(
+                       object->inside, name,
+                       place_create(key->start_mark.line + 1, json_incref(value->inside))) != 0
+               ? dr_fail_nomem(r->err)
+               : DR_OK;
+}
+
+/* `written` holds the keys that the object has itself, as opposed to merged ones. */
+static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, json_t *written,
+                              struct node *object)
+{
+    if (r->event.type != YAML_SCALAR_EVENT) {
+        return refuse(r, "a key must be text; put a value that begins with { or [ in quotes");
+    }
+    enum dr_code rc = check_scalar(r);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct node value = {0};
+    yaml_event_t key = r->event;
+    const char *name = (const char *)key.data.scalar.value;
+    memset(&r->event, 0, sizeof r->event);
+    if (json_object_get(written, name) != NULL) {
+        rc = refuse_key(r, &key, "is given twice");
+        goto out;
+    }
+    rc = json_object_set_new(written, name, json_true()) != 0 ? dr_fail_nomem(r->err) : advance(r);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    /* {status:old} would be the key "status:old" with null, which as a filter matches anything. */
+    if (is_flow && is_plain(&r->event, "")) {
+        rc = refuse_at(r, key.start_mark, "a key has no value",
+                       "; write a space after the colon, and put a value with a comma in quotes");
+        goto out;
+    }
+    rc = read_node(r, depth, &value);
+    if (rc == DR_OK) {
+        rc = is_plain(&key, "<<") ? merge(r, &key, &value, object)
+                                  : add_pair(r, &key, &value, object);
+    }
+out:
+    node_fini(&value);
+    yaml_event_delete(&key);
+    return rc;
+}
+
+static enum dr_code read_collection(struct reader *r, unsigned depth, struct node *out)
+{
+    const bool is_list = r->event.type == YAML_SEQUENCE_START_EVENT;
+    const bool is_flow = !is_list && r->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
+    enum dr_code rc = is_list ? check_tag(r, r->event.data.sequence_start.tag, YAML_SEQ_TAG)
+                              : check_tag(r, r->event.data.mapping_start.tag, YAML_MAP_TAG);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *written = json_object();
+    out->value = is_list ? json_array() : json_object();
+    out->inside = is_list ? json_array() : json_object();
+    out->height = 1;
+    rc = written == NULL || out->value == NULL || out->inside == NULL ? dr_fail_nomem(r->err)
+                                                                      : check_depth(r, depth + 1);
+    while (rc == DR_OK && (rc = advance(r)) == DR_OK &&
+           r->event.type != (is_list ? YAML_SEQUENCE_END_EVENT : YAML_MAPPING_END_EVENT)) {
+        rc =
+            is_list ? read_item(r, depth + 1, out) : read_pair(r, depth + 1, is_flow, written, out);
+    }
+    json_decref(written);
+    return rc;
+}
+
+/* Reads from the current event to the node's last one. The caller releases *out in any case. */
+static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out)
+{
+    const yaml_event_t *e = &r->event;
+    if (e->type == YAML_ALIAS_EVENT) {
+        return read_alias(r, depth, out);
+    }
+    const yaml_char_t *given = e->type == YAML_SCALAR_EVENT ? e->data.scalar.anchor
+                               : e->type == YAML_SEQUENCE_START_EVENT
+                                   ? e->data.sequence_start.anchor
+                                   : e->data.mapping_start.anchor;
+    char *anchor = given == NULL ? NULL : dr_strdup((const char *)given);
+    if (given != NULL && anchor == NULL) {
+        return dr_fail_nomem(r->err);
+    }
+    const size_t bytes_before = r->bytes;
+    r->bytes += VALUE_BYTES;
+    enum dr_code rc =
+        e->type == YAML_SCALAR_EVENT ? read_scalar(r, out) : read_collection(r, depth, out);
+    if (rc == DR_OK && anchor != NULL &&
+        json_object_set_new(r->anchors, anchor,
+                            json_pack("[OOIi]", out->value, out->inside,
+                                      (json_int_t)(r->bytes - bytes_before), (int)out->height)) !=
+            0) {
+        rc = dr_fail_nomem(r->err);
+    }
+    dr_free(anchor);
+    return rc;
+}
+
+/* Empty documents, such as a final "---", are skipped. */
+static enum dr_code read_stream(struct reader *r, struct node *root, size_t *line_out)
+{
+    enum dr_code rc;
+    while ((rc = advance(r)) == DR_OK && r->event.type != YAML_STREAM_END_EVENT) {
+        const yaml_event_type_t type = r->event.type;
+        if (type == YAML_STREAM_START_EVENT || type == YAML_DOCUMENT_START_EVENT ||
+            type == YAML_DOCUMENT_END_EVENT || is_plain(&r->event, "")) {
+            continue;
+        }
+        if (root->value != NULL) {
+            return refuse(r, "a second document begins here; a file holds only one");
+        }
+        *line_out = r->event.start_mark.line + 1;
+        rc = read_node(r, 0, root);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return rc == DR_OK && root->value == NULL
+               ? dr_fail(r->err, DR_INPUT, "%s:1:1: the text is empty or holds only comments",
+                         r->name)
+               : rc;
+}
+
+enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err)
+{
+    /* A block of text at the end reads the same with and without a final line end. */
+    const size_t length = strlen(text);
+    char *whole = dr_asprintf("%s%s", text, length > 0 && text[length - 1] == '\n' ? "" : "\n");
+    struct reader r = {.name = d->name, .text = whole, .anchors = json_object(), .err = err};
+    struct node root = {0};
+    size_t line = 1;
+    enum dr_code rc = DR_OK;
+    if (whole == NULL || r.anchors == NULL || !yaml_parser_initialize(&r.parser)) {
+        rc = dr_fail_nomem(err);
+        goto out;
+    }
+    yaml_parser_set_encoding(&r.parser, YAML_UTF8_ENCODING);
+    yaml_parser_set_input_string(&r.parser, (const unsigned char *)whole, strlen(whole));
+    rc = read_stream(&r, &root, &line);
+    yaml_event_delete(&r.event);
+    yaml_parser_delete(&r.parser);
+    if (rc == DR_OK) {
+        d->root = r.alias_bytes > 0 ? json_deep_copy(root.value) : json_incref(root.value);
+        d->place = place_create(line, json_incref(root.inside));
+        rc = d->root == NULL || d->place == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+out:
+    node_fini(&root);
+    json_decref(r.anchors);
+    dr_free(whole);
+    return rc;
+}

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides the type of unquoted YAML values: as JSON would, unless a schema wants another type at
+ * that key. No state; any thread. */
+#include <string.h>
+#include <strings.h>
+
+#include "base/str.h"
+#include "base/yaml_private.h"
+
+enum { RULES_MAX = 128, NUMBER_BYTES = 64 };
+
+static bool is_one_of(const char *text, const char *lower, const char *title, const char *upper)
+{
+    return strcmp(text, lower) == 0 || strcmp(text, title) == 0 || strcmp(text, upper) == 0;
+}
+
+/* A number as JSON spells it, or a fraction such as .5. NULL for any other text, and for a number
+ * too large to hold. */
+static json_t *parse_number(const char *text)
+{
+    char padded[NUMBER_BYTES];
+    const int sign_bytes = text[0] == '-';
+    if (text[sign_bytes] == '.' && strlen(text) + 1 < sizeof padded) {
+        (void)snprintf(padded, sizeof padded, "%.*s0%s", sign_bytes, text, text + sign_bytes);
+        text = padded;
+    }
+    const bool is_digit = text[sign_bytes] >= '0' && text[sign_bytes] <= '9';
+    return is_digit && text[strspn(text, "0123456789+-.eE")] == '\0'
+               ? json_loads(text, JSON_DECODE_ANY, NULL)
+               : NULL;
+}
+
+json_t *dr_yaml_plain_value(const char *text)
+{
+    if (text[0] == '\0' || strcmp(text, "~") == 0 || is_one_of(text, "null", "Null", "NULL")) {
+        return json_null();
+    }
+    if (is_one_of(text, "true", "True", "TRUE") || is_one_of(text, "false", "False", "FALSE")) {
+        return json_boolean(text[0] == 't' || text[0] == 'T');
+    }
+    json_t *number = parse_number(text);
+    return number != NULL ? number : json_string(text);
+}
+
+/* The parts of a schema that may describe one value. Conditions are not evaluated. */
+struct rules {
+    const json_t *schema; /* the whole, for $ref */
+    const json_t *rule[RULES_MAX];
+    size_t count;
+};
+
+static void add_rule(struct rules *rules, const json_t *rule)
+{
+    static const char *const lists[] = {"allOf", "anyOf", "oneOf"};
+    if (!json_is_object(rule) || rules->count == RULES_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < rules->count; i++) {
+        if (rules->rule[i] == rule) {
+            return;
+        }
+    }
+    rules->rule[rules->count++] = rule;
+    const char *reference = json_string_value(json_object_get(rule, "$ref"));
+    if (reference != NULL && strrchr(reference, '/') != NULL) {
+        add_rule(rules, json_object_get(json_object_get(rules->schema, "definitions"),
+                                        strrchr(reference, '/') + 1));
+    }
+    add_rule(rules, json_object_get(rule, "then"));
+    add_rule(rules, json_object_get(rule, "else"));
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const json_t *list = json_object_get(rule, lists[i]);
+        for (size_t j = 0; j < json_array_size(list); j++) {
+            add_rule(rules, json_array_get(list, j));
+        }
+    }
+}
+
+/* `key` NULL: an item of a list. */
+static void rules_of_member(const struct rules *parent, const char *key, struct rules *out)
+{
+    out->schema = parent->schema;
+    out->count = 0;
+    for (size_t i = 0; i < parent->count; i++) {
+        const json_t *rule = parent->rule[i];
+        const json_t *own = key == NULL ? json_object_get(rule, "items")
+                                        : json_object_get(json_object_get(rule, "properties"), key);
+        add_rule(out,
+                 own != NULL || key == NULL ? own : json_object_get(rule, "additionalProperties"));
+    }
+}
+
+static bool is_named(const json_t *name, const char *type)
+{
+    return json_is_string(name) && strcmp(json_string_value(name), type) == 0;
+}
+
+static bool allows(const struct rules *rules, const char *type)
+{
+    for (size_t i = 0; i < rules->count; i++) {
+        const json_t *types = json_object_get(rules->rule[i], "type");
+        for (size_t j = 0; j < json_array_size(types); j++) {
+            if (is_named(json_array_get(types, j), type)) {
+                return true;
+            }
+        }
+        if (is_named(types, type)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool fits(const struct rules *rules, const json_t *value)
+{
+    return json_is_string(value) ? allows(rules, "string")
+           : json_is_boolean(value)
+               ? allows(rules, "boolean")
+               : allows(rules, "number") || (json_is_integer(value) && allows(rules, "integer"));
+}
+
+/* A new reference to `value` or to its replacement. NULL when memory is short. */
+static json_t *retyped(const struct rules *rules, json_t *value, const char *text)
+{
+    int64_t whole = 0;
+    if (json_is_null(value) || fits(rules, value)) {
+        return json_incref(value);
+    }
+    if (allows(rules, "string")) {
+        return json_string(text);
+    }
+    const bool is_yes = strcasecmp(text, "yes") == 0 || strcasecmp(text, "on") == 0;
+    if (allows(rules, "boolean") &&
+        (is_yes || strcasecmp(text, "no") == 0 || strcasecmp(text, "off") == 0)) {
+        return json_boolean(is_yes);
+    }
+    if ((allows(rules, "integer") || allows(rules, "number")) && dr_parse_i64(text, &whole)) {
+        return json_integer(whole); /* 010 is ten */
+    }
+    return json_incref(value);
+}
+
+static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
+                          const struct rules *rules, struct dr_err *err);
+
+/* `key` NULL: the item `index` of a list. */
+static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char *key, size_t index,
+                                    const json_t *places, const struct rules *parent,
+                                    struct dr_err *err)
+{
+    struct rules rules;
+    json_t *value = key != NULL ? json_object_get(node, key) : json_array_get(node, index);
+    const json_t *inside =
+        place_inside(key != NULL ? json_object_get(places, key) : json_array_get(places, index));
+    rules_of_member(parent, key, &rules);
+    if (!json_is_string(inside)) {
+        return apply(d, value, inside, &rules, err);
+    }
+    /* In a filter, a forgotten value would select every item that lacks the field. */
+    if (json_string_length(inside) == 0 && rules.count == 0) {
+        return dr_yaml_fail(d, node, key, err, "a value is missing; write null if you mean it");
+    }
+    json_t *typed = retyped(&rules, value, json_string_value(inside));
+    return (key != NULL ? json_object_set_new(node, key, typed)
+                        : json_array_set_new(node, index, typed)) != 0
+               ? dr_fail_nomem(err)
+               : DR_OK;
+}
+
+static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
+                          const struct rules *rules, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(node); i++) {
+        rc = apply_to_member(d, node, NULL, i, places, rules, err);
+    }
+    for (void *at = json_object_iter(node); rc == DR_OK && at != NULL;
+         at = json_object_iter_next(node, at)) {
+        rc = apply_to_member(d, node, json_object_iter_key(at), 0, places, rules, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema, struct dr_err *err)
+{
+    struct rules rules = {.schema = schema};
+    add_rule(&rules, schema);
+    return !dr_yaml_is_json(d) ? apply(d, d->root, place_inside(d->place), &rules, err) : DR_OK;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the files that have a schema. No state; any thread. */
+#include "engine/schema/schema.h"
+
+#include <string.h>
+
+static void remove_anchor_holders(json_t *root)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(root, next, key, value)
+    {
+        if (strncmp(key, "x-", 2) == 0) {
+            (void)json_object_del(root, key);
+        }
+    }
+}
+
+static enum dr_code finish(enum dr_schema schema DR_UNUSED, struct dr_yaml **d,
+                           struct dr_err *err DR_UNUSED)
+{
+    if (!dr_yaml_is_json(*d)) {
+        remove_anchor_holders(dr_yaml_root(*d));
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_schema_load(enum dr_schema schema, const char *path, struct dr_yaml **out,
+                            struct dr_err *err)
+{
+    const size_t bytes_max = schema == DR_SCHEMA_POLICIES ? DR_YAML_BYTES_MAX : DR_JSON_BYTES_MAX;
+    const enum dr_code rc = dr_yaml_load(path, bytes_max, out, err);
+    return rc == DR_OK ? finish(schema, out, err) : rc;
+}
+
+enum dr_code dr_schema_parse(enum dr_schema schema, const char *name, const char *text,
+                             struct dr_yaml **out, struct dr_err *err)
+{
+    const enum dr_code rc = dr_yaml_parse(name, text, out, err);
+    return rc == DR_OK ? finish(schema, out, err) : rc;
+}

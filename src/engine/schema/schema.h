@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The JSON Schemas of the files that people write, and the one way to read such a file. The kinds
+ * must be registered. Any thread. */
+#ifndef DR_ENGINE_SCHEMA_SCHEMA_H
+#define DR_ENGINE_SCHEMA_SCHEMA_H
+
+#include "base/yaml.h"
+
+enum dr_schema { DR_SCHEMA_JOB, DR_SCHEMA_CONFIG, DR_SCHEMA_POLICIES, DR_SCHEMA_MAP };
+
+/* Like dr_yaml_load and dr_yaml_parse, and gives unquoted YAML values the types that the
+ * schema wants. Top-level keys that begin with "x-" hold anchors, and are removed from YAML. The
+ * caller's reader checks keys and values. */
+DR_MUST enum dr_code dr_schema_load(enum dr_schema schema, const char *path, struct dr_yaml **out,
+                                    struct dr_err *err);
+DR_MUST enum dr_code dr_schema_parse(enum dr_schema schema, const char *name, const char *text,
+                                     struct dr_yaml **out, struct dr_err *err);
+
+#endif
