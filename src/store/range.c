@@ -43,6 +43,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->partition != NULL) {
         is_good = json_object_set_new(o, "partition", json_loads(r->partition, 0, NULL)) == 0;
     }
+    if (is_good && r->mask != NULL) {
+        is_good = json_object_set_new(o, "mask", json_loads(r->mask, 0, NULL)) == 0;
+    }
     if (is_good && r->key_count > 0) {
         is_good = json_object_set_new(o, "key", names_json(r)) == 0;
     }
@@ -173,6 +176,7 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_bool(&r, "triggers", false, &out->allows_triggers);
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     out->partition = dr_store_read_document(&r, "partition", a);
+    out->mask = dr_store_read_document(&r, "mask", a);
     rc = dr_jr_finish(&r);
     if (rc == DR_OK && key != NULL) {
         rc = copy_names(key, a, out, err);

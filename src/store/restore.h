@@ -14,6 +14,8 @@
     X(KEY_TAKEN, "key_taken", CONFLICT)             /* another item has its key */                 \
     X(UNIQUE_TAKEN, "unique_taken", CONFLICT)       /* or one of its unique values */              \
     X(PARENT_CONFLICT, "parent_conflict", CONFLICT) /* it belongs to an item in conflict */        \
+    X(MASK_CHANGED, "mask_changed", CONFLICT)       /* a masked value has been overwritten */      \
+    X(GONE, "gone", CONFLICT)                       /* a masked item has been deleted */           \
     X(PARENT_MISFIT, "parent_misfit", MISFIT)       /* its parent is a misfit, damaged or gone */  \
     X(TABLE_MISSING, "table_missing", MISFIT)                                                      \
     X(COLUMNS_CHANGED, "columns_changed", MISFIT)   /* a difference that no option settles */      \

@@ -139,6 +139,10 @@ struct dr_range {
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
+    /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their values,
+     * and a restore takes the masks off. To a probe, a masked item is absent. */
+    const char *mask;
+    const struct dr_mask_keys *mask_keys; /* set by the step */
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
      * as it will be then. */
     void (*before_partial_commit)(void *arg);

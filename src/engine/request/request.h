@@ -39,6 +39,7 @@ struct dr_request {
     struct dr_names collections; /* those that the job names, without the database */
     struct dr_names guarded;     /* other names that the configuration may protect */
     const struct dr_filter *filter; /* what the survey counts with */
+    const char *mask;               /* for dr_range.mask: the items are masked, not erased */
     bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
     uint32_t hold_s;
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
