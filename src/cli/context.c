@@ -60,6 +60,7 @@ static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
         path = beside;
     }
     enum dr_code rc = dr_config_load(&c->config, path, err);
+    c->context.rules = &c->config.rules;
     c->log_level = c->config.log_level;
     c->is_log_level_given = c->config.is_log_level_given;
     return rc == DR_NOT_FOUND ? DR_INPUT : rc;

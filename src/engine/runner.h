@@ -12,6 +12,7 @@
 #include "store/store.h"
 
 struct dr_catalog_port;
+struct dr_job_rules;
 struct dr_lease;
 struct dr_queue;
 struct dr_step_env;
@@ -21,7 +22,8 @@ struct dr_step_report;
 struct dr_context {
     const struct dr_catalog_port *catalog; /* NULL: this process has none */
     struct dr_queue *queue;                /* NULL while it is not open */
-    const char *archive_url; /* where new operations archive; NULL: in the data folder */
+    const char *archive_url;          /* where new operations archive; NULL: in the data folder */
+    const struct dr_job_rules *rules; /* for the jobs of children; may be NULL */
 };
 
 struct dr_runner {

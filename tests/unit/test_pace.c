@@ -408,19 +408,6 @@ static void test_quiet_hours_of_tuning_are_obeyed_at_the_next_look(void **state)
     free_room(&r);
 }
 
-static void test_a_control_for_one_operation_starts_no_other(void **state)
-{
-    struct room r;
-    struct dr_control *one = NULL;
-    (void)state;
-    make_room(&r, JOB(""), NULL);
-    assert_int_equal(dr_control_create(r.q, NULL, r.op + 1, &one, &r.err), DR_OK);
-    assert_false(dr_control_may_start(one, r.op, "memory:none", "s1"));
-    assert_true(dr_control_may_start(one, r.op + 1, "memory:none", "s1"));
-    dr_control_destroy(one);
-    free_room(&r);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -443,7 +430,6 @@ int main(void)
         cmocka_unit_test(test_a_braked_node_is_left_alone_and_the_reason_told),
         cmocka_unit_test(test_nothing_starts_while_a_reason_holds_for_all),
         cmocka_unit_test(test_quiet_hours_of_tuning_are_obeyed_at_the_next_look),
-        cmocka_unit_test(test_a_control_for_one_operation_starts_no_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,7 +81,8 @@ struct sweep {
     struct dr_queue *queue;
     const struct dr_expiry *expiry;
     struct dr_archive_objects folders;
-    bool is_bucket_away; /* so each further archive there would only cost another timeout */
+    bool is_bucket_away;     /* so each further archive there would only cost another timeout */
+    bool has_freed_children; /* which are newer, and so were passed before */
 };
 
 static bool is_chosen(const struct sweep *s, const struct dr_op *op)
@@ -154,6 +155,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     const bool is_news = !op.is_archive_expired || v.found.count > v.strangers;
     if (rc == DR_OK && !is_kept && !x->is_dry_run) {
         rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
+        s->has_freed_children |= op.has_children;
     }
     dr_inventory_fini(&v);
     s->is_bucket_away |= rc == DR_UNREACHABLE;
@@ -161,6 +163,12 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
         return DR_OK;
     }
     return x->tell(x->arg, &op, bytes, rc == DR_OK ? NULL : &failure, err);
+}
+
+static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr_err *err)
+{
+    return listed->parent_id != 0 && !listed->is_archive_expired ? sweep_op(arg, listed, err)
+                                                                 : DR_OK;
 }
 
 enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
@@ -171,6 +179,9 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
     enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
     if (rc == DR_OK) {
         rc = dr_each_op(q, sweep_op, &s, err);
+    }
+    if (rc == DR_OK && s.has_freed_children) {
+        rc = dr_each_op(q, sweep_child, &s, err);
     }
     dr_free(s.folders.at);
     return rc;

@@ -29,7 +29,9 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
     enum dr_code rc = find_error(q, op, DR_S_WAITING, DR_S_UNKNOWN, code_out, err);
     if (*code_out == DR_BRAKED) { /* a command that asked to wait has not failed */
         *code_out = DR_OK;
-        *cause_out = *cause_out == DR_CAUSE_NONE ? DR_CAUSE_HOLD : *cause_out;
+        if (*cause_out == DR_CAUSE_NONE && !op->has_children) {
+            *cause_out = DR_CAUSE_HOLD;
+        }
     } else {
         *cause_out = DR_CAUSE_RETRY;
     }

@@ -470,6 +470,8 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .idempotency_key = put->key,
         .slices = r->slices,
         .archive_url = p->archive_url,
+        .parent_id = put->parent_id,
+        .parent_step = put->parent_step,
     };
     *place_out = DR_AT_DATA;
     rc = dr_secrecy_put(q, p->plan, &fields, next_step, &feed, op_id_out, err);

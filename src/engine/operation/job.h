@@ -55,6 +55,7 @@ struct dr_job_put {
     const char *key; /* idempotency key, or NULL */
     /* What the key stands for: a second put with it must ask for the same. NULL: the job. */
     const json_t *asked;
+    int64_t parent_id, parent_step; /* of a child (children.h), or 0 */
 };
 /* Stores the plan durably. If the key was used before, sets *is_repeated_out (may be NULL) and
  * returns the first operation. DR_EXISTS if the key was used for a different request. */

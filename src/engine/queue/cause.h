@@ -19,6 +19,7 @@
     X(QUARANTINE, "quarantine")                                                                    \
     X(INCOMPLETE, "incomplete")                                                                    \
     X(NO_DAEMON, "no_daemon")                                                                      \
+    X(CHILD, "child")                                                                              \
     X(OTHER, "other")
 
 enum dr_cause {

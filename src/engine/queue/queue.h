@@ -29,7 +29,7 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 9, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_QUEUE_SCHEMA = 10, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 };
 
 /* clang-format off */
@@ -122,7 +122,11 @@ struct dr_op {
     bool is_archive_expired;
     struct dr_origin origin;
     int64_t source_op; /* the operation whose archive it reads, or 0 */
-    int64_t needed_by; /* an operation that reads this one's archive and has not ended, or 0 */
+    /* An operation that reads this one's archive and has not ended; or else its parent, until that
+     * one's archive has expired; or 0. */
+    int64_t needed_by;
+    int64_t parent_id, parent_step; /* what started it (children.h), or 0 */
+    bool has_children;
     uint64_t plan_hash;
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
@@ -233,6 +237,8 @@ struct dr_put {
     int64_t op_id;           /* from dr_queue_reserve_number; 0: the next */
     const char *uid;         /* NULL: a random one */
     const char *archive_url; /* NULL: the data folder */
+    /* Of a child (children.h), or 0. DR_STOPPED unless that step is running without a child. */
+    int64_t parent_id, parent_step;
 };
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
@@ -294,6 +300,8 @@ struct dr_lease {
     bool has_new_url;         /* the operator has replaced the plan's URL */
     dr_mono_ms until;         /* after this moment the lease must not be used any more */
     struct dr_cipher_key key; /* not the queue's: dr_secrecy_open_lease sets it */
+    bool is_for_child;        /* not the queue's: dr_child_batch sets it */
+    bool is_child_waiting;    /* the same */
 };
 void dr_lease_fini(struct dr_lease *l); /* frees what it owns; fine on a zeroed one */
 
@@ -305,6 +313,7 @@ struct dr_lease_rules {
      * thread; must not call the queue. */
     bool (*may_start)(void *arg, int64_t op_id, const char *store_url, const char *node);
     void *may_start_arg;
+    int64_t only_op; /* lease only from this operation and its children; 0: from all */
 };
 /* Lease up to `max` runnable steps (1 for erase work; more only makes sense for tiny steps):
  * operations by priority, then age; forward steps of the lowest open stage; undo steps in reverse

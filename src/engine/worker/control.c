@@ -344,16 +344,18 @@ static void find_waiting(struct dr_control *c, const struct op_control *o, struc
             }
         }
         if (out->cause == DR_CAUSE_NONE && o->held_until > now) {
-            set_waiting(DR_CAUSE_HOLD, o->held_reason, out);
+            set_waiting(o->held_cause, o->held_reason, out);
         }
     }
 }
 
-void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, const char *reason)
+void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
+                     const char *reason)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
     if (o != NULL) {
+        o->held_cause = cause;
         /* A moment longer, so that it does not flicker while the command is asked again. */
         o->held_until = dr_mono_now() + (dr_mono_ms)ms + CONTROL_REFRESH_MS;
         dr_copy_text(o->held_reason, sizeof o->held_reason, reason);
@@ -440,8 +442,8 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
     const bool is_admitted =
         !c->is_shared ||
         (o != NULL && o->claim.term == atomic_load(&c->term) && !o->claim.is_declined);
-    bool may = is_admitted && (c->only_op == 0 || c->only_op == op_id) &&
-               c->global_reason[0] == '\0' && (l == NULL || l->until <= dr_mono_now()) &&
+    bool may = is_admitted && c->global_reason[0] == '\0' &&
+               (l == NULL || l->until <= dr_mono_now()) &&
                (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0)));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;

@@ -47,6 +47,9 @@ void dr_pool_metrics_init(struct pool_metrics *p, struct dr_metrics *m)
 void dr_pool_count_batch(const struct pool_metrics *p, const struct dr_lease *l, bool is_restore,
                          uint64_t count, double ms)
 {
+    if (l->is_for_child) { /* which has counted its own */
+        return;
+    }
     dr_metric_add(p->items[l->is_undo || is_restore], count);
     dr_metric_see(p->batches[l->is_undo ? DR_STEP_KIND_COUNT : l->kind], ms / 1000.0);
 }

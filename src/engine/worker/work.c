@@ -22,7 +22,8 @@ enum {
     RANK_EVERY_MS = 250,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
-    BRAKED_MS = 10000
+    BRAKED_MS = 10000,
+    CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
 };
 
 /* --- stores: a handle per URL and thread ---------------------------------------------------------
@@ -585,13 +586,21 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
     }
     f.error = err->msg;
     f.error_code = code;
-    if (code == DR_BRAKED && l->kind == DR_STEP_COMMAND) {
+    if (code == DR_BRAKED && l->is_for_child) {
+        plan.delay_ms = CHILD_POLL_MS;
+        l->tries = 0;
+        f.is_braked = true;
+        if (l->is_child_waiting) {
+            dr_control_held(w->pool->control, l->op_id, UINT64_C(2) * CHILD_POLL_MS, DR_CAUSE_CHILD,
+                            err->msg);
+        }
+    } else if (code == DR_BRAKED && l->kind == DR_STEP_COMMAND) {
         /* A command can itself ask to wait, even for days. That does not count as a failure, and
          * nothing else of the lane waits for it. */
         plan.delay_ms = w->pool->retry.max_ms < BRAKED_MS ? w->pool->retry.max_ms : BRAKED_MS;
         l->tries = 0;
         f.is_braked = true;
-        dr_control_held(w->pool->control, l->op_id, plan.delay_ms, err->msg);
+        dr_control_held(w->pool->control, l->op_id, plan.delay_ms, DR_CAUSE_HOLD, err->msg);
     } else if (code == DR_BRAKED) { /* the brake itself says when to look again */
         f.outcome = DR_OUT_RELEASE;
         f.error = NULL;
@@ -710,7 +719,8 @@ void *dr_worker_main(void *arg)
                                    .lease_ms = w->pool->lease_ms,
                                    .per_node_default = 1,
                                    .may_start = dr_control_may_start,
-                                   .may_start_arg = w->pool->control};
+                                   .may_start_arg = w->pool->control,
+                                   .only_op = w->pool->control->only_op};
     bool was_busy = false;
     while (!dr_pool_is_over(w->pool)) {
         struct dr_lease lease = {0};

@@ -112,6 +112,7 @@ struct op_control {
     char guard_reason[DR_REASON_BYTES]; /* drover itself paused it: why */
     enum dr_cause guard_cause;          /* DR_CAUSE_NONE: no guard has paused it */
     char held_reason[DR_REASON_BYTES];  /* a command said "not now": why, until held_until */
+    enum dr_cause held_cause;
     dr_mono_ms held_until;
     char inability[DR_REASON_BYTES]; /* with claim.is_declined */
     struct op_claim {                /* on shared state */
@@ -143,7 +144,7 @@ struct unseen_erase {
 struct dr_control {
     struct dr_queue *queue;
     struct dr_log *log;
-    int64_t only_op; /* work on this one alone; 0: on all */
+    int64_t only_op; /* work on this one and its children; 0: on all */
     bool is_shared;
     atomic_uint term; /* from 1; rises whenever the daemon's lease is lost */
     pthread_mutex_t mutex;
@@ -195,7 +196,8 @@ void dr_control_settle(struct dr_control *c, int64_t op_id, uint64_t reserved, u
 int64_t dr_control_rate_wait_us(struct dr_control *c, int64_t op_id, int64_t now_us);
 void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items, int64_t now_us);
 /* A command of this operation said "not now" and is asked again after `ms`. */
-void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, const char *reason);
+void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
+                     const char *reason);
 /* Gives the lease's node no work for `ms`: it has failed, or else has yet to confirm a batch. */
 void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
                            const char *reason, bool is_failure);

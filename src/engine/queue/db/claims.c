@@ -164,7 +164,8 @@ enum dr_code dr_queue_release(struct dr_queue *q, int64_t op_id, const char *ina
 enum dr_code dr_queue_is_idle_here(struct dr_queue *q, bool *is_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT NOT EXISTS(SELECT 1 FROM pending_lanes p WHERE d.only_op IN (0, p.op_id) AND NOT"
+        "SELECT NOT EXISTS(SELECT 1 FROM pending_lanes p JOIN operations o ON o.id=p.op_id WHERE"
+        " d.only_op IN (0, o.id, o.parent_id) AND NOT"
         " EXISTS(SELECT 1 FROM declines x WHERE x.op_id=p.op_id AND x.daemon=d.id AND"
         " x.reason<>'')) FROM live_daemons d WHERE d.id=?";
     int64_t is_idle = 0;

@@ -7,6 +7,7 @@
 
 #include "base/fault.h"
 #include "base/str.h"
+#include "engine/queue/children.h"
 #include "engine/queue/db/queue_private.h"
 
 struct wish_work {
@@ -144,21 +145,26 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
     return dr_fail(err, DR_INTERNAL, "no such wish");
 }
 
-static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code read_direction(struct dr_queue *q, int64_t op_id, int64_t *is_back_out,
+                                   struct dr_err *err)
 {
-    static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
+    return dr_q_int(&q->w, is_back_out, 0, err, "SELECT is_rolling_back FROM operations WHERE id=?",
+                    "i", op_id);
+}
+
+static enum dr_code apply_wish(struct dr_queue *q, const struct wish_work *w, struct dr_err *err)
+{
     static const char set[] =
         "UPDATE operations SET wish=?, wish_by=?, wish_reason=?, is_rolling_back=?, waiting='',"
         " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1={wish_rollback} THEN 0 ELSE "
         "ended_at END,"
         " wanted_since=CASE WHEN ?1={wish_run} THEN ? ELSE wanted_since END WHERE id=?";
-    const struct wish_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
     char what[DR_REASON_BYTES];
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", w->op_id);
+        rc = read_direction(q, w->op_id, &is_rolling_back, err);
     }
     if (rc == DR_OK && w->limit == DR_CAUSE_RUN_TIME && op->status != DR_O_QUEUED &&
         op->status != DR_O_RUNNING) {
@@ -197,6 +203,63 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
                        w->reason != NULL && w->reason[0] != '\0' ? ": " : "",
                        w->reason == NULL ? "" : w->reason);
         rc = dr_q_audit(q, w->op_id, w->by, what, err);
+    }
+    dr_free(op);
+    return rc;
+}
+
+/* `arg` holds the wish that the parent has now. Its rollback only stops the children; each is
+ * rolled back when the turn of its step comes. */
+static enum dr_code pass_wish(struct dr_queue *q, const struct dr_op *child, void *arg,
+                              struct dr_err *err)
+{
+    struct wish_work w = *(const struct wish_work *)arg;
+    int64_t is_back = 0;
+    const bool is_stopped = child->status == DR_O_STOPPED || child->status == DR_O_STOPPING;
+    enum dr_code rc = read_direction(q, child->id, &is_back, err);
+    w.op_id = child->id;
+    if (w.wish == DR_WISH_ROLLBACK && is_back == 0) {
+        w.wish = DR_WISH_STOP;
+    }
+    if (w.wish == DR_WISH_STOP) {
+        w.limit = DR_CAUSE_NONE; /* a run time would spare a blocked child */
+    }
+    if (rc != DR_OK || child->wish == w.wish ||
+        (is_stopped ? w.wish != DR_WISH_RUN : child->ended_at != 0)) {
+        return rc;
+    }
+    return apply_wish(q, &w, err);
+}
+
+static enum dr_code refuse_child_rollback(const struct dr_op *child, struct dr_err *err)
+{
+    return dr_fail(err, DR_REFUSED,
+                   "operation %" PRId64 " is part of operation %" PRId64
+                   "; roll that one back, which undoes its parts in order",
+                   child->id, child->parent_id);
+}
+
+/* A wish for a child that has not finished is one for its whole family. */
+static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    struct wish_work w = *(const struct wish_work *)job->arg;
+    struct dr_op *op = dr_calloc(1, sizeof *op);
+    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w.op_id, op, err);
+    if (rc == DR_OK && op->parent_id != 0 && w.wish == DR_WISH_ROLLBACK) {
+        rc = refuse_child_rollback(op, err);
+    } else if (rc == DR_OK && op->parent_id != 0 &&
+               (op->ended_at == 0 || op->status == DR_O_STOPPED)) {
+        w.op_id = op->parent_id;
+    }
+    if (rc == DR_OK) {
+        rc = apply_wish(q, &w, err);
+    }
+    if (rc == DR_OK && (op->has_children || w.op_id != op->id)) {
+        rc = dr_q_read_op(&q->w, w.op_id, op, err);
+        w.wish = op->wish;
+        if (rc == DR_OK) {
+            rc = dr_q_each_child(q, w.op_id, 0, pass_wish, &w, err);
+        }
     }
     dr_free(op);
     return rc;
@@ -264,7 +327,32 @@ static enum dr_code ask_rollback(struct dr_queue *q, const struct dr_op *op,
     if (op->status == DR_O_ROLLED_BACK || op->status == DR_O_ROLLBACK_BLOCKED) {
         return dr_q_roll_back_again(q, op, wish->by, wish->reason, err);
     }
-    return op->wish == DR_WISH_ROLLBACK ? DR_OK : run_wish(q, &(struct queue_job){.arg = &w}, err);
+    if (op->wish == DR_WISH_ROLLBACK) {
+        return DR_OK;
+    }
+    return op->parent_id != 0 ? apply_wish(q, &w, err)
+                              : run_wish(q, &(struct queue_job){.arg = &w}, err);
+}
+
+/* A child can get a new URL or options, once its parent has begun to roll it back. */
+static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
+                                 const struct dr_rollback_wish *wish, struct dr_err *err)
+{
+    int64_t is_back = 0;
+    if (wish != NULL && wish->to_step != 0 && (op->has_children || op->parent_id != 0)) {
+        return refuse(op, "can only be rolled back as a whole", err);
+    }
+    if (wish != NULL && op->has_children && wish->fit_json != NULL) {
+        return refuse(op,
+                      "takes no rollback options; roll it back without, then give them to the "
+                      "rollback of the part that needs them",
+                      err);
+    }
+    if (op->parent_id == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = read_direction(q, op->id, &is_back, err);
+    return rc == DR_OK && is_back == 0 ? refuse_child_rollback(op, err) : rc;
 }
 
 static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -276,10 +364,47 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
         rc = refuse(op, "cannot be rolled back: its archive has expired", err);
     }
     if (rc == DR_OK) {
+        rc = check_family(q, op, w->wish, err);
+    }
+    if (rc == DR_OK) {
         rc = w->wish == NULL ? dr_q_check_return(q, op, err) : ask_rollback(q, op, w->wish, err);
+    }
+    if (rc == DR_OK && w->wish != NULL && op->parent_id != 0) {
+        rc = dr_q_redrive_parent(q, op, w->wish->by, err);
     }
     dr_free(op);
     return rc;
+}
+
+static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job,
+                                       struct dr_err *err)
+{
+    static const char parent_wish[] = "SELECT wish FROM operations WHERE id=?";
+    char by[DR_NAME_BYTES];
+    int64_t wish = 0;
+    struct dr_op *op = dr_calloc(1, sizeof *op);
+    enum dr_code rc =
+        op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err);
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->w, &wish, 0, err, parent_wish, "i", op->parent_id);
+    }
+    if (rc == DR_OK && wish != DR_WISH_ROLLBACK) {
+        rc = dr_fail(err, DR_STOPPED, "the rollback is not meant to be running");
+    }
+    if (rc == DR_OK) {
+        (void)snprintf(by, sizeof by, "operation %" PRId64, op->parent_id);
+        rc = ask_rollback(q, op, &(struct dr_rollback_wish){.by = by}, err);
+    }
+    if (rc == DR_REFUSED && op->status == DR_O_ROLLED_BACK) { /* no other round is possible */
+        rc = DR_OK;
+    }
+    dr_free(op);
+    return rc;
+}
+
+enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id, struct dr_err *err)
+{
+    return dr_q_commit(q, run_child_rollback, &child_id, err);
 }
 
 enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
@@ -299,6 +424,9 @@ enum dr_code dr_queue_check_rollback(struct dr_queue *q, int64_t op_id, struct d
     return dr_q_commit(q, run_rollback, &w, err);
 }
 
+/* An operation and its children. */
+#define TUNED(id) "SELECT id FROM operations WHERE id=" id " OR (parent_id=" id " AND parent_id>0)"
+
 struct tune_work {
     int64_t op_id;
     const char *tuning_json;
@@ -311,8 +439,8 @@ struct tune_work {
 static enum dr_code run_tune(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char set[] = "UPDATE operations SET tuning_version=tuning_version+1, priority=?,"
-                              " per_node=?, lanes=? WHERE id=?";
-    static const char texts[] = "UPDATE texts SET tuning_json=? WHERE op_id=?";
+                              " per_node=?, lanes=? WHERE id IN (" TUNED("?4") ")";
+    static const char texts[] = "UPDATE texts SET tuning_json=? WHERE op_id IN (" TUNED("?2") ")";
     const struct tune_work *w = job->arg;
     char what[DR_REASON_BYTES];
     uint64_t changed = 0;

@@ -215,6 +215,9 @@ static enum dr_code run_finish(struct dr_queue *q, const struct mark_work *w, co
         (to == DR_S_PROCESSED || to == DR_S_UNDONE || to == DR_S_CANCELLED || to == DR_S_FAILED)) {
         rc = dr_q_note_end(q, w->op_id, err);
     }
+    if (rc == DR_OK && w->is_braked) { /* a child may have ended since the step looked */
+        rc = dr_q_wake_for_child(q, w->op_id, w->step_id, err);
+    }
     if (rc == DR_OK && w->outcome == DR_OUT_QUARANTINE) {
         rc = dr_q_note_failure(q, w->op_id, w->step_id, w->is_undo, w->error, err);
     }

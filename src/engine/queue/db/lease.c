@@ -315,14 +315,14 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     return rc;
 }
 
-static enum dr_code find_active(struct dr_queue *q, unsigned skip, struct active_op *op,
-                                unsigned *count_out, struct dr_err *err)
+static enum dr_code find_active(struct dr_queue *q, int64_t only_op, unsigned skip,
+                                struct active_op *op, unsigned *count_out, struct dr_err *err)
 {
     struct queue_statement *st = NULL;
     bool has_row = true;
     *count_out = 0;
-    enum dr_code rc =
-        dr_q_bind(&q->w, &st, err, active_operations_sql, "ii", (int64_t)q->owner, (int64_t)skip);
+    enum dr_code rc = dr_q_bind(&q->w, &st, err, active_operations_sql, "iii", (int64_t)q->owner,
+                                (int64_t)skip, only_op);
     while (rc == DR_OK && *count_out < ACTIVE_MAX) {
         rc = dr_q_step(st, &has_row, err);
         if (rc != DR_OK || !has_row) {
@@ -362,7 +362,7 @@ static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct 
     /* Page by page: many operations that are blocked must not hide one that can go. */
     for (unsigned skip = 0; rc == DR_OK && count == ACTIVE_MAX && w->count < w->max;
          skip += ACTIVE_MAX) {
-        rc = find_active(q, skip, op, &count, err);
+        rc = find_active(q, w->rules->only_op, skip, op, &count, err);
         for (unsigned i = 0; rc == DR_OK && i < count && w->count < w->max; i++) {
             rc = lease_from_op(q, w, &op[i], err);
         }

@@ -21,6 +21,8 @@ static const struct {
     {NULL, "id", NULL},
     {NULL, "op_id", OP("op_id")},
     {NULL, "source_op", OP("source_op")},
+    {NULL, "parent_id", OP("parent_id")},
+    {NULL, "parent_step", STEP("parent_step")},
     {NULL, "step_id", STEP("step_id")},
     {NULL, "first_step", STEP("first_step")},
     {NULL, "no_return_from", STEP("no_return_from")},

@@ -4,6 +4,7 @@
  * which lets it run through a pooler. */
 #include <inttypes.h>
 #include <string.h>
+#include <text/engine/queue/db/sql/daemon_offers.sql.h>
 #include <text/engine/queue/db/sql/daemons_schema.sql.h>
 #include <text/engine/queue/db/sql/postgres.sql.h>
 #include <text/engine/queue/db/sql/postgres_evict.sql.h>
@@ -319,6 +320,9 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
     }
     if (rc == DR_OK && !site->is_ours) {
         rc = dr_q_script(&q->w, daemons_schema_sql, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_script(&q->w, daemon_offers_sql, err);
     }
     if (rc == DR_OK && !site->is_ours) {
         rc = dr_q_script(&q->w, first, err);

@@ -289,6 +289,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     if (rc == DR_OK && w->put->source_op != 0) {
         rc = hold_source(q, w, err);
     }
+    if (rc == DR_OK && w->put->parent_id != 0) {
+        rc = dr_q_link_child(q, w->put, w->op_id, err);
+    }
     if (rc == DR_OK) {
         rc = insert_steps(q, w, err);
     }

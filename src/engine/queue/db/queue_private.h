@@ -192,6 +192,25 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
 DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                       const char *by, const char *reason, struct dr_err *err);
 
+/* ---- children.c ---- */
+
+typedef enum dr_code (*queue_child_visit)(struct dr_queue *q, const struct dr_op *child, void *arg,
+                                          struct dr_err *err);
+/* The children of one step, or (`step_id` 0) all, oldest first. */
+DR_MUST enum dr_code dr_q_each_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                                     queue_child_visit visit, void *arg, struct dr_err *err);
+/* Makes a new operation the child that `put` says it is. */
+DR_MUST enum dr_code dr_q_link_child(struct dr_queue *q, const struct dr_put *put, int64_t op_id,
+                                     struct dr_err *err);
+/* Ends the wait of a step whose children have all ended. */
+DR_MUST enum dr_code dr_q_wake_for_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                                         struct dr_err *err);
+/* The archives of its children are due when the parent's is. */
+DR_MUST enum dr_code dr_q_share_expiry(struct dr_queue *q, int64_t parent_id, struct dr_err *err);
+/* records.c: takes a step out of quarantine whose child was put to work again. */
+DR_MUST enum dr_code dr_q_redrive_parent(struct dr_queue *q, const struct dr_op *child,
+                                         const char *by, struct dr_err *err);
+
 /* ---- migrate.c, migrate_rows.c ---- */
 
 struct queue_copy {

@@ -13,9 +13,8 @@ struct redrive_work {
     uint64_t count;
 };
 
-static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct dr_err *err)
 {
-    struct redrive_work *w = job->arg;
     char condition[64] = "";
     char what[128];
     w->count = 0;
@@ -50,6 +49,39 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     }
     (void)snprintf(what, sizeof what, "quarantine retry: %" PRIu64 " steps", w->count);
     return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+}
+
+enum dr_code dr_q_redrive_parent(struct dr_queue *q, const struct dr_op *child, const char *by,
+                                 struct dr_err *err)
+{
+    struct redrive_work w = {.op_id = child->parent_id, .step_id = child->parent_step, .by = by};
+    return redrive(q, &w, err);
+}
+
+static enum dr_code redrive_child(struct dr_queue *q, const struct dr_op *child, void *arg,
+                                  struct dr_err *err)
+{
+    struct redrive_work w = {.op_id = child->id, .by = ((struct redrive_work *)arg)->by};
+    return child->count[DR_S_FAILED] + child->count[DR_S_UNDO_FAILED] > 0 ? redrive(q, &w, err)
+                                                                          : DR_OK;
+}
+
+static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    struct redrive_work *w = job->arg;
+    struct dr_op *op = dr_calloc(1, sizeof *op);
+    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
+    if (rc == DR_OK) {
+        rc = redrive(q, w, err);
+    }
+    if (rc == DR_OK && op->has_children) {
+        rc = dr_q_each_child(q, op->id, w->step_id, redrive_child, w, err);
+    }
+    if (rc == DR_OK && op->parent_id != 0 && w->count > 0) {
+        rc = dr_q_redrive_parent(q, op, w->by, err);
+    }
+    dr_free(op);
+    return rc;
 }
 
 enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
@@ -138,6 +170,11 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
         rc = dr_fail(err, DR_REFUSED,
                      "operation %" PRId64 " is %s: its archive can expire only after it has ended",
                      w->op_id, dr_op_status_name(op->status));
+    } else if (rc == DR_OK && op->needed_by != 0 && op->needed_by == op->parent_id) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "operation %" PRId64 " is part of operation %" PRId64
+                     ", and their archives expire together",
+                     w->op_id, op->parent_id);
     } else if (rc == DR_OK && op->needed_by != 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "operation %" PRId64 " still needs the archive of operation %" PRId64
@@ -147,6 +184,9 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     dr_free(op);
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, sql, "i", w->op_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_share_expiry(q, w->op_id, err);
     }
     if (rc == DR_OK) {
         rc = dr_q_drop_slices(q, w->op_id, err);
@@ -174,6 +214,7 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
+    " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
     " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 

@@ -18,7 +18,8 @@ static enum dr_code find_first_repeated(struct queue_conn *c, int64_t op_id, int
                                         struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND kind=?2 AND is_undo=1 AND"
+        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND is_undo=1 AND (kind=?2 OR"
+        " EXISTS(SELECT 1 FROM operations c WHERE c.parent_id=?1 AND c.parent_id>0)) AND"
         " id>(SELECT rollback_to FROM operations WHERE id=?1) AND"
         " (SELECT irreversible=0 AND archive_expired=0 FROM operations WHERE id=?1)";
     return dr_q_int(c, step_out, 0, err, sql, "ii", op_id, (int64_t)DR_STEP_ERASE);

@@ -2,6 +2,7 @@
 /* Opens and closes a queue, and lists the versions of its schema. */
 #include <inttypes.h>
 #include <text/engine/queue/db/sql/schema_1.sql.h>
+#include <text/engine/queue/db/sql/schema_10.sql.h>
 #include <text/engine/queue/db/sql/schema_2.sql.h>
 #include <text/engine/queue/db/sql/schema_3.sql.h>
 #include <text/engine/queue/db/sql/schema_4.sql.h>
@@ -24,7 +25,7 @@ const char *dr_q_migration(int64_t version)
 {
     static const char *const migrations[DR_QUEUE_SCHEMA] = {
         schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql, schema_5_sql,
-        schema_6_sql, schema_7_sql, schema_8_sql, schema_9_sql};
+        schema_6_sql, schema_7_sql, schema_8_sql, schema_9_sql, schema_10_sql};
     return migrations[version];
 }
 

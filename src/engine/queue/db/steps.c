@@ -140,8 +140,8 @@ enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *
 enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char get[] =
-        "SELECT wish, ended_at, archive_days, " QUEUE_COUNTS ", rollback_to, is_recheck_due"
-        " FROM operations WHERE id=?";
+        "SELECT wish, ended_at, archive_days, " QUEUE_COUNTS ", rollback_to, is_recheck_due,"
+        " parent_id, parent_step FROM operations WHERE id=?";
     static const char set[] =
         "UPDATE operations SET ended_at=?1, waiting='', waiting_cause='',"
         " archive_until=CASE WHEN archive_days>0 AND undo_round<=rechecks AND"
@@ -163,6 +163,8 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     }
     int64_t to = dr_q_number(st, 3 + DR_S_COUNT);
     bool is_recheck_due = dr_q_number(st, 4 + DR_S_COUNT) != 0;
+    const int64_t parent_id = dr_q_number(st, 5 + DR_S_COUNT);
+    const int64_t parent_step = dr_q_number(st, 6 + DR_S_COUNT);
     dr_q_reset(st);
     if (is_recheck_due && !has_ended && !is_undo_left(count)) {
         bool is_begun = false;
@@ -182,6 +184,10 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     rc = dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id);
     if (rc == DR_OK && is_final) {
         rc = dr_q_drop_slices(q, op_id, err);
+    }
+    if (rc == DR_OK && is_final) {
+        rc = parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)
+                            : dr_q_share_expiry(q, op_id, err);
     }
     return rc == DR_OK && status == DR_O_ROLLED_BACK ? dr_q_rollback_end(q, op_id, err) : rc;
 }

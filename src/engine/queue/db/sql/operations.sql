@@ -26,9 +26,12 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
        CASE WHEN started_at > 0 AND is_uid_used = 0 THEN '' ELSE uid END, -- QUEUE_UID
        items_misfit, items_damaged, undo_round,
        origin_installation, origin_op, step_shift, archive_url, source_op,
-       (SELECT min(r.id) FROM operations r
-        WHERE r.source_op = o.id AND r.source_op > 0 AND r.ended_at = 0),
-       greatest(created_at, wanted_since)
+       coalesce((SELECT min(r.id) FROM operations r
+                 WHERE r.source_op = o.id AND r.source_op > 0 AND r.ended_at = 0),
+                (SELECT p.id FROM operations p
+                 WHERE p.id = o.parent_id AND p.archive_days > 0 AND p.archive_expired = 0)),
+       greatest(created_at, wanted_since), parent_id, parent_step,
+       (SELECT 1 FROM operations c WHERE c.parent_id = o.id AND c.parent_id > 0 LIMIT 1)
 FROM operations o
 WHERE id BETWEEN ?1 AND ?2
 ORDER BY id DESC

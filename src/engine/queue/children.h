@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Operations that a step of another has started. A child is steered through its parent: wishes,
+ * tuning and retries pass down in the same transaction, and the child's own limits halt the parent.
+ * Any thread. */
+#ifndef DR_ENGINE_QUEUE_CHILDREN_H
+#define DR_ENGINE_QUEUE_CHILDREN_H
+
+#include "engine/queue/queue.h"
+
+/* The oldest child with an id above `after`, of one step or (`step_id` 0) of any. out->id is 0 when
+ * there is none. */
+DR_MUST enum dr_code dr_queue_next_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                                         int64_t after, struct dr_op *out, struct dr_err *err);
+/* For the undo of its step: begins the child's rollback, or its next round. DR_STOPPED unless the
+ * parent is rolling back. Durable. */
+DR_MUST enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id,
+                                              struct dr_err *err);
+
+#endif

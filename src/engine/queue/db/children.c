@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a parent's steps and their children in step. Everything that writes runs inside a committer
+ * job. */
+#include "engine/queue/children.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "engine/queue/db/queue_private.h"
+
+/* With the last term, the partial index is used. */
+#define CHILDREN_OF_1 "parent_id=?1 AND parent_id>0"
+
+enum { CONDITION_BYTES = 64 };
+
+static enum dr_code next_child(struct queue_conn *c, int64_t parent_id, int64_t step_id,
+                               int64_t after, struct dr_op *out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT min(id+0) FROM operations WHERE " CHILDREN_OF_1
+                              " AND ?2 IN (0, parent_step) AND id>?3";
+    int64_t id = 0;
+    enum dr_code rc = dr_q_int(c, &id, 0, err, sql, "iii", parent_id, step_id, after);
+    out->id = 0;
+    return rc == DR_OK && id != 0 ? dr_q_read_op(c, id, out, err) : rc;
+}
+
+enum dr_code dr_queue_next_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                                 int64_t after, struct dr_op *out, struct dr_err *err)
+{
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = next_child(&q->r, parent_id, step_id, after, out, err);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
+
+enum dr_code dr_q_each_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                             queue_child_visit visit, void *arg, struct dr_err *err)
+{
+    struct dr_op *child = dr_calloc(1, sizeof *child);
+    enum dr_code rc = child == NULL ? dr_fail_nomem(err) : DR_OK;
+    while (rc == DR_OK) {
+        rc = next_child(&q->w, parent_id, step_id, child->id, child, err);
+        if (rc != DR_OK || child->id == 0) {
+            break;
+        }
+        rc = visit(q, child, arg, err);
+    }
+    dr_free(child);
+    return rc;
+}
+
+enum dr_code dr_q_link_child(struct dr_queue *q, const struct dr_put *put, int64_t op_id,
+                             struct dr_err *err)
+{
+    static const char may[] =
+        "SELECT count(*) FROM operations o JOIN steps s ON s.op_id=o.id WHERE o.id=?1 AND s.id=?2"
+        " AND wish={wish_run} AND status={leased} AND NOT EXISTS(SELECT 1 FROM operations c WHERE"
+        " c.parent_id=?1 AND c.parent_id>0 AND c.parent_step=?2 AND c.ended_at=0)";
+    static const char link[] = "UPDATE operations SET parent_id=?, parent_step=? WHERE id=?";
+    int64_t may_start = 0;
+    enum dr_code rc =
+        dr_q_int(&q->w, &may_start, 0, err, may, "ii", put->parent_id, put->parent_step);
+    if (rc == DR_OK && may_start == 0) {
+        rc = dr_fail(err, DR_STOPPED, "step %" PRId64 " is not meant to start an operation now",
+                     put->parent_step);
+    }
+    return rc == DR_OK ? dr_q_run(&q->w, err, link, "iii", put->parent_id, put->parent_step, op_id)
+                       : rc;
+}
+
+enum dr_code dr_q_wake_for_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
+                                 struct dr_err *err)
+{
+    static const char ended[] =
+        "SELECT min(ended_at) FROM operations WHERE " CHILDREN_OF_1 " AND parent_step=?2";
+    char condition[CONDITION_BYTES];
+    int64_t ended_at = 0;
+    uint64_t moved = 0;
+    enum dr_code rc = dr_q_int(&q->w, &ended_at, 0, err, ended, "ii", parent_id, step_id);
+    (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, step_id);
+    for (int is_undo = 0; rc == DR_OK && ended_at > 0 && is_undo <= 1; is_undo++) {
+        rc = dr_q_move_all(q, parent_id, DR_S_WAITING, DR_ON_WAKE, is_undo != 0, condition, &moved,
+                           err);
+    }
+    return rc == DR_OK && moved > 0 ? dr_q_recount(q, parent_id, err) : rc;
+}
+
+enum dr_code dr_q_share_expiry(struct dr_queue *q, int64_t parent_id, struct dr_err *err)
+{
+    static const char sql[] =
+        "UPDATE operations SET archive_until=(SELECT CASE WHEN p.archive_expired=1 THEN"
+        " least(p.archive_until, ?2) ELSE p.archive_until END FROM operations p WHERE p.id=?1)"
+        " WHERE " CHILDREN_OF_1 " AND archive_days>0";
+    return dr_q_run(&q->w, err, sql, "ii", parent_id, dr_queue_now(q));
+}
