@@ -131,7 +131,7 @@ endif()
 
 # Text files as C strings: <text/api/page/index.html.h> defines index_html[] from src/api/page/index.html.
 file(GLOB_RECURSE TEXTS CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
-    src/*.sql src/*.html src/*.css src/*.js src/*.svg src/*.txt)
+    src/*.sql src/*.html src/*.css src/*.js src/*.svg src/*.txt src/*.yaml)
 foreach(text IN LISTS TEXTS)
     get_filename_component(name ${text} NAME)
     string(MAKE_C_IDENTIFIER ${name} name)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "archive/keys.h"
 #include "base/host.h"
@@ -11,6 +12,7 @@
 #include "care/health.h"
 #include "care/notify.h"
 #include "engine/option.h"
+#include "engine/schema/schema.h"
 
 enum { THREADS_MAX = 256, HOSTS_MAX = 256, PATH_BYTES = 4096 };
 
@@ -193,16 +195,51 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     return rc;
 }
 
+enum dr_code dr_config_find(const char *data_dir, char *path_out, size_t path_bytes,
+                            struct dr_err *err)
+{
+    static const char *const names[] = {"drover.json", "drover.yaml", "drover.yml", "config.yaml"};
+    char path[PATH_BYTES];
+    path_out[0] = '\0';
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const int length = snprintf(path, sizeof path, "%s/%s", data_dir, names[i]);
+        if (length < 0 || (size_t)length >= sizeof path || (size_t)length >= path_bytes) {
+            return dr_fail(err, DR_INPUT, "--data: the path is longer than %d bytes",
+                           PATH_BYTES - 16);
+        }
+        if (access(path, F_OK) != 0) {
+            continue;
+        }
+        if (path_out[0] != '\0') { /* ignoring one could drop its protected names */
+            return dr_fail(err, DR_INPUT,
+                           "there are two configurations, %s and %s; remove one, or choose with "
+                           "--config",
+                           path_out, path);
+        }
+        memcpy(path_out, path, (size_t)length + 1);
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err)
 {
-    enum dr_code rc = dr_json_load(path, &c->json, err);
+    struct dr_yaml *file = NULL;
+    enum dr_code rc = dr_schema_load(DR_SCHEMA_CONFIG, path, &file, err);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_NOT_FOUND, "%s: there is no such configuration file", path);
     }
     if (rc != DR_OK && rc != DR_NOMEM) {
         return DR_INPUT; /* an unreadable file is an input error too */
     }
-    return rc == DR_OK ? read_config(c, path, err) : rc;
+    if (rc == DR_OK) {
+        c->json = json_incref(dr_yaml_root(file));
+        rc = read_config(c, path, err);
+    }
+    if (rc != DR_OK) {
+        dr_yaml_locate(file, NULL, path, err);
+    }
+    dr_yaml_destroy(file);
+    return rc;
 }
 
 void dr_config_fini(struct dr_config *c)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The configuration file (DIR/drover.json), read and checked once when drover starts. A plain value
+/* The configuration file (JSON or YAML), read and checked once when drover starts. A plain value
  * that nobody changes afterwards, so any thread may read it. */
 #ifndef DR_CARE_CONFIG_H
 #define DR_CARE_CONFIG_H
@@ -27,7 +27,10 @@ struct dr_config {
     bool is_log_level_given;
 };
 
-/* Fills the zeroed *c. DR_INPUT names the file and the key; DR_NOT_FOUND when there is no file. */
+/* The path of the configuration in a data folder, or "" if it has none. DR_INPUT if it has two. */
+DR_MUST enum dr_code dr_config_find(const char *data_dir, char *path_out, size_t path_bytes,
+                                    struct dr_err *err);
+/* Fills the zeroed *c. DR_INPUT names file, line and key; DR_NOT_FOUND when there is no file. */
 DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err);
 /* DR_INPUT unless `name`, which may be NULL, is a host name. `where` is its key or option. */
 DR_MUST enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err);

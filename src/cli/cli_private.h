@@ -32,6 +32,7 @@
 
 struct dr_port;   /* care/catalog.h */
 struct dr_served; /* served.h */
+struct dr_yaml;   /* base/yaml.h */
 
 struct dr_cli {
     const struct dr_args *args;
@@ -47,6 +48,7 @@ struct dr_cli {
     char *state_url;      /* of shared state, or NULL. May hold a password */
     enum dr_place place;  /* what the current call is accessing */
     struct dr_config config;
+    struct dr_yaml *job_file;    /* for the line of a mistake; NULL unless a job file was read */
     enum dr_log_level log_level; /* the configuration's or the command line's */
     bool is_log_level_given;
     struct dr_log *log; /* NULL until dr_cli_log */

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/module.h"
 #include "base/text.h"
+#include "base/yaml.h"
 #include "cli/cli_private.h"
 #include "cli/key_cmd.h"
 #include "tables/map.h"
@@ -49,13 +50,9 @@ static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
     char beside[PATH_BYTES];
     const char *path = dr_cli_has_kind_config(c) ? NULL : dr_args_text(c->args, "config", NULL);
     if (path == NULL) {
-        int length = snprintf(beside, sizeof beside, "%s/drover.json", c->data_dir);
-        if (length < 0 || (size_t)length >= sizeof beside) {
-            return dr_fail(err, DR_INPUT, "--data: the path is longer than %d bytes",
-                           PATH_BYTES - 16);
-        }
-        if (access(beside, F_OK) != 0) {
-            return DR_OK;
+        const enum dr_code found = dr_config_find(c->data_dir, beside, sizeof beside, err);
+        if (found != DR_OK || beside[0] == '\0') {
+            return found;
         }
         path = beside;
     }
@@ -177,6 +174,8 @@ void dr_cli_fini(struct dr_cli *c)
         c->log_fd = -1;
     }
     dr_cli_keyring_fini();
+    dr_yaml_destroy(c->job_file);
+    c->job_file = NULL;
     dr_config_fini(&c->config);
     dr_text_wipe(c->state_url);
     c->state_url = NULL;

@@ -14,6 +14,7 @@
 #include "engine/custody/secrecy.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/sample.h"
+#include "engine/schema/schema.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20, WARNING_BYTES = 1024 };
 
@@ -30,7 +31,10 @@ static enum dr_code load_job(struct dr_cli *c, const char *path, json_t **out, s
 {
     *out = NULL;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_json_load(path, out, err);
+    enum dr_code rc = dr_schema_load(DR_SCHEMA_JOB, path, &c->job_file, err);
+    if (rc == DR_OK) {
+        *out = json_incref(dr_yaml_root(c->job_file));
+    }
     /* A missing or unreadable job file is an input error, not a missing operation or an unreachable
      * store. */
     if (rc == DR_NOT_FOUND) {
@@ -56,6 +60,9 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     char text[WARNING_BYTES];
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_job_parse(&c->config.rules, job, name, out, err);
+    if (rc == DR_INPUT) {
+        dr_yaml_locate(c->job_file, NULL, name, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -53,6 +53,7 @@ struct dr_kind {
     const char *summary; /* one line, for help, manual and OpenAPI */
     struct dr_kind_words say;
     const struct dr_form *form;     /* its command line, or NULL */
+    const char *schema;             /* YAML about its keys (engine/schema/README.md), or NULL */
     const struct dr_runner *runner; /* runs its steps; NULL: the engine does, on the job's store */
 
     const struct dr_kind_key *selecting; /* ends with a NULL name; may be NULL */

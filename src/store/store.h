@@ -344,6 +344,8 @@ struct dr_store_ops {
      * tell beforehand. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
+    /* Appends to `tables` as store/outline.h describes. Optional. */
+    enum dr_code (*outline)(void *impl, const char *database, json_t *tables, struct dr_err *err);
     const struct dr_shard_ops *shard;         /* store/shard.h; NULL: this store holds no shards */
     const struct dr_partition_ops *partition; /* optional */
     const struct dr_legal_ops *legal;         /* NULL: it refuses to work under a legal hold */
