@@ -42,7 +42,7 @@ THREADS = {
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
     "src/engine/worker/member.c": "",
-    "src/engine/worker/pool.c": "test_worker test_worker_faults test_live test_fleet test_obs test_metrics test_statsd",
+    "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_fleet test_obs test_metrics test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/store/mongodb/reader.c": "test_mongodb_reader",

@@ -260,6 +260,9 @@ static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err
     if (op->waiting_cause != DR_CAUSE_NONE && !dr_op_status_is_final(op->status)) {
         s->waits[classify_wait(op->waiting_cause)]++;
     }
+    if (op->has_children) { /* whose items it only adds up */
+        return DR_OK;
+    }
     if (op->source_op != 0) { /* a restore puts items back */
         s->undone += op->items_done;
     } else {

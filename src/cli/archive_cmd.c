@@ -100,7 +100,7 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
     if (rc == DR_OK) {
         rc = check_key(s, op, &is_lost, err);
     }
-    s->files = is_lost ? v.expected.count : 0;
+    s->files += is_lost ? v.expected.count : 0;
     if (rc == DR_OK && !is_lost) {
         rc = check_segments(s, &v, op->archive_until != 0, err);
     }
@@ -271,6 +271,12 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     return all.list != NULL ? dr_cli_put_json(all.list, err) : DR_OK;
 }
 
+static enum dr_code verify_child(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    struct segments *all = arg;
+    return child->is_irreversible ? DR_OK : check_op(all, child, err);
+}
+
 enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
@@ -285,6 +291,9 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     }
     if (rc == DR_OK) {
         rc = check_op(&s, &op, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_each_child(c->queue, op.id, verify_child, &s, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -10,6 +10,7 @@
 #include "engine/custody/inventory.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
+#include "engine/operation/steer.h"
 
 enum { CELL_BYTES_MAX = 2000, WHEN_BYTES = 40, POSITION_BYTES = 96 };
 /* What JSON takes in memory for each value, beside its bytes. */
@@ -28,7 +29,11 @@ enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " was irreversible, and kept no archive", op->id);
     }
-    enum dr_code rc = dr_inventory_take(q, op, &v, err);
+    enum dr_code rc = dr_op_check_own_archive(op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_inventory_take(q, op, &v, err);
     if (rc == DR_OK) {
         rc = dr_rows_open(&v.place, &v.expected, out, err);
     }

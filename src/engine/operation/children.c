@@ -211,13 +211,16 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
 {
     const char *text = c->lease->query;
     json_t *command = NULL;
+    uint64_t late = 0;
     if (c->newest.id != 0 && c->newest.status != DR_O_DONE) {
         return explain_stop(c, err);
     }
     enum dr_code rc = dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err);
-    const bool is_due = c->newest.id == 0 || (json_is_true(json_object_get(command, REPEAT_KEY)) &&
-                                              c->newest.items_done > 0);
-    if (rc == DR_OK && is_due) {
+    const bool is_repeated = json_is_true(json_object_get(command, REPEAT_KEY));
+    if (rc == DR_OK && is_repeated && c->newest.id != 0) {
+        rc = dr_queue_late(c->queue, c->newest.id, &late, err);
+    }
+    if (rc == DR_OK && (c->newest.id == 0 || (is_repeated && c->newest.items_done + late > 0))) {
         rc = start_child(c, json_object_get(command, JOB_KEY), summary_out, err);
     }
     json_decref(command);

@@ -272,7 +272,7 @@ static void tell_undo(struct telling *t)
         dr_show_incomplete(op, t->out);
         dr_str_addc(t->out, '\n');
     }
-    if (op->wish == DR_WISH_ROLLBACK || op->source_op != 0) {
+    if (op->wish == DR_WISH_ROLLBACK || op->source_op != 0 || op->parent_id != 0) {
         return;
     }
     if (op->is_past_no_return) {
@@ -322,6 +322,7 @@ static enum dr_code tell_all(struct telling *t, struct dr_err *err)
     bool is_over = dr_op_status_is_final(t->op->status) || dr_op_is_incomplete(t->op);
     tell_state(t);
     tell_worker(t);
+    dr_show_family(t->q, t->op, t->out);
     rc = tell_steps(t, DR_S_LEASED, "Now:", NOW_SHOWN, false, err);
     if (rc == DR_OK) {
         rc = tell_steps(t, DR_S_UNDOING, "Now putting back:", NOW_SHOWN, false, err);

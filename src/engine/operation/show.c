@@ -8,6 +8,7 @@
 #include "base/named.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/selection.h"
+#include "engine/operation/steer.h"
 #include "obs/log.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
@@ -196,6 +197,21 @@ static json_t *steps_json(const struct dr_op *op)
     return j;
 }
 
+static enum dr_code add_child_id(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    return json_array_append_new(arg, json_integer(child->id)) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static int add_family(struct dr_queue *q, const struct dr_op *op, json_t *j)
+{
+    struct dr_err ignored = {0};
+    json_t *ids = json_array();
+    int bad = op->has_children && dr_each_child(q, op->id, add_child_id, ids, &ignored) != DR_OK;
+    bad |= json_object_set_new(j, "parent",
+                               op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
+    return bad | json_object_set_new(j, "children", ids);
+}
+
 json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
 {
     char url[URL_BYTES];
@@ -227,6 +243,7 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
     bad |= json_object_set_new(j, "items", items_json(q, op));
     bad |= json_object_set_new(j, "progress_percentage", percent_json(op));
     bad |= json_object_set_new(j, "steps", steps_json(op));
+    bad |= add_family(q, op, j);
     struct dr_err ignored = {0};
     bad |= dr_cause_add_json(q, op, j, &ignored) != DR_OK;
     if (bad != 0) {
@@ -279,6 +296,28 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
     }
 }
 
+static enum dr_code add_child_line(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    char items[COUNT_BYTES];
+    (void)err;
+    dr_str_addf(arg, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id, child->kind,
+                child->target, dr_op_status_name(child->status),
+                dr_human_count(child->items_done, items, sizeof items),
+                dr_kinds_words(child->kind)->done);
+    return DR_OK;
+}
+
+void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
+{
+    struct dr_err err = {0};
+    if (op->parent_id != 0) {
+        dr_str_addf(out, "part of:   operation %lld\n", (long long)op->parent_id);
+    }
+    if (op->has_children && dr_each_child(q, op->id, add_child_line, out, &err) != DR_OK) {
+        dr_str_addf(out, "part:      not known: %s\n", err.msg);
+    }
+}
+
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char a[COUNT_BYTES];
@@ -309,6 +348,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     }
     dr_str_addc(out, '\n');
     add_steps(op, out);
+    dr_show_family(q, op, out);
     dr_str_addf(out, "created:   %s\n", dr_show_when(op->created_at, when, sizeof when));
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));

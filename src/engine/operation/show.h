@@ -19,6 +19,8 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
  * `q` may be NULL for an operation that is not stored (id 0). */
 json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
+/* A line for its parent, and one for each child. */
+void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 void dr_show_op_head(struct dr_str *out);
 void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out);
 json_t *dr_show_step_json(const struct dr_step *s); /* NULL when memory is short */

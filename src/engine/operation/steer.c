@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "engine/custody/secrecy.h"
+#include "engine/queue/children.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
@@ -109,6 +110,34 @@ enum dr_code dr_each_op(struct dr_queue *q,
     } while (rc == DR_OK && count == DR_PAGE);
     dr_free(page);
     return rc;
+}
+
+enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
+                           enum dr_code (*each)(void *arg, const struct dr_op *op,
+                                                struct dr_err *err),
+                           void *arg, struct dr_err *err)
+{
+    struct dr_op *child = dr_calloc(1, sizeof *child);
+    enum dr_code rc = child == NULL ? dr_fail_nomem(err) : DR_OK;
+    while (rc == DR_OK) {
+        rc = dr_queue_next_child(q, parent_id, 0, child->id, child, err);
+        if (rc != DR_OK || child->id == 0) {
+            break;
+        }
+        rc = each(arg, child, err);
+    }
+    dr_free(child);
+    return rc;
+}
+
+enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err)
+{
+    return op->has_children
+               ? dr_fail(err, DR_REFUSED,
+                         "each part of operation %lld has its own archive; drover status %lld "
+                         "lists the parts",
+                         (long long)op->id, (long long)op->id)
+               : DR_OK;
 }
 
 enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status status,

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
+#include "engine/operation/steer.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
 
@@ -137,7 +138,7 @@ static enum dr_code read_shared(struct dr_queue *q, int64_t op_id, json_t **out,
     return rc;
 }
 
-enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
     char path[PATH_MAX];
     int fd = -1;
@@ -163,6 +164,43 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
     }
     dr_free(head);
     (void)close(fd);
+    return rc;
+}
+
+struct family_head {
+    struct dr_queue *queue;
+    json_t *head;
+};
+
+static enum dr_code read_child(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    struct family_head *f = arg;
+    json_t *own = NULL;
+    enum dr_code rc = read_own(f->queue, child->id, &own, err);
+    if (own == NULL || f->head == NULL) {
+        f->head = own != NULL ? own : f->head;
+        return rc;
+    }
+    json_t *lines = json_object_get(f->head, "first");
+    int bad = json_array_extend(lines, json_object_get(own, "first"));
+    while (json_array_remove(lines, DR_CONFLICTS_SHOWN_MAX) == 0) {
+    }
+    bad |= json_object_set_new(f->head, "path", json_null());
+    json_decref(own);
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    struct family_head f = {.queue = q};
+    enum dr_code rc = read_own(q, op_id, &f.head, err);
+    if (rc == DR_OK) {
+        rc = dr_each_child(q, op_id, read_child, &f, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(f.head);
+    }
+    *out = rc == DR_OK ? f.head : NULL;
     return rc;
 }
 
@@ -215,25 +253,44 @@ enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, in
     return rc;
 }
 
-enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
-                               void (*visit)(void *arg, const json_t *line), void *arg,
-                               struct dr_err *err)
+struct family_walk {
+    struct dr_queue *queue;
+    struct dr_conflicts_visit visit;
+};
+
+static enum dr_code walk_own(const struct family_walk *f, int64_t op_id, struct dr_err *err)
 {
+    struct dr_queue *q = f->queue;
+    struct dr_conflicts_visit v = f->visit;
     struct dr_cipher_key key;
     json_t *head = NULL;
-    enum dr_code rc = dr_conflicts_read(q, op_id, &head, err);
+    enum dr_code rc = read_own(q, op_id, &head, err);
     if (head == NULL) { /* without a list, the key may be gone */
         return rc;
     }
     json_decref(head);
     rc = dr_secrecy_key(q, op_id, &key, err);
     if (rc == DR_OK) {
-        const struct dr_conflicts_visit v = {.key = &key, .visit = visit, .arg = arg};
+        v.key = &key;
         rc = dr_conflicts_walk(dr_queue_is_shared(q) ? q : NULL, dr_queue_data_dir(q), op_id, &v,
                                err);
     }
     dr_cipher_key_wipe(&key);
     return rc;
+}
+
+static enum dr_code walk_child(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    return walk_own(arg, child->id, err);
+}
+
+enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
+                               void (*visit)(void *arg, const json_t *line), void *arg,
+                               struct dr_err *err)
+{
+    struct family_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
+    enum dr_code rc = walk_own(&f, op_id, err);
+    return rc == DR_OK ? dr_each_child(q, op_id, walk_child, &f, err) : rc;
 }
 
 static const char *text_of(const json_t *line, const char *key, const char *absent)

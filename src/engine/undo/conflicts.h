@@ -31,7 +31,8 @@ struct dr_conflicts_visit {
 /* Visits the lines in `shared` state or, if that is NULL, in the data folder. */
 DR_MUST enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
                                        const struct dr_conflicts_visit *v, struct dr_err *err);
-/* Visits every line, borrowed. DR_REFUSED without the key of an encrypted operation. */
+/* Visits every line, also of its children, borrowed. DR_REFUSED without the key of an encrypted
+ * operation. */
 DR_MUST enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                        void (*visit)(void *arg, const json_t *line), void *arg,
                                        struct dr_err *err);

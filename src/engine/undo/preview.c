@@ -232,6 +232,41 @@ static void fini(struct preview *p)
     json_decref(p->lines);
 }
 
+/* Each child is tried against today's stores, without what the others would have put back. */
+static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    struct preview *p = arg;
+    const struct dr_rollback *parent = p->rollback;
+    struct dr_rollback r = {.queue = parent->queue, .context = parent->context, .op = *child};
+    struct dr_undo_facts facts = {0};
+    if (child->is_irreversible) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_undo_facts(r.queue, child->id, &facts, err);
+    dr_session_close(&p->env.session);
+    dr_layout_destroy(p->env.layout);
+    dr_free(p->request);
+    (void)json_object_clear(p->compared);
+    p->env.layout = NULL;
+    p->request = NULL;
+    p->rollback = &r;
+    p->undo.op_id = child->id;
+    p->undo.restore.fit = facts.fit;
+    if (rc == DR_OK) {
+        rc = dr_layout_create(&p->env.layout, err);
+    }
+    if (rc == DR_OK) {
+        rc = try_steps(p, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %lld", (long long)child->id);
+    }
+    p->rollback = parent;
+    p->undo.restore.fit = NULL;
+    json_decref(facts.fit);
+    return rc;
+}
+
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
                                  json_t **out, enum dr_place *place_out, struct dr_err *err)
 {
@@ -255,7 +290,8 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
     enum dr_code rc = prepare(&p, err);
     if (rc == DR_OK) {
         *place_out = DR_AT_STORE;
-        rc = try_steps(&p, err);
+        rc = r->op.has_children ? dr_each_child(r->queue, r->op.id, try_child, &p, err)
+                                : try_steps(&p, err);
     }
     if (rc == DR_OK) {
         *out = result_of(&p);

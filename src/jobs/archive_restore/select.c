@@ -10,6 +10,7 @@
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/sample.h"
+#include "engine/operation/steer.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -35,7 +36,7 @@ enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err)
     return op->is_archive_expired
                ? dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
                          op->id)
-               : DR_OK;
+               : dr_op_check_own_archive(op, err);
 }
 
 /* A queue from a backup lacks steps and counts, which only a rollback makes up for. */
