@@ -10,7 +10,7 @@
 enum {
     DR_SUBJECT_IDENTITIES_MAX = 32,
     DR_SUBJECT_PLACES_MAX = 2000,
-    DR_SUBJECT_TERMS_MAX = 8,   /* fields that one lookup compares */
+    DR_SUBJECT_TERMS_MAX = 8,   /* fields that one lookup compares, with those of "when" */
     DR_SUBJECT_PIECES_MAX = 16, /* texts and references in one template */
 };
 
@@ -31,7 +31,8 @@ enum dr_subject_type {
     DR_SUBJECT_INTEGER,
     DR_SUBJECT_OBJECT_ID,
     DR_SUBJECT_UUID,
-    DR_SUBJECT_HEX
+    DR_SUBJECT_HEX,
+    DR_SUBJECT_BOOLEAN, /* only under "when" */
 };
 
 /* A piece of a template such as "user:{users.id}". */
@@ -45,6 +46,7 @@ struct dr_subject_term {
     const char *where; /* "FILE:LINE: KEY", for messages */
     enum dr_subject_type type;
     bool ignores_case;
+    bool is_constant; /* from "when": one piece, which is not a reference */
     uint32_t piece_count;
     struct dr_subject_piece piece[DR_SUBJECT_PIECES_MAX];
 };
@@ -80,7 +82,6 @@ struct dr_subject_place {
     enum dr_subject_action action;
     const char *reason;   /* NULL unless given; "keep" has one */
     const json_t *mask;   /* with MASK */
-    const json_t *when;   /* {FIELD: VALUE} that an item must have as well, or NULL */
     const json_t *option; /* further keys for its jobs, or NULL */
 };
 
@@ -102,6 +103,10 @@ DR_MUST enum dr_code dr_subject_map_parse(const char *name, const char *text,
 DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out,
                                          struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
+
+/* Whether `place` takes values from `source`, directly or through other places. */
+bool dr_subject_place_needs(const struct dr_subject_place *place,
+                            const struct dr_subject_place *source);
 
 /* Sets the default map: `configured` (may be NULL), or else subject-map.yaml or .json in the data
  * folder. Call it before any thread starts. */

@@ -3,117 +3,30 @@
  * column is meant. Pure. */
 #include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
+#include "base/csv.h"
 #include "base/text.h"
 #include "store/sql_selection/sql_selection_private.h"
 
 enum { TITLE_ROWS_MAX = 20 };
 
-static const char no_break_space[] = "\xc2\xa0";
-
 struct csv {
     struct selection_list *list;
-    const char *at;
-    size_t line, next_line; /* of the row that was read, and of `at` */
-    char separator;         /* '\n': a line is one cell */
-    struct dr_str cells;    /* of the row, each with a NUL */
-    size_t count, filled;   /* its cells, and those up to the last that is not empty */
-    bool is_broken;         /* a quote is not closed, or text follows it */
+    struct dr_csv row;
     size_t position[DR_KEY_PARTS_MAX];
     size_t width; /* cells that a row may fill */
 };
-
-/* ---- rows ---- */
-
-static const char *skip_blanks(const struct csv *c, const char *at)
-{
-    while (*at != c->separator &&
-           (*at == ' ' || *at == '\t' || strncmp(at, no_break_space, 2) == 0)) {
-        at += 1 + (*at == no_break_space[0]);
-    }
-    return at;
-}
-
-/* ="007" is how a text of digits is kept from a spreadsheet's conversions. */
-static void read_cell(struct csv *c)
-{
-    const char *at = skip_blanks(c, c->at);
-    const char stops[] = {c->separator, '\n', '\0'};
-    if (*at != '"' && strncmp(at, "=\"", 2) != 0) {
-        const char *end = c->at = at + strcspn(at, stops);
-        while (end > at && (end[-1] == ' ' || end[-1] == '\t' ||
-                            (end - at > 1 && strncmp(end - 2, no_break_space, 2) == 0))) {
-            end -= 1 + (end[-1] == no_break_space[1]);
-        }
-        dr_str_addn(&c->cells, at, (size_t)(end - at));
-        return;
-    }
-    for (at += 1 + (*at == '='); *at != '\0' && (*at != '"' || at[1] == '"');
-         at += 1 + (*at == '"')) {
-        c->next_line += *at == '\n';
-        dr_str_addc(&c->cells, *at);
-    }
-    c->at = *at == '\0' ? at : skip_blanks(c, at + 1);
-    c->is_broken = c->is_broken || *at == '\0' || strcspn(c->at, stops) > 0;
-    c->at += strcspn(c->at, stops);
-}
-
-/* Skips empty rows. False at the end. */
-static bool read_row(struct csv *c)
-{
-    for (c->filled = 0; c->filled == 0 && *c->at != '\0' && !c->is_broken && !c->cells.is_short;) {
-        char end = '\0';
-        dr_str_clear(&c->cells);
-        c->line = c->next_line++;
-        c->count = 0;
-        do {
-            const size_t before = c->cells.len;
-            read_cell(c);
-            c->count++;
-            c->filled = c->cells.len > before ? c->count : c->filled;
-            dr_str_addc(&c->cells, '\0');
-            end = *c->at;
-            c->at += end != '\0';
-        } while (end != '\n' && end != '\0');
-    }
-    return c->filled > 0 && !c->is_broken && !c->cells.is_short;
-}
-
-static const char *cell_at(const struct csv *c, size_t position)
-{
-    const char *cell = c->cells.data;
-    if (position >= c->count) {
-        return "";
-    }
-    for (; position > 0; position--) {
-        cell += strlen(cell) + 1;
-    }
-    return cell;
-}
 
 static bool is_key_row(const struct csv *c)
 {
     bool is_so = true;
     for (uint32_t k = 0; k < c->list->parts; k++) {
-        is_so = is_so && selection_list_doubt(c->list, k, cell_at(c, c->position[k])) == NULL;
+        is_so = is_so && selection_list_doubt(c->list, k, dr_csv_cell(&c->row, c->position[k])) == NULL;
     }
     return is_so;
 }
 
 /* ---- the header ---- */
-
-/* "Order ID" is order_id. */
-static bool is_heading(const char *cell, const char *name)
-{
-    for (;; cell++, name++) {
-        cell += strspn(cell, " _-");
-        name += strspn(name, " _-");
-        if (*cell == '\0' || tolower((unsigned char)*cell) != tolower((unsigned char)*name)) {
-            return *cell == *name;
-        }
-    }
-}
 
 /* The position that the job gives for a column, from 1; 0 if it gives none. */
 static uint64_t given_position(const struct selection_list *l, uint32_t k)
@@ -128,10 +41,10 @@ static bool is_header(struct csv *c)
     const struct selection_list *l = c->list;
     for (uint32_t k = 0; k < l->parts; k++) {
         const char *name = l->heading[k] != NULL ? l->heading[k] : l->column[k]->name;
-        const char *cell = c->cells.data;
+        const char *cell = c->row.cells.data;
         size_t found = 0;
-        for (size_t i = 0; i < c->count; i++, cell += strlen(cell) + 1) {
-            if (*cell != '\0' && is_heading(cell, name)) {
+        for (size_t i = 0; i < c->row.count; i++, cell += strlen(cell) + 1) {
+            if (*cell != '\0' && dr_csv_is_heading(cell, name)) {
                 c->position[k] = i;
                 found++;
             }
@@ -140,16 +53,16 @@ static bool is_header(struct csv *c)
             return false;
         }
     }
-    c->width = c->count;
+    c->width = c->row.count;
     return true;
 }
 
 static void go_to(struct csv *c, const struct csv *start, char separator)
 {
-    c->at = start->at;
-    c->next_line = start->next_line;
-    c->separator = separator;
-    c->is_broken = false;
+    c->row.at = start->row.at;
+    c->row.next_line = start->row.next_line;
+    c->row.separator = separator;
+    c->row.is_broken = false;
     memcpy(c->position, start->position, sizeof c->position);
 }
 
@@ -159,9 +72,9 @@ static bool find_header(struct csv *c, const struct csv *start, const char *sepa
     for (; *separators != '\0'; separators++) {
         bool has_keys = false;
         go_to(c, start, *separators);
-        for (int row = 0; row < TITLE_ROWS_MAX && read_row(c); row++) {
+        for (int row = 0; row < TITLE_ROWS_MAX && dr_csv_next(&c->row); row++) {
             const bool is_key = is_key_row(c);
-            if (is_header(c) && (c->count > 1 ? true : !has_keys && separators[1] == '\0')) {
+            if (is_header(c) && (c->row.count > 1 ? true : !has_keys && separators[1] == '\0')) {
                 return true;
             }
             memcpy(c->position, start->position, sizeof c->position);
@@ -177,27 +90,27 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
     struct selection_list *l = c->list;
     bool has_letters = true;
     for (uint32_t k = 0; k < l->parts; k++) {
-        const char *cell = cell_at(c, c->position[k]);
+        const char *cell = dr_csv_cell(&c->row, c->position[k]);
         has_letters =
             has_letters && (isalpha((unsigned char)*cell) || (unsigned char)*cell >= 0x80);
         for (uint32_t i = 0; l->heading[k] == NULL && *cell != '\0' && i < l->table->column_count;
              i++) {
             const struct dr_sql_column *other = &l->table->column[i];
-            if (other != l->column[k] && is_heading(cell, other->name)) {
+            if (other != l->column[k] && dr_csv_is_heading(cell, other->name)) {
                 return dr_fail(err, DR_INPUT,
                                "list of keys, line %zu: the heading is %s, but the keys would be "
                                "compared with %s; give --keys-column %s, or --keys-column %s=%s",
-                               c->line, other->name, l->column[k]->name, other->name,
+                               c->row.line, other->name, l->column[k]->name, other->name,
                                l->column[k]->name, other->name);
             }
         }
     }
     *is_skipped_out =
-        has_letters && !is_key_row(c) && strpbrk(cell_at(c, c->position[0]), "0123456789") == NULL;
+        has_letters && !is_key_row(c) && strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
     if (*is_skipped_out && l->heading[0] == NULL) {
         l->warning = dr_arena_printf(
-            l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->line,
-            cell_at(c, 0), l->column[0]->name);
+            l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
+            dr_csv_cell(&c->row, 0), l->column[0]->name);
         return l->warning == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return DR_OK;
@@ -221,12 +134,12 @@ static enum dr_code begin_without_header(struct csv *c, const struct csv *start,
     do { /* a bar is common in ids, so only a header can make it the separator */
         separators += *separators == '|' && separators[1] != '\0';
         go_to(c, start, *separators++);
-    } while (!(read_row(c) && c->count > 1) && *separators != '\0');
-    enum dr_code rc = c->filled == 0 || c->filled > c->width || c->is_broken || c->cells.is_short
+    } while (!(dr_csv_next(&c->row) && c->row.count > 1) && *separators != '\0');
+    enum dr_code rc = c->row.filled == 0 || c->row.filled > c->width || c->row.is_broken || c->row.cells.is_short
                           ? DR_OK
                           : skip_other_header(c, &is_skipped, err);
     if (!is_skipped) {
-        go_to(c, start, c->separator);
+        go_to(c, start, c->row.separator);
     }
     return rc;
 }
@@ -238,69 +151,63 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
     struct selection_list *l = c->list;
     const char *cell[DR_KEY_PARTS_MAX] = {0};
     bool is_empty = true;
-    if (c->filled > c->width && has_header) {
+    if (c->row.filled > c->width && has_header) {
         return dr_fail(
             err, DR_INPUT,
             "list of keys, line %zu: %zu cells, but the header has %zu; put a value with "
             "\"%c\" in double quotes",
-            c->line, c->filled, c->width, c->separator);
+            c->row.line, c->row.filled, c->width, c->row.separator);
     }
-    if (c->filled > c->width) {
+    if (c->row.filled > c->width) {
         return dr_fail(
             err, DR_INPUT,
             "list of keys, line %zu: %zu cells, and no header names one column %s; choose "
             "with --keys-column %s=HEADING or %s=NUMBER",
-            c->line, c->filled, l->column[0]->name, l->column[0]->name, l->column[0]->name);
+            c->row.line, c->row.filled, l->column[0]->name, l->column[0]->name, l->column[0]->name);
     }
     for (uint32_t k = 0; k < l->parts; k++) {
-        cell[k] = cell_at(c, c->position[k]);
+        cell[k] = dr_csv_cell(&c->row, c->position[k]);
         is_empty = is_empty && *cell[k] == '\0';
     }
     if (is_empty && l->warning == NULL) {
         l->warning = dr_arena_printf(
-            l->arena, "rows of the list without a key are skipped, first in line %zu", c->line);
+            l->arena, "rows of the list without a key are skipped, first in line %zu", c->row.line);
         return l->warning == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     /* Files that were joined repeat their header. */
     const bool is_repeated =
         has_header &&
-        is_heading(cell[0], l->heading[0] != NULL ? l->heading[0] : l->column[0]->name) &&
-        (c->count > 1 || !is_key_row(c));
-    return is_empty || is_repeated ? DR_OK : selection_list_add(l, cell, "line", c->line, err);
+        dr_csv_is_heading(cell[0], l->heading[0] != NULL ? l->heading[0] : l->column[0]->name) &&
+        (c->row.count > 1 || !is_key_row(c));
+    return is_empty || is_repeated ? DR_OK : selection_list_add(l, cell, "line", c->row.line, err);
 }
 
 enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err)
 {
     char *clean = NULL;
-    char separators[] = "\t;,|\n";
+    char separators[] = DR_CSV_SEPARATORS;
     enum dr_code rc = dr_text_decode("list of keys", text, strlen(text), &clean, err);
     if (rc != DR_OK) {
         return rc;
     }
-    struct csv start = {.list = l, .at = clean, .next_line = 1};
-    const char *hint = clean + (*clean == '"');
-    if (strncasecmp(hint, "sep=", 4) == 0 && strcspn(hint + 4, "\"\n") <= 1) {
-        separators[0] = strcspn(hint + 4, "\"\n") == 0 ? '\t' : hint[4]; /* a tab was trimmed */
-        separators[1] = '\0';
-        start.at += strcspn(clean, "\n");
-    }
+    struct csv start = {.list = l, .row = dr_csv_begin(clean, separators)};
     for (uint32_t k = 0; k < l->parts; k++) {
         start.position[k] = given_position(l, k) > 0 ? given_position(l, k) - 1 : k;
     }
     struct csv c = start;
     const bool has_header = find_header(&c, &start, separators);
     rc = has_header ? DR_OK : begin_without_header(&c, &start, separators, err);
-    while (rc == DR_OK && read_row(&c)) {
+    while (rc == DR_OK && dr_csv_next(&c.row)) {
         rc = add_row(&c, has_header, err);
     }
-    if (rc == DR_OK && c.cells.is_short) {
+    if (rc == DR_OK && c.row.cells.is_short) {
         rc = dr_fail_nomem(err);
-    } else if (rc == DR_OK && c.is_broken) {
+    } else if (rc == DR_OK && c.row.is_broken) {
         rc = dr_fail(err, DR_INPUT,
                      "list of keys, line %zu: a double quote is not closed at the end of its cell",
-                     c.line);
+                     c.row.line);
     }
-    dr_str_fini(&c.cells);
+    dr_str_fini(&c.row.cells);
     dr_free(clean);
     return rc;
 }
