@@ -148,6 +148,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_string(&r, "state", false, &c->state);
+    (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
     (void)dr_jr_object(&r, "stores", false, &stores);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);

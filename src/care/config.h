@@ -23,6 +23,7 @@ struct dr_config {
     const char *key_file;        /* of "encryption", or NULL */
     const json_t *recipients;    /* likewise; valid public keys */
     const char *state;           /* NULL: the data folder */
+    const char *subject_map;     /* a path, or NULL */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };

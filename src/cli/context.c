@@ -17,6 +17,7 @@
 #include "base/yaml.h"
 #include "cli/cli_private.h"
 #include "cli/key_cmd.h"
+#include "engine/subject/map.h"
 #include "tables/map.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };
@@ -152,6 +153,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "--data needs the path of a folder");
     }
     enum dr_code rc = load_config(c, err);
+    dr_subject_map_set_default(c->config.subject_map, c->data_dir);
     if (rc == DR_OK) {
         rc = dr_cli_keyring_init(c, err);
     }

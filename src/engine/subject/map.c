@@ -9,11 +9,13 @@
 
 #include "base/array.h"
 #include "base/named.h"
-#include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "engine/operation/paths.h"
 #include "engine/schema/schema.h"
+#include "obs/log.h"
+#include "store/mask.h"
 
 enum { BLOCK_BYTES = 16 * 1024, URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000 };
 
@@ -69,6 +71,17 @@ static bool read_kind(const char *url, enum dr_subject_store *out)
     return false;
 }
 
+/* An SQLite file is named from the map's folder. */
+static const char *copy_url(struct map_reader *r, const char *url)
+{
+    const char *name = dr_yaml_name(r->document);
+    const char *slash = strrchr(name, '/');
+    return slash != NULL && dr_url_is_relative(url)
+               ? dr_arena_printf(r->map->arena, "sqlite:%.*s/%s", (int)(slash - name), name,
+                                 url + strlen("sqlite:"))
+               : dr_arena_strdup(r->map->arena, url);
+}
+
 static enum dr_code read_store(struct map_reader *r, const json_t *node, const char *given,
                                struct dr_subject_place *p)
 {
@@ -82,7 +95,7 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
                    ? DR_NOMEM
                    : dr_yaml_fail(r->document, node, "store", r->err, "%s", cause.msg);
     }
-    p->url = dr_arena_strdup(r->map->arena, record != NULL ? record : url);
+    p->url = copy_url(r, record != NULL ? record : url);
     p->store = own != NULL || record != NULL
                    ? given
                    : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
@@ -162,6 +175,16 @@ static enum dr_code check_options(struct map_reader *r, const json_t *options)
     return finish_object(r, &jr);
 }
 
+static enum dr_code check_mask(struct map_reader *r, const json_t *mask)
+{
+    struct dr_masks masks;
+    const enum dr_code rc = dr_masks_parse(mask, "mask", r->map->arena, &masks, r->err);
+    if (rc == DR_INPUT) {
+        dr_yaml_locate(r->document, mask, "mask", r->err);
+    }
+    return rc;
+}
+
 static enum dr_code add_places(struct map_reader *r, const json_t *places,
                                const struct dr_subject_place *parent);
 
@@ -215,6 +238,9 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     }
     if (rc == DR_OK) {
         rc = read_action(r, action, p);
+    }
+    if (rc == DR_OK && p->mask != NULL) {
+        rc = check_mask(r, p->mask);
     }
     if (rc == DR_OK && children != NULL && p->kind != DR_SUBJECT_SQL) {
         return dr_yaml_fail(r->document, node, "children", r->err, "only SQL tables have children");

@@ -201,8 +201,8 @@ static enum dr_code add_term(struct lookup_reader *l, const json_t *node, const 
     const char *mistake = NULL;
     if (l->lookup->term_count == DR_SUBJECT_TERMS_MAX) {
         mistake = "at most 8 fields can be compared at once";
-    } else if (key[0] == '\0' || (l->place->kind != DR_SUBJECT_SQL &&
-                                  (key[0] == '$' || strstr(key, ".$") != NULL))) {
+    } else if (key[0] == '\0' ||
+               (l->place->kind != DR_SUBJECT_SQL && (key[0] == '$' || strstr(key, ".$") != NULL))) {
         mistake = "expected the name of a field";
     }
     for (uint32_t i = 0; is_field && i < l->lookup->term_count; i++) {
@@ -233,7 +233,8 @@ static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const
     rc = is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)
              ? add_reference(l, t, text)
              : read_template(l, t, text);
-    if (rc == DR_OK && (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference))) {
+    if (rc == DR_OK &&
+        (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference))) {
         return refuse(l, t, "no identity reaches this; use a value, such as {users.id}");
     }
     if (rc == DR_OK && l->lookup->by == DR_SUBJECT_BY_PREFIX) {

@@ -91,11 +91,11 @@ static enum dr_code read_object(const struct people *p, const json_t *given)
                            ? json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value))
                            : json_incref(value);
         if (rc == DR_OK) {
-            rc = identity_index(p->map, name) == NOT_THERE
-                     ? refuse_with_names(p, "a person is named by an identity that the map lacks; "
-                                            "it has")
-                     : set_value(p, json_array_size(p->list), person, name,
-                                 json_string_value(text));
+            rc =
+                identity_index(p->map, name) == NOT_THERE
+                    ? refuse_with_names(p, "a person is named by an identity that the map lacks; "
+                                           "it has")
+                    : set_value(p, json_array_size(p->list), person, name, json_string_value(text));
         }
         json_decref(text);
     }

@@ -21,7 +21,8 @@ static bool is_key_row(const struct csv *c)
 {
     bool is_so = true;
     for (uint32_t k = 0; k < c->list->parts; k++) {
-        is_so = is_so && selection_list_doubt(c->list, k, dr_csv_cell(&c->row, c->position[k])) == NULL;
+        is_so =
+            is_so && selection_list_doubt(c->list, k, dr_csv_cell(&c->row, c->position[k])) == NULL;
     }
     return is_so;
 }
@@ -105,8 +106,8 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
             }
         }
     }
-    *is_skipped_out =
-        has_letters && !is_key_row(c) && strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
+    *is_skipped_out = has_letters && !is_key_row(c) &&
+                      strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
     if (*is_skipped_out && l->heading[0] == NULL) {
         l->warning = dr_arena_printf(
             l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
@@ -135,9 +136,10 @@ static enum dr_code begin_without_header(struct csv *c, const struct csv *start,
         separators += *separators == '|' && separators[1] != '\0';
         go_to(c, start, *separators++);
     } while (!(dr_csv_next(&c->row) && c->row.count > 1) && *separators != '\0');
-    enum dr_code rc = c->row.filled == 0 || c->row.filled > c->width || c->row.is_broken || c->row.cells.is_short
-                          ? DR_OK
-                          : skip_other_header(c, &is_skipped, err);
+    enum dr_code rc =
+        c->row.filled == 0 || c->row.filled > c->width || c->row.is_broken || c->row.cells.is_short
+            ? DR_OK
+            : skip_other_header(c, &is_skipped, err);
     if (!is_skipped) {
         go_to(c, start, c->row.separator);
     }
