@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Write the manual pages and completion scripts of PREFIX/bin/drover below PREFIX/share: manuals.sh PREFIX
+# Write the manual pages, completion scripts and schemas of PREFIX/bin/drover below PREFIX/share: manuals.sh PREFIX
 set -eu
 cd "$1"
 mkdir -p share/man/man1 share/bash-completion/completions share/zsh/vendor-completions share/fish/vendor_completions.d
@@ -12,3 +12,7 @@ done
 bin/drover completion bash >share/bash-completion/completions/drover
 bin/drover completion zsh >share/zsh/vendor-completions/_drover
 bin/drover completion fish >share/fish/vendor_completions.d/drover.fish
+mkdir -p share/drover/schemas
+for name in policies job config map; do
+    bin/drover schema "$name" >"share/drover/schemas/$name.json"
+done

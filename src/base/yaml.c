@@ -307,6 +307,26 @@ static const char *follow_text(struct cursor *c, const char *text)
     return text + strspn(text, ": ");
 }
 
+/* Moves to the line of the first text that a message quotes, if that is a key at the cursor or the
+ * value of one: unknown key "tabel", or no store is named "shpo". */
+static void point_at_quoted(struct cursor *c, const json_t *object, const char *what)
+{
+    const char *quote = strchr(what, '"');
+    const char *found = quote != NULL ? key_at(c, quote + 1, "\"") : NULL;
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)object, key, value)
+    {
+        const size_t length = json_string_length(value);
+        if (found == NULL && quote != NULL && length > 0 &&
+            strncmp(quote + 1, json_string_value(value), length) == 0 && quote[1 + length] == '"') {
+            found = key;
+        }
+    }
+    const json_t *place = json_object_get(place_inside(c->place), found);
+    c->place = place != NULL ? place : c->place;
+}
+
 void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, struct dr_err *err)
 {
     if (d == NULL || err == NULL || err->code == DR_OK || err->code == DR_NOMEM) {
@@ -319,11 +339,6 @@ void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, str
     if (strncmp(what, name, length) == 0 && strchr(".[:", what[length]) != NULL) {
         what = follow_text(&c, what + length);
     }
-    /* The first key that the message quotes, as in: unknown key "tabel". */
-    const char *quote = strchr(what, '"');
-    const char *key = quote != NULL ? key_at(&c, quote + 1, "\"") : NULL;
-    if (key != NULL) {
-        c.place = json_object_get(place_inside(c.place), key);
-    }
+    point_at_quoted(&c, node != NULL ? node : d->root, what);
     (void)fail_at(d, &c, err->code, what, err);
 }

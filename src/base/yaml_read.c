@@ -334,7 +334,7 @@ static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out
     return rc;
 }
 
-/* Empty documents, such as a final "---", are skipped. */
+/* Empty documents, such as a final "---", are skipped. Without any other, the root is null. */
 static enum dr_code read_stream(struct reader *r, struct node *root, size_t *line_out)
 {
     enum dr_code rc;
@@ -353,10 +353,10 @@ static enum dr_code read_stream(struct reader *r, struct node *root, size_t *lin
             return rc;
         }
     }
-    return rc == DR_OK && root->value == NULL
-               ? dr_fail(r->err, DR_INPUT, "%s:1:1: the text is empty or holds only comments",
-                         r->name)
-               : rc;
+    if (root->value == NULL) {
+        *root = (struct node){.value = json_null(), .inside = json_null()};
+    }
+    return rc;
 }
 
 enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides the type of unquoted YAML values: as JSON would, unless a schema wants another type at
  * that key. No state; any thread. */
+#include <math.h>
 #include <string.h>
 #include <strings.h>
 
@@ -42,23 +43,34 @@ json_t *dr_yaml_plain_value(const char *text)
     return number != NULL ? number : json_string(text);
 }
 
-/* The parts of a schema that may describe one value. Conditions are not evaluated. */
+/* The parts of a schema that may describe one value. */
 struct rules {
     const json_t *schema; /* the whole, for $ref */
+    const json_t *value;
     const json_t *rule[RULES_MAX];
     size_t count;
 };
 
+/* Understands only conditions of the form {"properties": {KEY: {"const": VALUE}}}. */
+static bool holds(const json_t *condition, const json_t *value)
+{
+    json_t *properties = json_object_get(condition, "properties");
+    const char *key;
+    json_t *wanted;
+    json_object_foreach(properties, key, wanted)
+    {
+        if (!json_equal(json_object_get(value, key), json_object_get(wanted, "const"))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void add_rule(struct rules *rules, const json_t *rule)
 {
-    static const char *const lists[] = {"allOf", "anyOf", "oneOf"};
+    static const char *const lists[] = {"allOf", "anyOf"};
     if (!json_is_object(rule) || rules->count == RULES_MAX) {
         return;
-    }
-    for (size_t i = 0; i < rules->count; i++) {
-        if (rules->rule[i] == rule) {
-            return;
-        }
     }
     rules->rule[rules->count++] = rule;
     const char *reference = json_string_value(json_object_get(rule, "$ref"));
@@ -66,8 +78,9 @@ static void add_rule(struct rules *rules, const json_t *rule)
         add_rule(rules, json_object_get(json_object_get(rules->schema, "definitions"),
                                         strrchr(reference, '/') + 1));
     }
-    add_rule(rules, json_object_get(rule, "then"));
-    add_rule(rules, json_object_get(rule, "else"));
+    if (holds(json_object_get(rule, "if"), rules->value)) {
+        add_rule(rules, json_object_get(rule, "then"));
+    }
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         const json_t *list = json_object_get(rule, lists[i]);
         for (size_t j = 0; j < json_array_size(list); j++) {
@@ -77,8 +90,10 @@ static void add_rule(struct rules *rules, const json_t *rule)
 }
 
 /* `key` NULL: an item of a list. */
-static void rules_of_member(const struct rules *parent, const char *key, struct rules *out)
+static void rules_of_member(const struct rules *parent, const char *key, const json_t *value,
+                            struct rules *out)
 {
+    out->value = value;
     out->schema = parent->schema;
     out->count = 0;
     for (size_t i = 0; i < parent->count; i++) {
@@ -119,12 +134,27 @@ static bool fits(const struct rules *rules, const json_t *value)
                : allows(rules, "number") || (json_is_integer(value) && allows(rules, "integer"));
 }
 
+/* Whether a count is wanted and `value` is one, such as 1e6. */
+static bool is_count_with_exponent(const struct rules *rules, const json_t *value, const char *text)
+{
+    const double number = json_real_value(value);
+    bool is_count = false;
+    for (size_t i = 0; i < rules->count; i++) {
+        is_count = is_count || json_object_get(rules->rule[i], "minimum") != NULL;
+    }
+    return is_count && strpbrk(text, "eE") != NULL && number >= 1 && number < 1e15 &&
+           floor(number) == number;
+}
+
 /* A new reference to `value` or to its replacement. NULL when memory is short. */
 static json_t *retyped(const struct rules *rules, json_t *value, const char *text)
 {
     int64_t whole = 0;
     if (json_is_null(value) || fits(rules, value)) {
         return json_incref(value);
+    }
+    if (is_count_with_exponent(rules, value, text)) {
+        return json_integer((json_int_t)json_real_value(value));
     }
     if (allows(rules, "string")) {
         return json_string(text);
@@ -152,7 +182,7 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
     json_t *value = key != NULL ? json_object_get(node, key) : json_array_get(node, index);
     const json_t *inside =
         place_inside(key != NULL ? json_object_get(places, key) : json_array_get(places, index));
-    rules_of_member(parent, key, &rules);
+    rules_of_member(parent, key, value, &rules);
     if (!json_is_string(inside)) {
         return apply(d, value, inside, &rules, err);
     }
@@ -183,7 +213,7 @@ static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
 
 enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema, struct dr_err *err)
 {
-    struct rules rules = {.schema = schema};
+    struct rules rules = {.schema = schema, .value = d->root};
     add_rule(&rules, schema);
     return !dr_yaml_is_json(d) ? apply(d, d->root, place_inside(d->place), &rules, err) : DR_OK;
 }

@@ -233,7 +233,8 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
         return DR_INPUT; /* an unreadable file is an input error too */
     }
     if (rc == DR_OK) {
-        c->json = json_incref(dr_yaml_root(file));
+        json_t *root = dr_yaml_root(file);
+        c->json = json_is_null(root) && !dr_yaml_is_json(file) ? json_object() : json_incref(root);
         rc = read_config(c, path, err);
     }
     if (rc != DR_OK) {

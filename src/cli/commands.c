@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/cli_private.h"
+#include "cli/draft_cmd.h"
 #include "cli/import_cmd.h"
 #include "cli/key_cmd.h"
 #include "cli/look_cmd.h"
@@ -473,6 +474,9 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_help},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual},
+    {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
+     "With it an editor completes keys and marks mistakes, in YAML and in JSON (docs/values.md).",
+     no_options, .action = dr_cli_schema},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
      .action = dr_cli_completion},

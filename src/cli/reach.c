@@ -70,6 +70,7 @@ static const struct dr_reach reaches[] = {
     LOCAL("tokenserver ", "it works on the token server's database, without drover's queue"),
     LOCAL("help", describes),
     LOCAL("manual", describes),
+    LOCAL("schema", describes),
     LOCAL("completion", describes),
     LOCAL("version", describes),
 };

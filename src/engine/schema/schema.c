@@ -4,26 +4,42 @@
 
 #include <string.h>
 
-static void remove_anchor_holders(json_t *root)
+static void remove_extras(json_t *root)
 {
     const char *key;
     json_t *value;
     void *next;
     json_object_foreach_safe(root, next, key, value)
     {
-        if (strncmp(key, "x-", 2) == 0) {
+        if (strncmp(key, "x-", 2) == 0 || strcmp(key, "$schema") == 0) {
             (void)json_object_del(root, key);
         }
     }
 }
 
-static enum dr_code finish(enum dr_schema schema DR_UNUSED, struct dr_yaml **d,
-                           struct dr_err *err DR_UNUSED)
+static enum dr_code give_types(enum dr_schema which, struct dr_yaml *d, struct dr_err *err)
 {
-    if (!dr_yaml_is_json(*d)) {
-        remove_anchor_holders(dr_yaml_root(*d));
+    json_t *schema = NULL;
+    if (json_is_null(dr_yaml_root(d)) && which != DR_SCHEMA_CONFIG) {
+        return dr_yaml_fail(d, NULL, NULL, err, "the text is empty or holds only comments");
     }
-    return DR_OK;
+    enum dr_code rc = dr_schema_create(which, &schema, err);
+    if (rc == DR_OK) {
+        rc = dr_yaml_apply_types(d, schema, err);
+    }
+    json_decref(schema);
+    return rc;
+}
+
+static enum dr_code finish(enum dr_schema schema, struct dr_yaml **d, struct dr_err *err)
+{
+    remove_extras(dr_yaml_root(*d));
+    const enum dr_code rc = dr_yaml_is_json(*d) ? DR_OK : give_types(schema, *d, err);
+    if (rc != DR_OK) {
+        dr_yaml_destroy(*d);
+        *d = NULL;
+    }
+    return rc;
 }
 
 enum dr_code dr_schema_load(enum dr_schema schema, const char *path, struct dr_yaml **out,

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the kind "archive.restore" to the rest of drover. */
+#include <text/jobs/archive_restore/schema.yaml.h>
+
 #include "jobs/archive_restore/restore_private.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -9,6 +11,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_archive_restore_kind = {
     .name = "archive.restore",
+    .schema = schema_yaml,
     .summary = "Restore chosen items from the archive of another operation",
     .say = {"restore", "restores", "restored", "items"},
     .form = &restore_form,

@@ -2,6 +2,8 @@
 /* Describes the kind "mongodb.drop" to the rest of drover. */
 #include "jobs/mongodb_drop/kind.h"
 
+#include <text/jobs/mongodb_drop/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collections", .holds_names = true},
@@ -13,6 +15,7 @@ extern const struct dr_form dr_mongodb_drop_form; /* options.c */
 
 const struct dr_kind dr_mongodb_drop_kind = {
     .name = "mongodb.drop",
+    .schema = schema_yaml,
     .summary = "Erase a tenant's data from a MongoDB cluster, chunk by chunk",
     .say = {"erase", "erases", "erased", "documents"},
     .policy = {.engines = "mongodb",

@@ -2,6 +2,8 @@
 /* Describes the kind "mongodb.purge" to the rest of drover. */
 #include "jobs/mongodb_purge/kind.h"
 
+#include <text/jobs/mongodb_purge/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collections", .holds_names = true},
@@ -18,6 +20,7 @@ extern const struct dr_form dr_mongodb_purge_form; /* options.c */
 
 const struct dr_kind dr_mongodb_purge_kind = {
     .name = "mongodb.purge",
+    .schema = schema_yaml,
     .summary = "Erase MongoDB documents by age, by tenant or by filter",
     .say = {"erase", "erases", "erased", "documents"},
     .policy = {.engines = "mongodb", .table_key = "collections", .has_database_in_url = true},

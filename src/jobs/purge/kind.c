@@ -2,6 +2,8 @@
 /* Describes the kind "purge" to the rest of drover. */
 #include "jobs/purge/kind.h"
 
+#include <text/jobs/purge/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collection", .holds_names = true, .is_in_target = true},
@@ -13,6 +15,7 @@ extern const struct dr_form dr_purge_form; /* options.c */
 
 const struct dr_kind dr_purge_kind = {
     .name = "purge",
+    .schema = schema_yaml,
     .summary = "Erase what a filter selects in one collection",
     .say = {"erase", "erases", "erased", "items"},
     .policy = {.engines = "sqlite mysql postgres catalog mongodb manticore",

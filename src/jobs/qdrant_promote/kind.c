@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the kind "qdrant.promote" to the rest of drover. */
+#include <text/jobs/qdrant_promote/schema.yaml.h>
+
 #include "jobs/qdrant_promote/promote_private.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -11,6 +13,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_qdrant_promote_kind = {
     .name = "qdrant.promote",
+    .schema = schema_yaml,
     .summary = "Change a Qdrant collection to custom sharding, in the folders of stopped peers",
     .say = {"promote", "promotes", "promoted", "shards"},
     .form = &promote_form,

@@ -2,6 +2,8 @@
 /* Describes the kind "qdrant.purge" and its command to the rest of drover. */
 #include "jobs/qdrant_purge/kind.h"
 
+#include <text/jobs/qdrant_purge/schema.yaml.h>
+
 #include "engine/option_shared.h"
 
 static const struct dr_option options[] = {
@@ -34,6 +36,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_qdrant_purge_kind = {
     .name = "qdrant.purge",
+    .schema = schema_yaml,
     .summary = "Erase the points of a Qdrant collection that match a filter",
     .say = {"erase", "erases", "erased", "points"},
     .policy = {.engines = "qdrant", .table_key = "collection"},

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the kind "qdrant.reshard" to the rest of drover. */
+#include <text/jobs/qdrant_reshard/schema.yaml.h>
+
 #include "jobs/qdrant_reshard/reshard_private.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -15,6 +17,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_qdrant_reshard_kind = {
     .name = "qdrant.reshard",
+    .schema = schema_yaml,
     .summary = "Copy a collection of Qdrant into new shards, and switch its aliases",
     .say = {"copy", "copies", "copied", "points"},
     .form = &reshard_form,

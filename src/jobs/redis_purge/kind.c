@@ -2,6 +2,8 @@
 /* Describes the kinds "redis.purge" and "redis.expire" to the rest of drover. */
 #include "jobs/redis_purge/kind.h"
 
+#include <text/jobs/redis_purge/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "match", .holds_names = true},
     {.name = "except", .holds_names = true},
@@ -23,6 +25,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_redis_purge_kind = {
     .name = "redis.purge",
+    .schema = schema_yaml,
     .summary = "Erase Redis keys by pattern, type, expiry, idle time or size",
     .say = {"erase", "erases", "erased", "keys"},
     .policy = {.engines = "redis"},
@@ -32,6 +35,7 @@ const struct dr_kind dr_redis_purge_kind = {
 
 const struct dr_kind dr_redis_expire_kind = {
     .name = "redis.expire",
+    .schema = schema_yaml,
     .summary = "Give Redis keys an expiry, spread over time",
     .say = {"expire", "sets an expiry on", "set to expire", "keys"},
     .policy = {.engines = "redis", .keys = "expire"},

@@ -2,6 +2,8 @@
 /* Describes the kind "redis.purge-stats" to the rest of drover. */
 #include "jobs/redis_stats/kind.h"
 
+#include <text/jobs/redis_stats/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "services", .holds_names = true},
     {.name = "marked"},
@@ -18,6 +20,7 @@ extern const struct dr_form dr_redis_stats_form; /* options.c */
 
 const struct dr_kind dr_redis_stats_kind = {
     .name = "redis.purge-stats",
+    .schema = schema_yaml,
     .summary = "Erase the statistics of services from Redis",
     .say = {"erase", "erases", "erased", "keys"},
     .policy = {.engines = "redis", .keys = "services marked zero_values"},

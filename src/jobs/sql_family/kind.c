@@ -2,6 +2,8 @@
 /* Describes the kind "sql.purge-family" to the rest of drover. */
 #include "jobs/sql_family/kind.h"
 
+#include <text/jobs/sql_family/schema.yaml.h>
+
 #include "jobs/sql_purge/kind.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -22,6 +24,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_sql_family_kind = {
     .name = "sql.purge-family",
+    .schema = schema_yaml,
     .summary = "Erase chosen rows of an SQL database with everything that belongs to them",
     .say = {"erase", "erases", "erased", "rows"},
     .policy = {.engines = "sqlite mysql postgres",

@@ -2,6 +2,8 @@
 /* Describes the kind "sql.purge" to the rest of drover. */
 #include "jobs/sql_purge/kind.h"
 
+#include <text/jobs/sql_purge/schema.yaml.h>
+
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "table", .holds_names = true, .is_in_target = true},
@@ -23,6 +25,7 @@ extern const struct dr_form dr_sql_purge_form; /* options.c */
 
 const struct dr_kind dr_sql_purge_kind = {
     .name = "sql.purge",
+    .schema = schema_yaml,
     .summary = "Erase the rows of an SQL table that an expression selects",
     .say = {"erase", "erases", "erased", "rows"},
     .policy = {.engines = "sqlite mysql postgres catalog", .table_key = "table"},

@@ -2,6 +2,8 @@
 /* Describes the kind "tenant.drop" to the rest of drover. */
 #include "jobs/tenant_drop/kind.h"
 
+#include <text/jobs/tenant_drop/schema.yaml.h>
+
 #include "jobs/sql_family/kind.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -25,6 +27,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 
 const struct dr_kind dr_tenant_drop_kind = {
     .name = "tenant.drop",
+    .schema = schema_yaml,
     .summary = "Erase everything in a database, or the collections named",
     .say = {"erase", "erases", "erased", "items"},
     .policy = {.engines = "sqlite mysql postgres mongodb", .keys = "", .table_key = "collections"},

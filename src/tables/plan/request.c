@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <text/tables/plan/schema.yaml.h>
 
 #include "engine/request/parse.h"
 #include "store/sqltext.h"
@@ -559,7 +560,7 @@ static const struct dr_kind_key selecting[] = {
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
     .fixed_store = DR_TABLE_URL, .has_own_database = true, .needs_spec = true,                     \
     .details_bytes = sizeof(struct dr_table_job), .guard = guard_table, .resolve = resolve_table,  \
-    .plan = tp_plan, .selecting = selecting
+    .plan = tp_plan, .selecting = selecting, .schema = schema_yaml
 
 static const struct dr_kind create = {
     .name = "table.create",

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands that help with writing files: schema, policy suggest, subject map and subject
+ * check. None of them changes anything. Main thread. */
+#ifndef DR_CLI_DRAFT_CMD_H
+#define DR_CLI_DRAFT_CMD_H
+
+#include "cli/cli_private.h"
+
+DR_MUST enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err);
+
+#endif

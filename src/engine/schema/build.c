@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Puts a JSON Schema together from the parts in YAML and the kinds' options. The functions that
+ * build return NULL when memory is short. No state; any thread. */
+#include <string.h>
+#include <text/engine/schema/files.yaml.h>
+#include <text/engine/schema/shared.yaml.h>
+
+#include "base/json_build.h"
+#include "engine/option.h"
+#include "engine/schema/schema.h"
+
+static const char *const option_types[] = {
+    [DR_OPT_FLAG] = "flag",     [DR_OPT_TEXT] = "text",   [DR_OPT_NAME] = "text",
+    [DR_OPT_JSON] = "object",   [DR_OPT_QUERY] = "query", [DR_OPT_U64] = "count",
+    [DR_OPT_SIZE] = "size",     [DR_OPT_I64] = "whole",   [DR_OPT_REAL] = "number",
+    [DR_OPT_DURATION] = "span", [DR_OPT_DAYS] = "span",   [DR_OPT_SIGNED_DURATION] = "text",
+    [DR_OPT_MS] = "span",       [DR_OPT_ALIAS] = "text",
+};
+
+/* All parts are one document, so that each can use the anchors of the first ones. */
+static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    const struct dr_kind *kind;
+    const char *last = NULL;
+    dr_str_addf(&text, "%s%s", shared_yaml, files_yaml);
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        if (kind->schema != NULL && (last == NULL || strcmp(kind->schema, last) != 0)) {
+            dr_str_add(&text, kind->schema);
+            last = kind->schema;
+        }
+    }
+    const enum dr_code rc =
+        text.is_short ? dr_fail_nomem(err) : dr_yaml_parse("schema.yaml", text.data, out, err);
+    dr_str_fini(&text);
+    return rc;
+}
+
+static json_t *option_schema(const json_t *parts, const struct dr_option *o)
+{
+    json_t *type = json_object_get(json_object_get(parts, "option_types"), option_types[o->type]);
+    json_t *schema =
+        o->is_many ? json_pack("{s:s, s:O}", "type", "array", "items", type) : json_copy(type);
+    const char *repeat = strstr(o->help, "; may be repeated");
+    dr_json_put(
+        &schema, "description",
+        json_stringn(o->help, repeat != NULL ? (size_t)(repeat - o->help) : strlen(o->help)));
+    return schema;
+}
+
+static void add_options(const json_t *parts, const struct dr_form *form, json_t **keys)
+{
+    if (form->name_key != NULL) {
+        dr_json_put(keys, form->name_key, json_pack("{s:s}", "type", "string"));
+    }
+    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
+        if (o->key != NULL && strchr(o->key, '.') == NULL &&
+            json_object_get(*keys, o->key) == NULL) {
+            dr_json_put(keys, o->key, option_schema(parts, o));
+        }
+    }
+}
+
+static void add_all(json_t **object, json_t *more)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(more, key, value)
+    {
+        dr_json_put(object, key, json_incref(value));
+    }
+}
+
+/* The schema of each key of a kind's jobs, except "kind". */
+static json_t *keys_of(const json_t *parts, const struct dr_kind *kind)
+{
+    const json_t *own = json_object_get(parts, kind->name);
+    const json_t *without = json_object_get(own, "without");
+    const char *like = json_string_value(json_object_get(own, "like"));
+    const struct dr_kind *model = like != NULL ? dr_kinds_find(like) : NULL;
+    json_t *keys = model != NULL ? keys_of(parts, model) : json_copy(json_object_get(parts, "job"));
+    if (kind->fixed_store != NULL) {
+        (void)json_object_del(keys, "store");
+    }
+    if (kind->has_own_database && model == NULL) {
+        (void)json_object_del(keys, "database");
+    }
+    if (kind->form != NULL) {
+        add_options(parts, kind->form, &keys);
+    }
+    add_all(&keys, json_object_get(own, "properties"));
+    for (size_t i = 0; i < json_array_size(without); i++) {
+        (void)json_object_del(keys, json_string_value(json_array_get(without, i)));
+    }
+    return keys;
+}
+
+/* Takes `keys`. */
+static json_t *closed_object(json_t *keys)
+{
+    return json_pack("{s:s, s:b, s:o}", "type", "object", "additionalProperties", 0, "properties",
+                     keys);
+}
+
+/* What dr_schema_load removes, and for the configuration its comments. */
+static void allow_extras(json_t **schema, const char *pattern)
+{
+    dr_json_put(schema, "patternProperties", json_pack("{s:{}}", pattern));
+}
+
+static json_t *kind_branch(const json_t *parts, const struct dr_kind *kind)
+{
+    const json_t *listed = json_object_get(json_object_get(parts, kind->name), "required");
+    json_t *required = listed != NULL ? json_deep_copy(listed) : json_array();
+    if (kind->fixed_store == NULL && kind->locate == NULL) {
+        dr_json_push(&required, json_string("store"));
+    }
+    json_t *keys = keys_of(parts, kind);
+    dr_json_put(&keys, "kind", json_pack("{s:s}", "description", kind->summary));
+    json_t *then = closed_object(keys);
+    dr_json_put(&then, "required", required);
+    allow_extras(&then, "^(x-|[$]schema$)");
+    return json_pack("{s:{s:[s], s:{s:{s:s}}}, s:o}", "if", "required", "kind", "properties",
+                     "kind", "const", kind->name, "then", then);
+}
+
+static json_t *job_schema(const json_t *parts)
+{
+    const struct dr_kind *kind;
+    json_t *names = json_array();
+    json_t *branches = json_array();
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        dr_json_push(&names, json_string(kind->name));
+        dr_json_push(&branches, kind_branch(parts, kind));
+    }
+    return json_pack("{s:s, s:s, s:[s], s:{s:{s:s, s:o}}, s:o}", "title", "a job for drover",
+                     "type", "object", "required", "kind", "properties", "kind", "type", "string",
+                     "enum", names, "allOf", branches);
+}
+
+static json_t *config_schema(const json_t *parts)
+{
+    const struct dr_kind *kind;
+    json_t *schema = json_copy(json_object_get(parts, "config"));
+    json_t *sections = json_copy(json_object_get(schema, "properties"));
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        const struct dr_form_route *route = dr_kind_route(kind);
+        if (route != NULL) {
+            json_t *keys = keys_of(parts, kind);
+            for (const char *const *key = route->sender_keys; *key != NULL; key++) {
+                (void)json_object_del(keys, *key);
+            }
+            dr_json_put(&sections, route->config_key, closed_object(keys));
+        }
+    }
+    dr_json_put(&schema, "properties", sections);
+    allow_extras(&schema, "^(x-|//|[$]schema$)");
+    return schema;
+}
+
+/* Where kinds differ about a key, any of their forms is accepted. */
+static void add_alternative(json_t **keys, const char *key, json_t *schema)
+{
+    json_t *known = json_object_get(*keys, key);
+    const json_t *listed = json_object_get(known, "anyOf");
+    bool is_new = !json_equal(known, schema);
+    for (size_t i = 0; i < json_array_size(listed); i++) {
+        is_new = is_new && !json_equal(json_array_get(listed, i), schema);
+    }
+    if (known == NULL) {
+        dr_json_put(keys, key, json_incref(schema));
+    } else if (is_new) {
+        json_t *list = listed != NULL ? json_copy((json_t *)listed) : json_pack("[O]", known);
+        dr_json_push(&list, json_incref(schema));
+        dr_json_put(keys, key, json_pack("{s:o}", "anyOf", list));
+    }
+}
+
+/* A policy's kind follows from its store, which a schema cannot look up. */
+static json_t *policies_schema(const json_t *parts)
+{
+    const struct dr_kind *kind;
+    const char *key;
+    json_t *value;
+    json_t *names = json_array();
+    json_t *keys = json_copy(json_object_get(json_object_get(parts, "policy"), "properties"));
+    for (size_t i = 0; keys != NULL && (kind = dr_kinds_at(i)) != NULL; i++) {
+        if (kind->policy.engines == NULL) {
+            continue;
+        }
+        json_t *own = keys_of(parts, kind);
+        dr_json_push(&names, own == NULL ? NULL : json_string(kind->name));
+        json_object_foreach(own, key, value)
+        {
+            add_alternative(&keys, key, value);
+        }
+        json_decref(own);
+    }
+    dr_json_put(&keys, "kind", json_pack("{s:s, s:o}", "type", "string", "enum", names));
+    json_t *schema = json_copy(json_object_get(parts, "policies"));
+    dr_json_put(&schema, "definitions", json_pack("{s:o}", "policy", closed_object(keys)));
+    allow_extras(&schema, "^(x-|[$]schema$)");
+    return schema;
+}
+
+static json_t *map_schema(const json_t *parts)
+{
+    json_t *schema = json_copy(json_object_get(parts, "map"));
+    allow_extras(&schema, "^(x-|[$]schema$)");
+    return schema;
+}
+
+enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err *err)
+{
+    static json_t *(*const build[])(const json_t *parts) = {
+        [DR_SCHEMA_JOB] = job_schema,
+        [DR_SCHEMA_CONFIG] = config_schema,
+        [DR_SCHEMA_POLICIES] = policies_schema,
+        [DR_SCHEMA_MAP] = map_schema,
+    };
+    struct dr_yaml *parts = NULL;
+    *out = NULL;
+    const enum dr_code rc = read_parts(&parts, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *out = build[schema](dr_yaml_root(parts));
+    dr_json_put(out, "$schema", json_string("http://json-schema.org/draft-07/schema#"));
+    dr_yaml_destroy(parts);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+# Anchors for all other parts, and the keys of every job. See README.md.
+types:
+  - &text {type: string}
+  - &texts {type: array, items: *text}
+  - &name_or_names {type: [string, array], items: *text}
+  - &flag {type: boolean}
+  - &whole {type: integer}
+  - &number {type: number, minimum: 0}
+  - &id {type: [string, integer]}
+  - &ids {type: array, items: *id}
+  - &object {type: object}
+  - &closed {type: object, additionalProperties: false}
+  - &count {type: [integer, string], minimum: 0, pattern: '^ *[0-9][0-9_.]* *[kKmMgG]? *$'}
+  - &size {type: [integer, string], minimum: 0, pattern: '^ *[0-9][0-9_.]* *([kKmMgGtT]i?)?[bB]? *$'}
+  - &span {type: [number, string], minimum: 0, pattern: '^ *([0-9][0-9_.]* *[A-Za-z]* *)+$'}
+  - &age {type: [integer, string], minimum: 0, pattern: '^ *(forever|([0-9][0-9_.]* *[A-Za-z]* *)+)$'}
+  - &time_type
+    type: string
+    enum: [date, text, seconds, milliseconds, microseconds, nanoseconds, julian, objectid]
+    description: how the time is stored
+
+# What dr_option_type becomes.
+option_types: {flag: *flag, text: *text, object: *object, query: {type: [object, string]}, count: *count,
+               size: *size, whole: *whole, number: *number, span: *span}
+
+tuning: &tuning
+  <<: *closed
+  description: speed and working hours
+  properties:
+    rate: {<<: *count, description: items per second; 0 is no limit}
+    batch_target_ms: {<<: *span, description: how long a batch should take}
+    batch_items_min: {<<: *count, description: items in the smallest batch}
+    batch_items_max: {<<: *count, description: items in the largest batch}
+    batch_bytes_max: {<<: *size, description: bytes in the largest batch}
+    sleep_ratio: {<<: *number, description: sleep this multiple of a batch's duration after it}
+    per_node: {<<: *count, description: concurrent steps on one node}
+    lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit}
+    priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first}
+    max_items: {<<: *count, description: pause at this count}
+    quiet: {<<: *texts, description: 'when not to work, such as "Mon-Fri 08:00-18:00"'}
+    timezone: {<<: *text, description: the zone of the quiet hours}
+    throttle_rollback: {<<: *flag, description: slow a rollback down in the same way}
+
+job:
+  store: {<<: *text, description: a URL or the name of a store}
+  database: {<<: *text, description: the database or schema}
+  allow_scan: {<<: *flag, description: accept a plan that reads everything}
+  whole_collection: {<<: *flag, description: accept a selection that matches every item}
+  irreversible: {<<: *flag, description: keep no archive and allow no rollback}
+  archive_days: {<<: *span, description: how long a rollback is possible}
+  max_items: {<<: *count, description: refuse a larger plan}
+  drift: {<<: *number, description: pause when the deleted items exceed the plan by this fraction}
+  run_time: {<<: *span, description: stop after this long and leave the rest to the next run}
+  note: {<<: *text, description: a remark that is stored with the operation}
+  tuning: *tuning
+
+ages: &ages
+  older_than:
+    <<: *age
+    type: [object, integer, string]
+    description: only items whose time is older than this
+    additionalProperties: false
+    required: [age]
+    properties:
+      column: {<<: *text, description: the column with the time}
+      field: {<<: *text, description: the same as column}
+      age: {<<: *age, description: 'such as 12h, 30d, 6mo or 7y'}
+      type: *time_type
+      timezone: {<<: *text, description: the zone of a column that has none}
+      tenant: {<<: *text, description: the column that chooses one of the ages}
+      ages: {type: [object, array], additionalProperties: *age, items: *text, description: an age for each tenant}
+  field: {<<: *text, description: the column with the time if older_than is only an age}
+  field_type: *time_type
+  keep_newest:
+    <<: *closed
+    description: keep the newest items and select the others
+    required: [count]
+    properties:
+      count: {<<: *count, description: how many stay}
+      per: {<<: *name_or_names, description: the columns that name the parent}
+      by: {<<: *text, description: the column that orders the items}
+
+mask: &mask
+  type: object
+  description: what replaces the value of each column or field
+  additionalProperties:
+    type: [string, object, 'null']
+    pattern: '^(null|random|hash)$'
+    additionalProperties: false
+    properties:
+      text: *text
+      random: &token {type: [string, object, 'null'], additionalProperties: false, properties: {suffix: *text}}
+      hash: *token

@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+purge:
+  required: [database, collection, filter]
+  properties:
+    filter: {type: [object, string], description: a condition for each column}

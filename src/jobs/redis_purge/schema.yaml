@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+redis.purge:
+  without: [expire, spread]
+  properties:
+    <<: *ages
+    keys: {<<: *texts, description: only these keys}
+    types: {type: array, items: {<<: *text, enum: [string, list, set, zset, hash, stream]}}
+redis.expire:
+  like: redis.purge
+  required: [expire]
+  properties:
+    expire: {<<: *span, description: the first keys expire this long after the plan}
+    spread: {<<: *span, description: the last keys expire this much later}

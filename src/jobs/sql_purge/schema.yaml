@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+sql.purge:
+  required: [table]
+  without: [keep, skip_referenced, cut_chain]
+  properties:
+    <<: *ages
+    keys:
+      type: [array, string]
+      description: only the rows with these keys; a list or the text of a CSV file
+      items: {type: [string, integer, array], items: *id}
+    mode: {<<: *text, enum: [rows, truncate, drop], description: remove rows or the whole table}
+    hold_until: {<<: *id, description: the end of the hold in milliseconds since 1970}
