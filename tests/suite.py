@@ -42,7 +42,8 @@ THREADS = {
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
     "src/engine/worker/member.c": "",
-    "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_fleet test_obs test_metrics test_statsd",
+    "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_obs test_metrics "
+                                "test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/store/mongodb/reader.c": "test_mongodb_reader",
@@ -53,10 +54,12 @@ THREADS = {
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 # These run the same threads again, and TSan makes them slow.
 TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account test_fleet_verify test_worker_seeds "
-                "test_shard_store_trouble")
+                "test_shard_store_trouble test_fleet")
 ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
-# These mostly wait for servers that were killed, and would say the same a second time.
-ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
+# These mostly wait for servers that were killed, or repeat one path hundreds of times. `make soak` adds ASan.
+ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", "test_queue_io"}
+# The fuzzers need a build of their own, and the matrix only meets stand-ins.
+ONLY_IN_SOAK = {"fuzz", "crash table manticore"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
                   "points|page|docs|released|cluster)|"
@@ -160,7 +163,7 @@ def scripts(mode):
                                       ("crash_sql", "random", 15, "2000 --long"),
                                       ("crash_table", "matrix", "small", "full"),
                                       ("crash_table_manticore", "matrix", "small", "full"),
-                                      ("crash_mongodb", "random", 25, "1000 --long")):
+                                      ("crash_mongodb", "random", 12, "1000 --long")):
         amount = f"{long} --seed {soak_seed()}" if mode == "soak" else short
         yield name.replace("_", " "), f"python3 tests/crash/{name}.py {folder_of(name)} --{option} {amount}"
     for script in sorted(Path("tests/e2e").glob("test_*.sh")):
@@ -196,7 +199,7 @@ def choose_tasks(mode, is_wanted):
         # Not isolated, because it downloads Debian's base system.
         cached = [] if mode == "soak" else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
         tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], [program]))
-    tests = [test for test in tests if is_wanted(test.name)]
+    tests = [test for test in tests if is_wanted(test.name) and (mode != "test" or test.name not in ONLY_IN_SOAK)]
     for variant in MODES[mode]:
         names = sorted(name for name in programs(mode, variant) if is_wanted(f"{variant} {name}"))
         builds.append(build(variant, variant, ["drover", "drover-sample", *names]))
