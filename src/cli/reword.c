@@ -16,12 +16,13 @@ static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
 static const struct dr_option *option_of(const struct dr_command *command, const char *at,
                                          size_t length)
 {
+    static const char tuning[] = "tuning.";
     char key[KEY_BYTES];
     const struct dr_option *setter = NULL;
     (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
     for (const struct dr_option *o = command->options; o->name != NULL; o++) {
-        const char *dot = o->key != NULL ? strchr(o->key, '.') : NULL;
-        if (o->key != NULL && strcmp(dot != NULL ? dot + 1 : o->key, key) == 0) {
+        const bool is_tuning = o->key != NULL && strncmp(o->key, tuning, strlen(tuning)) == 0;
+        if (o->key != NULL && strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
             setter = o;
         }
     }
@@ -30,6 +31,14 @@ static const struct dr_option *option_of(const struct dr_command *command, const
     }
     const struct dr_option *named = dr_option_find(command->options, key);
     return named != NULL ? named : setter;
+}
+
+/* Of "key", or of "key.part" if an option sets that part. */
+static size_t key_length(const struct dr_command *command, const char *at)
+{
+    const size_t outer = strspn(at, key_letters);
+    const size_t both = at[outer] == '.' ? outer + 1 + strspn(at + outer + 1, key_letters) : outer;
+    return option_of(command, at, both) != NULL ? both : outer;
 }
 
 static bool skip(const char **at, const char *prefix)
@@ -47,7 +56,7 @@ static const char *reword_place(const struct dr_command *command, const char *te
     if (!skip(&at, "job.") && !skip(&at, "job: tuning.") && !skip(&at, "tune.")) {
         return text;
     }
-    const size_t length = strspn(at, key_letters);
+    const size_t length = key_length(command, at);
     const struct dr_option *o = option_of(command, at, length);
     if (o == NULL) {
         return text;
@@ -89,7 +98,7 @@ static const char *reword_value(const char *at, struct dr_str *out)
 static const char *reword_key(const struct dr_command *command, const char *text, const char *quote,
                               struct dr_str *out)
 {
-    const size_t length = strspn(quote + 1, key_letters);
+    const size_t length = key_length(command, quote + 1);
     const char *at = quote + 1 + length;
     const struct dr_option *o = skip(&at, "\"") ? option_of(command, quote + 1, length) : NULL;
     if (o == NULL || (quote > text && quote[-1] != ' ' && quote[-1] != '(')) {

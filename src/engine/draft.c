@@ -135,7 +135,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
 static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
                             struct dr_err *err)
 {
-    static const char prefix[] = "tuning.";
+    char outer[NAME_BYTES];
     for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
         if (other->key != NULL && strcmp(other->key, o->key) == 0 &&
             json_object_get(values, other->name) != NULL) {
@@ -143,9 +143,10 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
                            other->name);
         }
     }
-    const bool is_tuning = strncmp(o->key, prefix, strlen(prefix)) == 0;
-    json_t *object = is_tuning ? member(job, "tuning", json_object) : job;
-    const char *key = is_tuning ? o->key + strlen(prefix) : o->key;
+    const char *dot = strchr(o->key, '.');
+    (void)snprintf(outer, sizeof outer, "%.*s", (int)strcspn(o->key, "."), o->key);
+    json_t *object = dot != NULL ? member(job, outer, json_object) : job;
+    const char *key = dot != NULL ? dot + 1 : o->key;
     int failed = json_object_set(object, key, json_object_get(values, o->name));
     return failed == 0 ? DR_OK : dr_fail_nomem(err);
 }

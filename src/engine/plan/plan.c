@@ -112,6 +112,7 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     enum dr_code rc =
         extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err);
     if (rc == DR_OK) {
+        dr_plan_tell_age(p);
         rc = p->request->kind->plan(p, err);
     }
     if (rc == DR_OK && p->request->analyze && p->table_count > 0) {

@@ -192,7 +192,7 @@ enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **
 {
     json_t *o = summary_json(p);
     bool is_good = o != NULL && (!p->is_atomic || set(o, "atomic", json_true())) &&
-                   set(o, "space", space_json(p)) &&
+                   set(o, "space", space_json(p)) && dr_plan_add_age(p, o) &&
                    (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
                    (p->add_details == NULL || p->add_details(p, with_steps, o)) &&
                    (!with_steps || set(o, "step_list", json_array()));

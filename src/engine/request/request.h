@@ -15,6 +15,7 @@
 #include "store/filter.h"
 #include "store/store.h"
 
+struct dr_age;
 struct dr_spool;
 
 enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64 };
@@ -40,6 +41,7 @@ struct dr_request {
     struct dr_names guarded;     /* other names that the configuration may protect */
     const struct dr_filter *filter; /* what the survey counts with */
     const char *mask;               /* for dr_range.mask: the items are masked, not erased */
+    struct dr_age *age;             /* age.h; NULL: the job has no ages */
     bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
     uint32_t hold_s;
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */

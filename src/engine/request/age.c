@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the ages of a job, and compares those of two jobs. No state; any thread. */
+#include "engine/request/age.h"
+
+#include <string.h>
+
+enum { BLOCK_BYTES = 16 * 1024 };
+
+enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilities,
+                         struct dr_err *err)
+{
+    return dr_age_parse(jr, abilities, r->arena, &r->age, err);
+}
+
+bool dr_age_is_key(const char *name)
+{
+    return strcmp(name, "older_than") == 0 || strcmp(name, "keep_newest") == 0 ||
+           strcmp(name, "field") == 0 || strcmp(name, "field_type") == 0;
+}
+
+static bool is_same(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static uint64_t length_ms(struct dr_age_span span, uint64_t year_days, uint64_t month_days)
+{
+    return (span.months / 12 * year_days + span.months % 12 * month_days) * DR_DAY_MS + span.ms;
+}
+
+/* On some day of the calendar. */
+static bool can_be_shorter(struct dr_age_span after, struct dr_age_span before)
+{
+    if (after.is_forever || before.is_forever) {
+        return !after.is_forever;
+    }
+    return (after.months < before.months || after.ms < before.ms) &&
+           length_ms(after, 365, 28) < length_ms(before, 366, 31);
+}
+
+/* The number of each tenant's group. NULL when memory is short. */
+static json_t *index_tenants(const struct dr_age *age)
+{
+    json_t *index = json_object();
+    for (size_t g = 0; g < age->group_count; g++) {
+        for (size_t i = 0; i < age->group[g].count; i++) {
+            if (json_object_set_new(index, age->group[g].tenant[i], json_integer((json_int_t)g))) {
+                json_decref(index);
+                return NULL;
+            }
+        }
+    }
+    return index;
+}
+
+/* Compares the tenants that `listing` names with their ages in `other`. */
+static bool has_shorter_tenant(const struct dr_age *listing, const struct dr_age *other,
+                               bool is_listing_after)
+{
+    json_t *index = index_tenants(other);
+    bool is_so = index == NULL;
+    for (size_t g = 0; !is_so && g < listing->group_count; g++) {
+        const struct dr_age_group *group = &listing->group[g];
+        for (size_t i = 0; !is_so && i < group->count; i++) {
+            const json_t *found = json_object_get(index, group->tenant[i]);
+            const struct dr_age_span span =
+                found == NULL ? other->span : other->group[json_integer_value(found)].span;
+            is_so = is_listing_after ? can_be_shorter(group->span, span)
+                                     : can_be_shorter(span, group->span);
+        }
+    }
+    json_decref(index);
+    return is_so;
+}
+
+static bool is_limit_wider(const struct dr_age *before, const struct dr_age *after)
+{
+    if (!before->has_limit || !after->has_limit) {
+        return before->has_limit;
+    }
+    return !is_same(before->column, after->column) || before->type != after->type ||
+           !is_same(before->zone, after->zone) ||
+           (before->tenant != NULL && after->tenant != NULL &&
+            !is_same(before->tenant, after->tenant)) ||
+           can_be_shorter(after->span, before->span) || has_shorter_tenant(after, before, true) ||
+           has_shorter_tenant(before, after, false);
+}
+
+/* A further column only splits the parents, so more items are kept. */
+static bool is_newest_wider(const struct dr_newest *before, const struct dr_newest *after)
+{
+    bool is_so = after->count < before->count || !is_same(before->by, after->by);
+    for (uint32_t i = 0; !is_so && i < before->per_count; i++) {
+        is_so = true;
+        for (uint32_t k = 0; k < after->per_count; k++) {
+            is_so = is_so && !is_same(before->per[i], after->per[k]);
+        }
+    }
+    return before->count > 0 && is_so;
+}
+
+bool dr_age_can_select_more(const json_t *before, const json_t *after)
+{
+    struct dr_err ignored = {0};
+    struct dr_age *old = NULL;
+    struct dr_age *new = NULL;
+    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    const bool is_so = a == NULL || dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
+                       dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
+                       (old != NULL && (new == NULL || is_limit_wider(old, new) ||
+                                        is_newest_wider(&old->newest, &new->newest)));
+    dr_arena_destroy(a);
+    return is_so;
+}
