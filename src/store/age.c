@@ -6,12 +6,13 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/instant.h"
 #include "base/zone.h"
 
 enum { HOUR_S = 3600, SEASON_S = 91 * 86400, SEEN_BYTES = 256 };
 
 /* Before 1980 lies 253402300799 as milliseconds, which is "never" (the year 9999) in seconds. */
-static const int64_t year_1980_s = 315532800, year_2000_s = 946684800, year_2100_s = 4102444800;
+static const int64_t year_1980_s = 315532800;
 
 static const struct {
     const char *name, *words;
@@ -46,8 +47,8 @@ int64_t dr_time_per_second(enum dr_time_type type)
 enum dr_time_type dr_time_guess(double number)
 {
     for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_NANOSECONDS; t++) {
-        if (number >= (double)(year_2000_s * types[t].per_second) &&
-            number < (double)(year_2100_s * types[t].per_second)) {
+        if (number >= (double)(DR_TIME_PLAUSIBLE_FROM_S * types[t].per_second) &&
+            number < (double)(DR_TIME_PLAUSIBLE_UPTO_S * types[t].per_second)) {
             return t;
         }
     }
@@ -144,6 +145,38 @@ int64_t dr_age_local_s(const struct dr_age *age, int64_t cutoff_s, int32_t usual
     const int32_t offset_s = dr_zone_offset_s(&zone, cutoff_s);
     const int32_t next_s = dr_zone_offset_s(&zone, cutoff_s + HOUR_S);
     return cutoff_s + (next_s < offset_s ? next_s : offset_s);
+}
+
+const char *dr_age_zone_words(const struct dr_age *age, const char *words, int32_t usual_s,
+                              struct dr_arena *a)
+{
+    if (age->zone != NULL || usual_s >= 0) {
+        return dr_arena_printf(a, "%s, in %s unless they have a zone", words,
+                               age->zone != NULL ? age->zone : "UTC");
+    }
+    return dr_arena_printf(a, "%s, in UTC-%02d:%02d unless they have a zone", words,
+                           -usual_s / HOUR_S, -usual_s / 60 % 60);
+}
+
+dr_wall_ms dr_age_read_text(const struct dr_age *age, const char *text, int32_t usual_s)
+{
+    const char *time = strchr(text, ':');
+    dr_wall_ms at = 0;
+    if (!dr_parse_instant(text, &at) || (time != NULL && strpbrk(time, "ZzU+-") != NULL)) {
+        return at;
+    }
+    const int64_t clock_s = at / DR_SECOND_MS;
+    const int64_t near_s = 2 * clock_s - dr_age_local_s(age, clock_s, usual_s);
+    return at - (dr_age_local_s(age, near_s, usual_s) - near_s) * DR_SECOND_MS;
+}
+
+void dr_age_note_oldest(struct dr_age *age, dr_wall_ms at, struct dr_age_span span)
+{
+    const int64_t overdue_s = dr_age_cutoff_s(age, span) - at / DR_SECOND_MS;
+    if (at > 0 && (age->oldest_overdue == 0 || at < age->oldest_overdue)) {
+        age->oldest_overdue = at;
+    }
+    age->overdue_s = at > 0 && overdue_s > age->overdue_s ? overdue_s : age->overdue_s;
 }
 
 int32_t dr_age_offset_here_s(dr_wall_ms now)

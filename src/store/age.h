@@ -18,6 +18,10 @@ enum {
     DR_AGE_TEXT_BYTES = 32,
 };
 
+/* A unit is guessed only from times in this century. */
+#define DR_TIME_PLAUSIBLE_FROM_S INT64_C(946684800)
+#define DR_TIME_PLAUSIBLE_UPTO_S INT64_C(4102444800)
+
 enum dr_time_type {
     DR_TIME_UNKNOWN,
     DR_TIME_DATE, /* the store's own type */
@@ -67,6 +71,7 @@ struct dr_age {
     dr_wall_ms now;            /* by dr_age_fix */
     dr_wall_ms cutoff;         /* the latest of all tenants' cutoffs; -1: there is none */
     dr_wall_ms oldest_overdue; /* the time of the oldest selected item; 0: not known */
+    int64_t overdue_s;         /* the longest time for which a selected item has been due */
     const char *reading;       /* how the column is read, for the plan; or NULL */
 };
 
@@ -97,6 +102,13 @@ int64_t dr_age_cutoff_s(const struct dr_age *age, struct dr_age_span span);
 /* What clocks without a zone show at that cutoff: in the job's zone, or else in UTC or `usual_s`
  * east of it, whichever is earlier. An hour that is repeated in autumn is due at its second end. */
 int64_t dr_age_local_s(const struct dr_age *age, int64_t cutoff_s, int32_t usual_s);
+/* Adds that rule to `words`, for a plan. NULL when memory is short. */
+const char *dr_age_zone_words(const struct dr_age *age, const char *words, int32_t usual_s,
+                              struct dr_arena *a);
+/* The time in an ISO 8601 text by the same rule, or 0. */
+dr_wall_ms dr_age_read_text(const struct dr_age *age, const char *text, int32_t usual_s);
+/* Takes the time of a selected item, or 0, into `oldest_overdue` and `overdue_s`. */
+void dr_age_note_oldest(struct dr_age *age, dr_wall_ms at, struct dr_age_span span);
 /* The least offset that this machine's zone has in a year. */
 int32_t dr_age_offset_here_s(dr_wall_ms now);
 /* "2026-01-31 10:00:00", with `between` in place of the space. Returns buf. */

@@ -135,6 +135,9 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     const char *zone = "UTC";
     enum dr_code rc = read_expression(job, dialect, a, out, err);
     if (rc == DR_OK) {
+        rc = read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err);
+    }
+    if (rc == DR_OK) {
         rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
     }
     if (rc == DR_OK) {

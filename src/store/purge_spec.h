@@ -8,8 +8,9 @@
 struct dr_purge_spec {
     const char *table;      /* as the job names it, or NULL */
     const char *collection; /* schema.table, NULL when the spec names none */
-    const char *written; /* the expression as the job has it, unchecked; NULL also with a slice */
-    const char *where;   /* the same at the moment of the plan, or a slice; NULL: everything */
+    const char *written;   /* the expression as the job has it, unchecked; NULL also with a slice */
+    const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
+    const char *age_where; /* for a survey: what the ages add to `written` (sql_age.h) */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */

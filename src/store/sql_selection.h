@@ -5,6 +5,7 @@
 #define DR_STORE_SQL_SELECTION_H
 
 #include "base/spool.h"
+#include "store/age.h"
 #include "store/sqldb.h"
 
 /* ---- the client's form ---- */
@@ -42,6 +43,9 @@ struct dr_sql_selection {
     const json_t *list;
     const json_t *list_columns; /* "COLUMN", "COLUMN=HEADING" or "COLUMN=NUMBER"; NULL: the key */
     bool allows_scan;           /* the list may be compared with columns that have no index */
+    /* NULL, or the rows to keep of those that `among` selects. It needs `where`, and no list. */
+    const struct dr_newest *newest;
+    const char *among;
     /* What else the purge changes. Names are bare, and each may be NULL. */
     const json_t *other_tables;
     const json_t *reset_columns; /* [TABLE, COLUMN] for each ON DELETE SET NULL or SET DEFAULT */
@@ -55,6 +59,7 @@ struct dr_sql_selection {
 /* All texts live in the arena. */
 struct dr_sql_fixed {
     const char *why;          /* the keys were fixed; NULL: they need not be, and nothing was */
+    const char *chosen;       /* the expression that gave them; NULL with a list */
     uint64_t rows;            /* that the slices select */
     uint64_t listed;          /* different keys in the list */
     uint64_t list_hash;       /* of those keys */

@@ -379,3 +379,22 @@ json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed
     dr_str_fini(&local);
     return moment;
 }
+
+enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,
+                                 const char **where_out, struct dr_err *err)
+{
+    json_t *written = json_object_get(moment, "where");
+    if (condition == NULL) {
+        return DR_OK;
+    }
+    if (written == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *where_out = strcmp(json_string_value(written), DR_SQL_EVERY_ROW) == 0
+                     ? dr_arena_strdup(a, condition)
+                     : dr_arena_printf(a, "(%s) AND %s", json_string_value(written), condition);
+    return json_object_set(moment, "written_where", written) == 0 &&
+                   json_object_set_new(moment, "where", json_string(*where_out)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}

@@ -26,4 +26,11 @@ DR_MUST enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const ch
  * when memory is short. */
 json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where);
 
+/* Adds the checked `condition` of a job's ages to the moment's "where", which becomes *where_out
+ * and lives in the arena. The former is kept as "written_where". Does nothing if it is NULL. */
+DR_MUST enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,
+                                         const char **where_out, struct dr_err *err);
+/* The "where" of a job that has only ages. */
+#define DR_SQL_EVERY_ROW "1 = 1"
+
 #endif

@@ -113,8 +113,9 @@ static const char *keep_json(struct custody_past *p, json_t *j)
 /* Format 1 and very long commands leave the command out. A rollback needs little of it. */
 static json_t *guess_command(const struct custody_past *p, const json_t *context)
 {
-    const bool has_spec =
-        json_object_get(json_object_get(p->manifest.facts, "job"), "where") != NULL;
+    const json_t *job = json_object_get(p->manifest.facts, "job");
+    const bool has_spec = json_object_get(job, "where") != NULL ||
+                          json_object_get(json_object_get(job, "moment"), "written_where") != NULL;
     return json_pack("{s:{s:s, s:s, s:s, s:i, s:s*}}", "range", "access", "scan", "collection",
                      custody_text(context, "collection"), "node", custody_text(context, "node"),
                      "epoch", 0, "spec", has_spec ? "request" : NULL);

@@ -76,7 +76,11 @@ bool dr_plan_add_age(const struct dr_plan *p, json_t *summary)
     static const struct dr_age none = {.cutoff = -1};
     const struct dr_age *age = p->request->age != NULL ? p->request->age : &none;
     const bool is_overdue = p->step_count > 0 && age->oldest_overdue > 0;
-    return json_object_set_new(summary, "cutoff", time_json(age->cutoff >= 0, age->cutoff)) == 0 &&
+    /* With "keep_newest", an old item may have become due only now. */
+    json_t *overdue_s =
+        is_overdue && age->newest.count == 0 ? json_integer(age->overdue_s) : json_null();
+    return json_object_set_new(summary, "overdue_seconds", overdue_s) == 0 &&
+           json_object_set_new(summary, "cutoff", time_json(age->cutoff >= 0, age->cutoff)) == 0 &&
            json_object_set_new(summary, "oldest_overdue",
                                time_json(is_overdue, age->oldest_overdue)) == 0;
 }

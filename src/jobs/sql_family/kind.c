@@ -11,6 +11,8 @@ static const struct dr_kind_key selecting[] = {
     {.name = "table", .holds_names = true, .is_in_target = true},
     {.name = "where"},
     {.name = "where_timezone"},
+    {.name = "older_than"},
+    {.name = "keep_newest"},
     {.name = "listed_keys"},
     {.name = "keys_columns"},
     {.name = "tenant", .holds_names = true},

@@ -183,6 +183,24 @@ static enum dr_code guard_names(struct dr_request *r, const json_t *names, struc
     return DR_OK;
 }
 
+/* A row that is kept could be the child of an older one. */
+static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree, struct dr_err *err)
+{
+    const json_t *root = json_object_get(json_array_get(tree, 0), "table");
+    for (size_t i = 1; r->age != NULL && r->age->newest.count > 0 && i < json_array_size(tree);
+         i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (json_equal(json_object_get(line, "table"), root) &&
+            strcmp(fam_string(line, "action"), "delete") == 0) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: the newest rows could be deleted as children (%s); use "
+                           "\"cut_chain\", or leave out \"keep_newest\"",
+                           r->target, fam_string(line, "via"));
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey *s,
                                    struct dr_err *err)
 {
@@ -195,6 +213,9 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
     if (rc == DR_OK) {
         rc = guard_names(r, json_object_get(extra, "names"), err);
     }
+    if (rc == DR_OK) {
+        rc = guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err);
+    }
     json_decref(extra);
-    return rc == DR_OK ? dr_sql_purge_resolve_fixed(r, err) : rc;
+    return rc == DR_OK ? dr_sql_purge_resolve_fixed(r, s, err) : rc;
 }

@@ -235,6 +235,9 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
                                   struct dr_survey **out, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_settle_age(r, err);
+    }
     json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;
     if (job == NULL) {

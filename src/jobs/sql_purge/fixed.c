@@ -12,6 +12,7 @@
 #include "jobs/sql_purge/kind.h"
 #include "store/purge_spec.h"
 #include "store/sql_guard.h"
+#include "store/sqlclock.h"
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 
@@ -64,10 +65,15 @@ enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, stru
 
 json_t *dr_sql_purge_first_spec(const struct dr_request *r)
 {
+    const struct dr_sql_purge *p = r->details;
     json_t *spec = json_copy(r->json);
     (void)json_object_del(spec, "moment");
-    if (dr_sql_purge_of(r)->is_listed && dr_sql_purge_of(r)->where == NULL) {
-        dr_json_put(&spec, "where", json_string(no_row));
+    if (p->where == NULL && (p->is_listed || r->age != NULL)) {
+        dr_json_put(&spec, "where", json_string(r->age != NULL ? DR_SQL_EVERY_ROW : no_row));
+    }
+    if (r->age != NULL) {
+        dr_json_put(&spec, "age_where",
+                    json_string(r->age->has_limit ? p->age.condition : DR_SQL_EVERY_ROW));
     }
     return spec;
 }
@@ -93,7 +99,6 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
 enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
                               json_t *moment, struct dr_collection *c, struct dr_err *err)
 {
-    static const char file[] = "sqlite:";
     struct dr_sql_purge *p = r->details;
     struct dr_sqldb *db = NULL;
     if (p->is_listed && p->list == NULL) {
@@ -101,15 +106,15 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     }
     s->schema = r->database;
     s->table = p->table;
-    s->where = p->where == NULL ? NULL : text_of(moment, "where");
+    s->where = p->where == NULL && r->age == NULL ? NULL : text_of(moment, "where");
+    s->newest = r->age != NULL && r->age->newest.count > 0 ? &r->age->newest : NULL;
+    s->among = text_of(moment, "written_where");
     s->zone = dr_purge_zone(text_of(moment, "timezone"));
     s->list = p->list;
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
-    enum dr_code rc = strncmp(r->store_url, file, strlen(file)) == 0
-                          ? dr_sqldb_open_file(r->store_url + strlen(file), &db, err)
-                          : dr_sqldb_open(r->store_url, &db, err);
+    enum dr_code rc = dr_sql_purge_connect(r->store_url, &db, err);
     if (rc == DR_OK) {
         rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     }
@@ -118,9 +123,10 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         return rc;
     }
     json_t *fixed = json_pack(
-        "{s:O, s:O, s:O, s:s, s:s*, s:O*}", "at_us", json_object_get(moment, "at_us"), "local",
-        json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"), "where",
-        no_row, "fixed_where", s->where, "warning", json_object_get(moment, "warning"));
+        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
+        "local", json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"),
+        "where", no_row, "fixed_where", s->where, "warning", json_object_get(moment, "warning"),
+        "written_where", json_object_get(moment, "written_where"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
         return dr_fail_nomem(err);
@@ -307,19 +313,20 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
 
 /* ---- the plan ---- */
 
-enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, struct dr_err *err)
+enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_survey *s,
+                                        struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
     const char *warnings[] = {text_of(json_object_get(r->json, "moment"), "warning"),
-                              p->fixed.warning,
+                              p->fixed.warning, p->age.warning,
                               p->fixed.why != NULL && p->key_count > 0
                                   ? "fixed keys are deleted in the order of the table's own key"
                                   : NULL};
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = dr_sql_purge_find_oldest(r, s, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof warnings / sizeof warnings[0]; i++) {
         rc = warnings[i] == NULL ? DR_OK : dr_request_warn(r, err, "%s", warnings[i]);
     }
-    if (rc == DR_OK && p->where == NULL && p->fixed.rows < p->fixed.listed) {
+    if (rc == DR_OK && p->where == NULL && r->age == NULL && p->fixed.rows < p->fixed.listed) {
         rc = dr_request_warn(r, err,
                              "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
                              p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
@@ -346,7 +353,9 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     const struct dr_sql_fixed *f = &p->fixed;
     const json_t *moment = json_object_get(plan->request->json, "moment");
     const char *named = text_of(plan->request->json, "where_timezone");
-    const char *evaluated = text_of(moment, f->why != NULL ? "fixed_where" : "where");
+    const char *evaluated = text_of(moment, plan->request->age != NULL ? "written_where"
+                                            : f->why != NULL           ? "fixed_where"
+                                                                       : "where");
     if (p->where != NULL) {
         dr_plan_add_scope(plan, "where", "%s", p->where);
     }
@@ -370,7 +379,12 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     }
     dr_plan_add_scope(plan, "fixed keys", "those of %s rows, because %s",
                       dr_plan_count_text(plan, f->rows), f->why);
-    if (f->asked_again != NULL) {
+    if (f->asked_again != NULL && plan->request->age != NULL) {
+        dr_plan_add_scope(plan, "checked again", "%s",
+                          plan->request->age->newest.count > 0
+                              ? "that enough newer rows are still there"
+                              : "the age");
+    } else if (f->asked_again != NULL) {
         dr_plan_add_scope(plan, "checked again", "%s", f->asked_again);
     }
     if (f->watched != NULL) {

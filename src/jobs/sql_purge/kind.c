@@ -10,6 +10,8 @@ static const struct dr_kind_key selecting[] = {
     {.name = "key", .holds_names = true, .is_in_target = true},
     {.name = "where"},
     {.name = "where_timezone"},
+    {.name = "older_than"},
+    {.name = "keep_newest"},
     {.name = "listed_keys"},
     {.name = "keys_columns"},
     {.name = "mode"},

@@ -5,6 +5,7 @@
 
 #include "engine/request/request.h"
 #include "store/dest.h"
+#include "store/sql_age.h"
 #include "store/sql_selection.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
@@ -13,7 +14,8 @@ enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
  * "last_key", the greatest key at planning, which keeps later rows out. */
 struct dr_sql_purge {
     const char *table;
-    const char *where; /* as written; may be NULL with a list */
+    const char *where;     /* as written; may be NULL with a list or ages */
+    struct dr_sql_age age; /* set by the survey */
     bool is_listed;
     const json_t *list; /* the job's "keys", borrowed; NULL in a stored job */
     struct dr_sql_fixed fixed;
@@ -44,6 +46,14 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
 enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store *store,
                                      struct dr_err *err);
 
+/* age.c: "older_than" and "keep_newest". Settle the age before dr_sql_purge_first_spec, and look
+ * for the oldest row when the request has its moment. All but the first block. */
+enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
+                                      struct dr_err *err);
+enum dr_code dr_sql_purge_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);
+
 /* fixed.c: a list of keys, and keys that the plan fixes. */
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 /* The job for the store's survey of the expression. NULL when memory is short. */
@@ -56,7 +66,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
 enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_store *store,
                                        struct dr_survey **survey, struct dr_err *err);
 /* Call it when the request has its moment. */
-enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_survey *s,
+                                        struct dr_err *err);
 /* Adds the expression, its moment and the fixed keys to the plan's scope. */
 void dr_sql_purge_tell_selection(struct dr_plan *plan);
 

@@ -6,6 +6,7 @@
 #include "base/unicode.h"
 #include "engine/draft.h"
 #include "engine/option_shared.h"
+#include "engine/request/age.h"
 #include "jobs/sql_family/kind.h"
 #include "store/sharded.h"
 
@@ -20,6 +21,7 @@ static const struct dr_option options[] = {
      .key = "where"},
     {"where-timezone", "ZONE", "evaluate --where in this time zone (default: the server's)",
      DR_OPT_TEXT, .key = "where_timezone"},
+    DR_OPTIONS_AGE,
     {"keys-from", "FILE",
      "the rows whose keys are in this file: one a line, or CSV; - for standard input",
      .type = DR_OPT_TEXT},
@@ -106,9 +108,11 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     const char *mode = json_string_value(json_object_get(d->job, "mode"));
     const char *list = json_string_value(json_object_get(d->given, "keys-from"));
     if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
-        list == NULL) {
+        list == NULL && json_object_get(d->job, "older_than") == NULL &&
+        json_object_get(d->job, "keep_newest") == NULL) {
         return dr_fail(err, DR_USAGE,
-                       "drover sql purge needs --where or --keys-from; see drover help sql purge");
+                       "drover sql purge needs --where, --older-than, --keep-newest or "
+                       "--keys-from; see drover help sql purge");
     }
     if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
         return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
@@ -139,7 +143,8 @@ const struct dr_form dr_sql_purge_form = {
     .summary = "delete rows of an SQL table by an expression (short form of run)",
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
-        "SQLite. Needs --table, --where or --keys-from, and --url unless drover has sharded the "
+        "SQLite. Needs --table, a selection (--where, --older-than with --field, --keep-newest or "
+        "--keys-from; docs/ages.md), and --url unless drover has sharded the "
         "table. Rows are deleted in batches "
         "along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "

@@ -38,6 +38,14 @@ static const struct dr_sql_purge *wants(const struct dr_plan *p)
     return p->request->details;
 }
 
+/* The job's expression, with its ages. NULL: it has only a list. */
+static const char *expression_of(const struct dr_plan *p)
+{
+    const json_t *moment = json_object_get(p->request->json, "moment");
+    return p->request->age == NULL ? wants(p)->where
+                                   : json_string_value(json_object_get(moment, "where"));
+}
+
 /* --- facts ----------------------------------------------------------------------------------- */
 
 static const char *text_of(const json_t *object, const char *key, const char *absent)
@@ -63,7 +71,7 @@ static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *
 
 static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err *err)
 {
-    const char *where = wants(p)->where;
+    const char *where = expression_of(p);
     if (p->survey->extra == NULL) {
         return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
     }
@@ -162,8 +170,8 @@ static const struct dr_index *find_better(const struct dr_plan *p, const struct 
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
         bool is_walked = f->key_index != NULL && strcmp(x->name, f->key_index) == 0;
-        if (wants(p)->key_count > 0 && wants(p)->where != NULL && !is_walked && !x->is_partial &&
-            x->field_count > 0 && dr_sql_has_name(wants(p)->where, x->field[0])) {
+        if (wants(p)->key_count > 0 && expression_of(p) != NULL && !is_walked && !x->is_partial &&
+            x->field_count > 0 && dr_sql_has_name(expression_of(p), x->field[0])) {
             return x;
         }
     }
@@ -450,8 +458,9 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"where", "where_timezone", "key",       "last_key",
-                                            "mode",  "allow_no_key",   "list_hash", NULL};
+    static const char *const selecting[] = {
+        "where",        "where_timezone", "key",        "last_key",    "mode",
+        "allow_no_key", "list_hash",      "older_than", "keep_newest", NULL};
     struct facts f = {.dialect = "?", .plan = "?"};
     const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {

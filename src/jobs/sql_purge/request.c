@@ -68,7 +68,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
     const char *text = NULL;
     struct dr_sql_purge *p = r->details;
     bool is_rows = p->mode == DR_SQL_ROWS;
-    if (!dr_jr_string(jr, "where", is_rows && !p->is_listed, &text)) {
+    if (!dr_jr_string(jr, "where", is_rows && !p->is_listed && r->age == NULL, &text)) {
         return jr->rc;
     }
     (void)snprintf(where, sizeof where, "%.460s.where", jr->path);
@@ -326,6 +326,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
         rc = dr_sql_purge_read_list(jr, r, err);
     }
     if (rc == DR_OK) {
+        rc = dr_sql_purge_read_age(jr, r, err);
+    }
+    if (rc == DR_OK) {
         rc = read_where(jr, r, err);
     }
     if (rc == DR_OK) {
@@ -383,7 +386,7 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
     }
     json_decref(extra);
     if (rc == DR_OK) {
-        rc = dr_sql_purge_resolve_fixed(r, err);
+        rc = dr_sql_purge_resolve_fixed(r, s, err);
     }
     const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
     if (rc == DR_OK && to->schema != NULL &&

@@ -50,20 +50,6 @@ static enum dr_code add_count(void *arg, const struct dr_value *v, DR_UNUSED uin
     return DR_OK;
 }
 
-/* In a transaction, a lost connection is an error rather than a new session in UTC. */
-static enum dr_code enter_zone(struct fixing *x, struct dr_err *err)
-{
-    if (x->table->dialect == DR_SQL_SQLITE || x->selection->zone == NULL ||
-        dr_sqldb_in_transaction(x->db)) {
-        return DR_OK;
-    }
-    const char *sql = dr_arena_printf(
-        x->arena, "SET %s = '%s'",
-        x->table->dialect == DR_SQL_POSTGRES ? "LOCAL TimeZone" : "time_zone", x->selection->zone);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(x->db, err);
-    return rc == DR_OK ? dr_sqldb_exec(x->db, sql, NULL, 0, NULL, err) : rc;
-}
-
 /* ---- texts that MariaDB and MySQL read as numbers ---- */
 
 /* With `name = 0`, a SELECT matches every name that is not a number, and warns. A strict DELETE
@@ -77,7 +63,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     uint64_t ignored = 0;
     uint64_t has_warned = 0;
     uint64_t is_strict = 0;
-    enum dr_code rc = enter_zone(x, err);
+    enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
     add_select(x, "count(*)", x->selection->where);
     if (rc == DR_OK) {
         rc = query(x, add_count, &ignored, err);
@@ -340,16 +326,6 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
     return rc;
 }
 
-static bool leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c)
-{
-    bool is_so = c->is_rowid;
-    for (uint32_t i = 0; i < t->index_count; i++) {
-        is_so =
-            is_so || (t->index[i].part_count > 0 && t->index[i].part[0].column == c - t->column);
-    }
-    return is_so;
-}
-
 static enum dr_code read_list(struct fixing *x, struct dr_err *err)
 {
     struct selection_list *l = &x->list;
@@ -362,7 +338,7 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
     const char *names = "";
     for (uint32_t k = 0; names != NULL && k < l->parts; k++) {
         x->verdict.is_watched[l->column[k] - x->table->column] = true;
-        is_indexed = is_indexed || leads_index(x->table, l->column[k]);
+        is_indexed = is_indexed || selection_leads_index(x->table, l->column[k]);
         names = dr_arena_printf(x->arena, "%s%s%s", names, k > 0 ? ", " : "", l->column[k]->name);
     }
     if (names == NULL) {
@@ -414,11 +390,11 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     enum dr_code rc = choose_names(x, err);
     if (rc == DR_OK) {
-        rc = enter_zone(x, err);
+        rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
     }
     if (rc == DR_OK) {
-        rc = x->selection->list != NULL ? collect_listed(x, err)
-                                        : collect(x, x->selection->where, err);
+        rc =
+            x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err);
     }
     if (rc == DR_OK && x->slice.parts == 0) {
         rc = check_twins(x, err);
@@ -429,6 +405,19 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
     }
     x->fixed->why = x->verdict.why;
     return rc;
+}
+
+static enum dr_code rank(struct fixing *x, struct dr_err *err)
+{
+    struct dr_str ranked = {0};
+    struct dr_str *again = &x->verdict.asked_again;
+    dr_str_add(again, again->len > 0 ? " AND " : "");
+    dr_str_addf(&ranked, "(%s) AND ", x->selection->where);
+    enum dr_code rc = selection_newest(x->selection, x->table, &ranked, again, err);
+    x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
+    x->verdict.why = "the newest rows are kept";
+    dr_str_fini(&ranked);
+    return rc == DR_OK && x->fixed->chosen == NULL ? dr_fail_nomem(err) : rc;
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
@@ -448,6 +437,9 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     if (rc == DR_OK && x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
         rc = check_conversions(x, err);
     }
+    if (rc == DR_OK && s->newest != NULL) {
+        rc = rank(x, err);
+    }
     return rc == DR_OK && s->list != NULL ? read_list(x, err) : rc;
 }
 
@@ -462,7 +454,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
                        .fixed = out,
                        .scratch = dr_arena_create(BLOCK_BYTES),
                        .is_last_new = true};
-    *out = (struct dr_sql_fixed){0};
+    *out = (struct dr_sql_fixed){.chosen = s->list == NULL ? s->where : NULL};
     enum dr_code rc = x.scratch == NULL ? dr_fail_nomem(err) : judge(&x, err);
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);

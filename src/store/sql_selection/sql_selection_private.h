@@ -42,6 +42,22 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err);
 
+/* ---- newest.c ---- */
+
+/* Appends what the plan asks of a row, and what each batch asks again. */
+enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_sql_table *t,
+                              struct dr_str *ranked, struct dr_str *outranked, struct dr_err *err);
+
+/* ---- table.c ---- */
+
+/* DR_INPUT, which names the job's `key`, if there is no such column. */
+enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key, const char *name,
+                                   const struct dr_sql_column **out, struct dr_err *err);
+bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c);
+/* Begins a transaction in the zone, unless it is NULL or a transaction is open. */
+enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
+                                  struct dr_err *err);
+
 /* ---- list.c, csv.c ---- */
 
 struct selection_list {

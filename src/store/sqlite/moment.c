@@ -143,5 +143,7 @@ enum dr_code sq_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
         json_object_set_new(job, "moment", dr_sql_clock_to_json(&clock, where)) != 0) {
         rc = dr_fail_nomem(err);
     }
-    return rc;
+    const char *ages = json_string_value(json_object_get(job, "age_where"));
+    return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &where, err)
+                       : rc;
 }

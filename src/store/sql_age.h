@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "older_than" as an SQL condition, for PostgreSQL, MariaDB, MySQL and SQLite. The functions only
+ * read, and block. A sharded table is examined shard by shard with the same struct. */
+#ifndef DR_STORE_SQL_AGE_H
+#define DR_STORE_SQL_AGE_H
+
+#include "store/age.h"
+#include "store/sqldb.h"
+
+struct dr_sql_age {
+    /* Given. */
+    struct dr_age *age;
+    struct dr_arena *arena;
+    const char *schema, *table;
+    bool drops_partitions;
+
+    /* Set by dr_sql_age_examine. */
+    unsigned seen;        /* as dr_age_choose_type takes it */
+    bool has_placeholder; /* a positive number that is too small, or a date before 1970 */
+    dr_wall_ms now;       /* the earliest of the servers' clocks */
+    int32_t usual_s;      /* the least offset of the servers' zones */
+
+    /* Set by dr_sql_age_settle. */
+    enum dr_time_type type;
+    const char *condition; /* in the form of a session of sqldb.h, and the same in every zone */
+    const char *warning;   /* or NULL */
+};
+
+/* Finds out what the column holds. */
+DR_MUST enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x,
+                                        struct dr_err *err);
+/* Fixes the cutoffs at `here` or the server's clock. DR_REFUSED if the column's form is unclear. */
+DR_MUST enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
+                                       struct dr_err *err);
+/* Notes the oldest of the rows that the checked expression selects in `zone` (NULL: UTC), unless
+ * that takes too long. `db` should be closed afterwards, because its time zone has changed. */
+DR_MUST enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x,
+                                            const char *where, const char *zone,
+                                            struct dr_err *err);
+
+#endif
