@@ -47,6 +47,7 @@ THREADS = {
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/store/mongodb/reader.c": "test_mongodb_reader",
+    "src/store/objects/objects_store.c": "",
     "src/store/shard_admin/swap.c": "",
     "src/store/sql/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",

@@ -23,7 +23,8 @@ enum dr_archived_kind {
     DR_ARCHIVED_SQL_ROW,
     DR_ARCHIVED_DOCUMENT,
     DR_ARCHIVED_KEY,
-    DR_ARCHIVED_POINT
+    DR_ARCHIVED_POINT,
+    DR_ARCHIVED_OBJECT
 };
 
 /* One table of an archive. If it changed during the operation, this has every column that it ever

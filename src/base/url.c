@@ -131,7 +131,7 @@ static const struct {
     {"postgresql", "postgres"}, {"sqlite", "sqlite"},   {"manticore", "manticore"},
     {"redis", "redis"},         {"mongodb", "mongodb"}, {"mongodb+srv", "mongodb"},
     {"rediss", "redis"},        {"valkey", "redis"},    {"valkeys", "redis"},
-    {"http", "qdrant"},         {"https", "qdrant"},
+    {"http", "qdrant"},         {"https", "qdrant"},    {"s3", "s3"},
 };
 
 static const char *find_engine(struct dr_url_part scheme)

@@ -12,6 +12,7 @@
 #include "obs/log.h"
 #include "store/manticore/manticore_store.h"
 #include "store/mongodb/mongodb_store.h"
+#include "store/objects.h"
 #include "store/qdrant/qdrant_store.h"
 #include "store/redis/redis_store.h"
 #include "store/sharded.h"
@@ -53,6 +54,9 @@ static const struct {
 #ifdef DROVER_STORE_QDRANT
     {"http", dr_store_qdrant_ops},
     {"https", dr_store_qdrant_ops},
+#endif
+#ifdef DROVER_S3
+    {"s3", dr_store_objects_ops},
 #endif
     {NULL, NULL}, /* a build may have no adapter at all */
 };

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/str.h"
 
 struct dr_http; /* opaque */
 
@@ -50,6 +51,7 @@ struct dr_http_request {
     const char *const *headers; /* more "Name: value" lines, up to a NULL; copied */
     const struct dr_http_signer *signer;   /* or NULL; copied */
     struct dr_http_header *answer_headers; /* up to a NULL name; kept, and filled by the answer */
+    struct dr_str *answer_lines; /* or NULL; kept, and gets every header as "Name:value\n" */
     /* Gets `tag` and the body of an answer with status 200 as it comes, without a limit, instead of
      * the answer's `body`. False ends the request. May be NULL. */
     bool (*take)(void *tag, const char *data, size_t bytes);

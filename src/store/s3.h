@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/json.h"
 
 enum { DR_S3_LIMIT_MS = 30000, DR_S3_KEY_BYTES_MAX = 1024 };
 
@@ -30,6 +31,9 @@ struct dr_s3_object {
     uint64_t bytes;
     dr_wall_ms modified_at; /* by the server's clock; 0 for a folder */
     const char *etag;       /* "" for a folder */
+    bool is_cold;           /* it must be restored from cold storage before it can be read */
+    const char *version;    /* the id, in a listing with versions; otherwise NULL */
+    bool is_latest, is_marker;
 };
 typedef enum dr_code (*dr_s3_visit)(void *arg, const struct dr_s3_object *object,
                                     struct dr_err *err);
@@ -59,6 +63,9 @@ struct dr_s3_listing {
     const char *after;  /* only greater names; NULL: all */
     bool is_recursive;  /* otherwise, names with another '/' are visited as one folder */
     uint64_t limit_ms;
+    bool with_versions; /* visits every version and delete marker instead, the newest first */
+    bool is_one_name;   /* only the name that equals the prefix */
+    uint32_t page_keys; /* for a caller that stops early; 0: the server's 1,000 */
 };
 /* Visits until a visit fails. Do not rely on the order. A visit may use the client. */
 DR_MUST enum dr_code dr_s3_list(struct dr_s3 *s3, const struct dr_s3_listing *listing,
@@ -68,10 +75,45 @@ DR_MUST enum dr_code dr_s3_list(struct dr_s3 *s3, const struct dr_s3_listing *li
 DR_MUST enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t count,
                                   uint64_t limit_ms, struct dr_err *err);
 
+struct dr_s3_version {
+    const char *name;
+    const char *id;   /* NULL: whatever is current; a versioned bucket then gets a delete marker */
+    const char *etag; /* not NULL: only if the object still has it. Some servers ignore this. */
+    bool is_changed;  /* out: it has not, and stays */
+};
+/* Deletes exactly these. Missing ones are fine. After a failure some may be gone. */
+DR_MUST enum dr_code dr_s3_delete(struct dr_s3 *s3, struct dr_s3_version *versions, size_t count,
+                                  struct dr_err *err);
+
+enum dr_s3_versioning {
+    DR_S3_NEVER_VERSIONED,
+    DR_S3_VERSIONING_SUSPENDED,
+    DR_S3_VERSIONING_ENABLED
+};
+DR_MUST enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out,
+                                      struct dr_err *err);
+
+/* A piece of an object, and what else a copy of the object needs. */
+struct dr_s3_piece {
+    const char *name, *version; /* version NULL: the current one */
+    uint64_t offset;
+    size_t bytes;   /* at least 1; out: fewer at the object's end */
+    bool asks_tags; /* also if the answer does not say that there are some */
+    char *data;     /* out; dr_free */
+    /* Out; json_decref. {"etag", "modified", "bytes", "headers": {NAME: VALUE}}, and at offset 0
+     * "tags": {KEY: VALUE}. A value that is not UTF-8 is percent-encoded, and inside a list. */
+    json_t *facts;
+};
+DR_MUST enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err);
+
 /* Writes an object of unknown size in parts. It appears at dr_s3_upload_finish(), whole. One thread
  * per upload. After a failure, only destroy it. */
 DR_MUST enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name,
                                          struct dr_s3_upload **out, struct dr_err *err);
+/* Before the first write: gives the object the headers and tags in `facts` (see dr_s3_piece). With
+ * `is_new`, the upload fails with DR_EXISTS if the object exists. */
+DR_MUST enum dr_code dr_s3_upload_describe(struct dr_s3_upload *upload, const json_t *facts,
+                                           bool is_new, struct dr_err *err);
 DR_MUST enum dr_code dr_s3_upload_write(struct dr_s3_upload *upload, const void *data, size_t bytes,
                                         struct dr_err *err);
 DR_MUST enum dr_code dr_s3_upload_finish(struct dr_s3_upload *upload, struct dr_err *err);

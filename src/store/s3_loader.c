@@ -68,6 +68,28 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
     return CALL(dr_s3_remove)(s3, names, count, limit_ms, err);
 }
 
+enum dr_code dr_s3_delete(struct dr_s3 *s3, struct dr_s3_version *versions, size_t count,
+                          struct dr_err *err)
+{
+    return CALL(dr_s3_delete)(s3, versions, count, err);
+}
+
+enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, struct dr_err *err)
+{
+    return CALL(dr_s3_versioning)(s3, out, err);
+}
+
+enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
+{
+    return CALL(dr_s3_read)(s3, piece, err);
+}
+
+enum dr_code dr_s3_upload_describe(struct dr_s3_upload *upload, const json_t *facts, bool is_new,
+                                   struct dr_err *err)
+{
+    return CALL(dr_s3_upload_describe)(upload, facts, is_new, err);
+}
+
 enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s3_upload **out,
                                  struct dr_err *err)
 {

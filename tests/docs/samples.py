@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The data that the examples expect."""
+import os
 import pathlib
 
 import qdrant_folders
@@ -78,6 +79,18 @@ def articles(host):
         {"id": n, "vector": [n, 0.5], "payload": {"tenant": "other" if n % 3 else "acme", "year": 2020 + n % 5}}
         for n in range(30)]})
     return server
+
+
+def uploads(host, *more_buckets):
+    """s3://uploads with the files of the users 4 and 42."""
+    server = f"{servers.SUPPORT}/s3_server.sh"
+    if reason := host.run(f"{server} available || true").strip():
+        host.missing["s3://"] = reason
+        return
+    settings = host.run(f"setsid --wait {server} start {host.top}/s3 uploads {' '.join(more_buckets)}")
+    os.environ.update(line.split("=", 1) for line in settings.split())
+    for name in ("users/4/a.txt", "users/42/a.txt", "avatars/4.png"):
+        host.run(f"{server} curl {host.top}/s3 /uploads/{name} -X PUT --data x")
 
 
 def stopped_peers(_):

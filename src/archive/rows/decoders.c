@@ -2,8 +2,8 @@
 /* The encodings other than SQL rows. No state; any thread. */
 #include "archive/rows/decoders_private.h"
 
-const struct rows_decoder *const rows_decoders[] = {&rows_mongodb_decoder, &rows_redis_decoder,
-                                                    &rows_qdrant_decoder, NULL};
+const struct rows_decoder *const rows_decoders[] = {
+    &rows_mongodb_decoder, &rows_redis_decoder, &rows_qdrant_decoder, &rows_objects_decoder, NULL};
 
 enum dr_code rows_make_shape(const char *schema, const char *table,
                              const struct rows_fixed_column *column, uint32_t column_count,

@@ -5,7 +5,8 @@
 
 #include "archive/rows/decoder_private.h"
 
-extern const struct rows_decoder rows_mongodb_decoder, rows_redis_decoder, rows_qdrant_decoder;
+extern const struct rows_decoder rows_mongodb_decoder, rows_redis_decoder, rows_qdrant_decoder,
+    rows_objects_decoder;
 
 struct rows_fixed_column {
     const char *name, *type;

@@ -195,6 +195,9 @@ static enum dr_code check_into(const struct dr_request *r, const struct restore_
                        "job.into: Redis has no tables; name another database with --url, such as "
                        "redis://host/1");
     }
+    if (is_engine(r->store_url, "s3")) {
+        return dr_fail(err, DR_INPUT, "job.into: S3 has no tables; name another bucket with --url");
+    }
     return s->table != NULL ? DR_OK
                             : dr_fail(err, DR_INPUT,
                                       "job.into: takes the rows of one table, but the archive has "
@@ -320,7 +323,7 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     struct dr_str text = {0};
     *command_out = NULL;
     *name_out = table->shown;
-    if (!aim->is_copy || table->kind == DR_ARCHIVED_KEY) {
+    if (!aim->is_copy || table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT) {
         return DR_OK;
     }
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);

@@ -37,6 +37,7 @@ struct open_request {
     void *tag;
     bool (*take)(void *tag, const char *data, size_t bytes);
     struct dr_http_header *answer_headers;
+    struct dr_str *answer_lines;
     dr_mono_ms started;
     size_t answer_bytes;
     size_t answer_bytes_max;
@@ -349,6 +350,7 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
     open->tag = r->tag;
     open->take = r->take;
     open->answer_headers = r->answer_headers;
+    open->answer_lines = r->answer_lines;
     open->is_kept = r->answer_bytes_max > 0;
     open->answer_bytes_max = open->is_kept ? r->answer_bytes_max : ANSWER_BYTES_MAX;
     dr_str_init(&open->kept);
@@ -443,6 +445,11 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     out->backoff_ms = read_backoff_ms(r->easy);
     for (struct dr_http_header *h = r->answer_headers; h != NULL && h->name != NULL; h++) {
         dr_copy_text(h->value, sizeof h->value, read_header(r->easy, h->name));
+    }
+    for (struct curl_header *h = NULL;
+         r->answer_lines != NULL &&
+         (h = curl_easy_nextheader(r->easy, CURLH_HEADER, -1, h)) != NULL;) {
+        dr_str_addf(r->answer_lines, "%s:%s\n", h->name, h->value);
     }
     write_head(r, out->detail, sizeof out->detail);
     if (r->is_kept && r->kept.len > 0) {

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists objects and their versions, page by page. Any thread. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/instant.h"
 #include "store/s3/s3_private.h"
 
+enum { ONE_NAME_KEYS = 8 };
+
 struct walk {
     struct dr_s3 *s3;
     const struct dr_s3_listing *listing;
-    dr_s3_visit visit_object; /* one of these two */
-    s3_version_visit visit_version;
+    dr_s3_visit visit;
     void *arg;
     char *prefix, *after; /* whole keys */
     struct s3_reply page;
     bool is_encoded; /* the page's keys */
+    bool is_past;    /* the one name that is wanted */
 };
 
 /* Returns a key of the page, or NULL. XML cannot hold every key, so they come form-encoded. */
@@ -36,9 +40,9 @@ static enum dr_code fail_listing(const struct walk *w, const char *fault, struct
 
 static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, struct dr_err *err)
 {
-    const bool is_folder = w->visit_object != NULL && s3_xml_is(entry, "CommonPrefixes");
+    const bool is_folder = !w->listing->with_versions && s3_xml_is(entry, "CommonPrefixes");
     const bool is_version = s3_xml_is(entry, "Version") || s3_xml_is(entry, "DeleteMarker");
-    if (!is_folder && !(w->visit_object != NULL ? s3_xml_is(entry, "Contents") : is_version)) {
+    if (!is_folder && !(!w->listing->with_versions ? s3_xml_is(entry, "Contents") : is_version)) {
         return DR_OK;
     }
     const char *key = read_key(w, entry, is_folder ? "Prefix" : "Key");
@@ -46,24 +50,33 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
         return fail_listing(w, "a key outside the prefix", err);
     }
     const char *name = key + strlen(w->s3->prefix);
-    if (w->visit_object == NULL) {
+    if (w->listing->is_one_name && strcmp(key, w->prefix) != 0) {
+        w->is_past = true;
+        return DR_OK;
+    }
+    const char *class = s3_xml_text(entry, "StorageClass");
+    struct dr_s3_object object = {.name = name,
+                                  .etag = s3_xml_text(entry, "ETag"),
+                                  .is_cold = strcmp(class, "GLACIER") == 0 ||
+                                             strcmp(class, "DEEP_ARCHIVE") == 0};
+    const bool has_size = dr_parse_u64(s3_xml_text(entry, "Size"), &object.bytes);
+    const bool has_date = dr_parse_instant(s3_xml_text(entry, "LastModified"), &object.modified_at);
+    if (w->listing->with_versions) {
         const char *id = s3_xml_text(entry, "VersionId");
-        const struct s3_version version = {name, id[0] == '\0' ? "null" : id,
-                                           strcmp(s3_xml_text(entry, "IsLatest"), "true") == 0};
-        return w->visit_version(w->arg, &version, err);
+        object.version = id[0] == '\0' ? "null" : id;
+        object.is_latest = strcmp(s3_xml_text(entry, "IsLatest"), "true") == 0;
+        object.is_marker = s3_xml_is(entry, "DeleteMarker");
+        return w->visit(w->arg, &object, err);
     }
     /* Consoles make an empty object for a folder. A folder is not inside itself. */
     const char *rest = key + strlen(w->prefix);
     if (name[0] == '\0' || (!w->listing->is_recursive && rest[0] == '\0' && rest[-1] == '/')) {
         return DR_OK;
     }
-    struct dr_s3_object object = {.name = name, .etag = s3_xml_text(entry, "ETag")};
-    if (!is_folder &&
-        (!dr_parse_u64(s3_xml_text(entry, "Size"), &object.bytes) ||
-         !dr_parse_instant(s3_xml_text(entry, "LastModified"), &object.modified_at))) {
+    if (!is_folder && !(has_size && has_date)) {
         return fail_listing(w, "an object without a size or a date", err);
     }
-    return w->visit_object(w->arg, &object, err);
+    return w->visit(w->arg, &object, err);
 }
 
 static const char *unless_empty(const char *text)
@@ -75,8 +88,11 @@ static const char *unless_empty(const char *text)
 static bool build_query(const struct walk *w, struct dr_str *query)
 {
     const struct s3_xml *page = w->page.xml;
-    const bool is_objects = w->visit_object != NULL;
+    const bool is_objects = !w->listing->with_versions;
     const char *next = NULL;
+    const uint32_t page_keys = w->listing->is_one_name ? ONE_NAME_KEYS : w->listing->page_keys;
+    char keys[16];
+    (void)snprintf(keys, sizeof keys, "%" PRIu32, page_keys);
     if (page != NULL) {
         next = unless_empty(is_objects ? s3_xml_text(page, "NextContinuationToken")
                                        : read_key(w, page, "NextKeyMarker"));
@@ -84,9 +100,11 @@ static bool build_query(const struct walk *w, struct dr_str *query)
     s3_query_add(query, "continuation-token", is_objects ? next : NULL);
     s3_query_add(query, "delimiter", w->listing->is_recursive ? NULL : "/");
     s3_query_add(query, "encoding-type", "url");
-    s3_query_add(query, is_objects ? "list-type" : "key-marker", is_objects ? "2" : next);
+    s3_query_add(query, "key-marker", is_objects ? NULL : page == NULL ? w->after : next);
+    s3_query_add(query, "list-type", is_objects ? "2" : NULL);
+    s3_query_add(query, "max-keys", page == NULL && page_keys > 0 ? keys : NULL);
     s3_query_add(query, "prefix", unless_empty(w->prefix));
-    s3_query_add(query, "start-after", page == NULL ? w->after : NULL);
+    s3_query_add(query, "start-after", is_objects && page == NULL ? w->after : NULL);
     s3_query_add(query, "version-id-marker",
                  unless_empty(s3_xml_text(page, "NextVersionIdMarker")));
     s3_query_add(query, "versions", is_objects ? NULL : "");
@@ -96,10 +114,10 @@ static bool build_query(const struct walk *w, struct dr_str *query)
 static enum dr_code visit_page(struct walk *w, const struct dr_str *query, struct dr_err *err)
 {
     const struct s3_request request = {
-        .action = w->visit_object != NULL ? "list" : "list the versions in",
+        .action = !w->listing->with_versions ? "list" : "list the versions in",
         .method = "GET",
         .query = query,
-        .root = w->visit_object != NULL ? "ListBucketResult" : "ListVersionsResult",
+        .root = !w->listing->with_versions ? "ListBucketResult" : "ListVersionsResult",
         .limit_ms = w->listing->limit_ms};
     s3_reply_fini(&w->page);
     enum dr_code rc = s3_send(w->s3, &request, &w->page, err);
@@ -130,7 +148,7 @@ static enum dr_code walk(struct walk *w, struct dr_err *err)
         } else {
             rc = visit_page(w, &query, err);
         }
-        has_more = strcmp(s3_xml_text(w->page.xml, "IsTruncated"), "true") == 0;
+        has_more = !w->is_past && strcmp(s3_xml_text(w->page.xml, "IsTruncated"), "true") == 0;
         dr_str_fini(&previous);
         previous = query;
     }
@@ -144,13 +162,6 @@ static enum dr_code walk(struct walk *w, struct dr_err *err)
 enum dr_code dr_s3_list(struct dr_s3 *s3, const struct dr_s3_listing *listing, dr_s3_visit visit,
                         void *arg, struct dr_err *err)
 {
-    struct walk w = {.s3 = s3, .listing = listing, .visit_object = visit, .arg = arg};
-    return walk(&w, err);
-}
-
-enum dr_code s3_list_versions(struct dr_s3 *s3, const struct dr_s3_listing *listing,
-                              s3_version_visit visit, void *arg, struct dr_err *err)
-{
-    struct walk w = {.s3 = s3, .listing = listing, .visit_version = visit, .arg = arg};
+    struct walk w = {.s3 = s3, .listing = listing, .visit = visit, .arg = arg};
     return walk(&w, err);
 }

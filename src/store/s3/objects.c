@@ -92,6 +92,61 @@ enum dr_code dr_s3_get(struct dr_s3 *s3, const char *name, uint64_t offset, void
     return get(s3, name, offset, data, bytes, limit_ms, got_out, &total, err);
 }
 
+static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece, bool is_ranged,
+                              struct dr_str *lines, struct s3_reply *reply_out, struct dr_err *err)
+{
+    char header[64];
+    struct dr_str query = {0};
+    (void)snprintf(header, sizeof header, "Range: bytes=%" PRIu64 "-%" PRIu64, piece->offset,
+                   piece->offset + piece->bytes - 1);
+    s3_query_add(&query, "versionId", piece->version);
+    const struct s3_request request = {.action = "read",
+                                       .method = "GET",
+                                       .name = piece->name,
+                                       .query = &query,
+                                       .header = is_ranged ? header : NULL,
+                                       .answer_lines = lines,
+                                       .answer_bytes = piece->bytes};
+    const enum dr_code rc = s3_send(s3, &request, reply_out, err);
+    dr_str_fini(&query);
+    return rc;
+}
+
+enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
+{
+    struct s3_reply reply;
+    struct range range = {0};
+    struct dr_str lines = {0};
+    piece->data = NULL;
+    piece->facts = NULL;
+    enum dr_code rc = get_piece(s3, piece, true, &lines, &reply, err);
+    if (reply.http.status == STATUS_PAST_THE_END) { /* it is empty, or has shrunk */
+        s3_reply_fini(&reply);
+        rc = get_piece(s3, piece, false, &lines, &reply, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    const bool is_valid = read_content_range(&reply, piece->offset, &range);
+    const uint64_t left = range.total > piece->offset ? range.total - piece->offset : 0;
+    const uint64_t skipped = piece->offset - range.from;
+    piece->bytes = left < piece->bytes ? (size_t)left : piece->bytes;
+    if (!is_valid || (piece->bytes > 0 && skipped + piece->bytes > reply.http.body_bytes)) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
+        goto out;
+    }
+    rc = lines.is_short ? dr_fail_nomem(err)
+                        : s3_facts_read(s3, piece, lines.data, range.total, err);
+    if (rc == DR_OK && piece->bytes > 0) {
+        piece->data = memmove(reply.http.body, reply.http.body + skipped, piece->bytes);
+        reply.http.body = NULL;
+    }
+out:
+    s3_reply_fini(&reply);
+    dr_str_fini(&lines);
+    return rc;
+}
+
 /* Not HEAD: its errors have no body, so a missing bucket would look like a missing object. */
 enum dr_code dr_s3_stat(struct dr_s3 *s3, const char *name, uint64_t limit_ms, uint64_t *bytes_out,
                         struct dr_err *err)

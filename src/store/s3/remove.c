@@ -2,16 +2,17 @@
 /* Removes objects for good. In a versioned bucket a plain DELETE only hides an object, so there
  * every version is deleted by its id. Any thread. */
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "store/s3/s3_private.h"
 
-enum { BULK_MAX = 1000 };
+enum { BULK_MAX = 1000, SETTING_BYTES = 32 };
 
 struct versions {
-    struct s3_version *items;
+    struct dr_s3_version *items;
     size_t count, room;
 };
 
@@ -26,7 +27,7 @@ struct removal {
 
 /* Reads one element of a bucket's setting, such as ?versioning. */
 static enum dr_code read_setting(const struct removal *r, const char *setting, const char *element,
-                                 bool *is_set_out, struct dr_err *err)
+                                 char value_out[SETTING_BYTES], struct dr_err *err)
 {
     struct dr_str query = {0};
     struct s3_reply reply;
@@ -36,7 +37,7 @@ static enum dr_code read_setting(const struct removal *r, const char *setting, c
                                        .query = &query,
                                        .limit_ms = r->limit_ms};
     const enum dr_code rc = s3_send(r->s3, &request, &reply, err);
-    *is_set_out = rc == DR_OK && s3_xml_text(reply.xml, element)[0] != '\0';
+    dr_copy_text(value_out, SETTING_BYTES, rc == DR_OK ? s3_xml_text(reply.xml, element) : "");
     s3_reply_fini(&reply);
     dr_str_fini(&query);
     return rc;
@@ -46,27 +47,36 @@ static enum dr_code read_setting(const struct removal *r, const char *setting, c
 static bool is_locked(const struct removal *r, const struct s3_reply *reply, enum dr_code rc)
 {
     const char *message = s3_xml_text(reply->xml, "Message");
-    bool has_lock = false;
+    char lock[SETTING_BYTES];
     if (strcasestr(message, "object lock") != NULL || strstr(message, "WORM") != NULL) {
         return true;
     }
     return rc == DR_DENIED && strcmp(reply->error_code, "AccessDenied") == 0 &&
-           read_setting(r, "object-lock", "ObjectLockEnabled", &has_lock, NULL) == DR_OK &&
-           has_lock;
+           read_setting(r, "object-lock", "ObjectLockEnabled", lock, NULL) == DR_OK &&
+           lock[0] != '\0';
 }
 
-static enum dr_code delete_one(struct removal *r, const struct s3_version *v, struct dr_err *err)
+static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struct dr_err *err)
 {
     struct dr_str query = {0};
     struct s3_reply reply;
+    char condition[300];
+    (void)snprintf(condition, sizeof condition, "If-Match: %s", v->etag == NULL ? "" : v->etag);
     s3_query_add(&query, "versionId", v->id);
-    const struct s3_request request = {.action = "remove",
-                                       .method = "DELETE",
-                                       .name = v->name,
-                                       .query = &query,
-                                       .limit_ms = r->limit_ms};
+    struct s3_request request = {.action = "remove",
+                                 .header = v->etag == NULL ? NULL : condition,
+                                 .method = "DELETE",
+                                 .name = v->name,
+                                 .query = &query,
+                                 .limit_ms = r->limit_ms};
     enum dr_code rc = s3_send(r->s3, &request, &reply, err);
-    if (rc == DR_NOT_FOUND) {
+    if (rc == DR_UNSUPPORTED && request.header != NULL) {
+        request.header = NULL;
+        s3_reply_fini(&reply);
+        rc = s3_send(r->s3, &request, &reply, err);
+    }
+    v->is_changed = rc == DR_EXISTS && v->etag != NULL;
+    if (rc == DR_NOT_FOUND || v->is_changed) {
         dr_err_clear(err);
         rc = DR_OK;
     } else if (rc != DR_OK && v->id != NULL && is_locked(r, &reply, rc)) {
@@ -94,7 +104,7 @@ static bool fits_xml(const char *key)
     return *at == '\0' && at != key;
 }
 
-static enum dr_code send_bulk(struct removal *r, const struct s3_version *items, size_t count,
+static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *items, size_t count,
                               struct s3_reply *reply, struct dr_err *err)
 {
     struct dr_str query = {0};
@@ -109,6 +119,9 @@ static enum dr_code send_bulk(struct removal *r, const struct s3_version *items,
             s3_xml_add(&body, "Key", key);
             if (items[i].id != NULL) {
                 s3_xml_add(&body, "VersionId", items[i].id);
+            }
+            if (items[i].etag != NULL) {
+                s3_xml_add(&body, "ETag", items[i].etag);
             }
             dr_str_add(&body, "</Object>");
         }
@@ -130,7 +143,8 @@ static enum dr_code send_bulk(struct removal *r, const struct s3_version *items,
     return rc;
 }
 
-static bool is_confirmed(struct removal *r, const struct s3_xml *result, const struct s3_version *v)
+static bool is_confirmed(struct removal *r, const struct s3_xml *result,
+                         const struct dr_s3_version *v)
 {
     const size_t prefix_len = strlen(r->s3->prefix);
     for (const struct s3_xml *e = s3_xml_child(result, "Deleted"); e != NULL; e = e->next) {
@@ -149,7 +163,7 @@ static bool is_confirmed(struct removal *r, const struct s3_xml *result, const s
 
 /* What a bulk request does not confirm is deleted singly, which repeats it or explains why not.
  * Some servers have no bulk request. */
-static enum dr_code delete_some(struct removal *r, const struct s3_version *items, size_t count,
+static enum dr_code delete_some(struct removal *r, struct dr_s3_version *items, size_t count,
                                 struct dr_err *err)
 {
     struct s3_reply reply = {0};
@@ -177,8 +191,8 @@ static enum dr_code delete_all(struct removal *r, struct versions *list, struct 
     return rc;
 }
 
-static enum dr_code add_version(struct removal *r, struct versions *list, struct s3_version version,
-                                struct dr_err *err)
+static enum dr_code add_version(struct removal *r, struct versions *list,
+                                struct dr_s3_version version, struct dr_err *err)
 {
     if (!DR_ARRAY_GROW_IN(r->arena, list->items, list->count, list->room)) {
         return dr_fail_nomem(err);
@@ -192,14 +206,14 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static enum dr_code note_version(void *arg, const struct s3_version *v, struct dr_err *err)
+static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct dr_err *err)
 {
     struct removal *r = arg;
     const char **name = bsearch(&v->name, r->names, r->count, sizeof *r->names, compare_names);
     if (name == NULL) {
         return DR_OK;
     }
-    const struct s3_version kept = {*name, dr_arena_strdup(r->arena, v->id), v->is_latest};
+    const struct dr_s3_version kept = {.name = *name, .id = dr_arena_strdup(r->arena, v->version)};
     return kept.id == NULL ? dr_fail_nomem(err)
                            : add_version(r, v->is_latest ? &r->latest : &r->older, kept, err);
 }
@@ -229,9 +243,11 @@ static enum dr_code find_versions(struct removal *r, struct dr_err *err)
             len--; /* not inside a character */
         }
         const struct dr_s3_listing listing = {
-            .prefix = dr_arena_printf(r->arena, "%.*s", (int)len, first), .limit_ms = r->limit_ms};
+            .prefix = dr_arena_printf(r->arena, "%.*s", (int)len, first),
+            .limit_ms = r->limit_ms,
+            .with_versions = true};
         rc = listing.prefix == NULL ? dr_fail_nomem(err)
-                                    : s3_list_versions(r->s3, &listing, note_version, r, err);
+                                    : dr_s3_list(r->s3, &listing, note_version, r, err);
     }
     return rc;
 }
@@ -239,14 +255,14 @@ static enum dr_code find_versions(struct removal *r, struct dr_err *err)
 /* Where the setting cannot be read, the first delete marker shows that a bucket is versioned. */
 static enum dr_code ask_for_versioning(struct removal *r, struct dr_err *err)
 {
-    bool is_versioned = false;
+    char status[SETTING_BYTES];
     enum s3_versioning expected = S3_NOT_ASKED;
-    const enum dr_code rc = read_setting(r, "versioning", "Status", &is_versioned, err);
+    const enum dr_code rc = read_setting(r, "versioning", "Status", status, err);
     if (dr_code_retry(rc) != DR_RETRY_NEVER) {
         return rc;
     }
     (void)atomic_compare_exchange_strong(&r->s3->versioning, &expected,
-                                         is_versioned ? S3_VERSIONED : S3_UNVERSIONED);
+                                         status[0] != '\0' ? S3_VERSIONED : S3_UNVERSIONED);
     return DR_OK;
 }
 
@@ -255,7 +271,7 @@ static enum dr_code remove_names(struct removal *r, struct dr_err *err)
     enum dr_code rc = r->s3->versioning == S3_NOT_ASKED ? ask_for_versioning(r, err) : DR_OK;
     if (rc == DR_OK && r->s3->versioning != S3_VERSIONED) {
         for (size_t i = 0; i < r->count && rc == DR_OK; i++) {
-            rc = add_version(r, &r->latest, (struct s3_version){.name = r->names[i]}, err);
+            rc = add_version(r, &r->latest, (struct dr_s3_version){.name = r->names[i]}, err);
         }
         if (rc == DR_OK) {
             rc = delete_all(r, &r->latest, err);
@@ -291,5 +307,28 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
     }
     dr_free(r.names);
     dr_arena_destroy(r.arena);
+    return rc;
+}
+
+enum dr_code dr_s3_delete(struct dr_s3 *s3, struct dr_s3_version *versions, size_t count,
+                          struct dr_err *err)
+{
+    struct removal r = {.s3 = s3};
+    struct versions list = {.items = versions, .count = count};
+    return delete_all(&r, &list, err);
+}
+
+enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, struct dr_err *err)
+{
+    const struct removal r = {.s3 = s3};
+    char status[SETTING_BYTES];
+    const enum dr_code rc = read_setting(&r, "versioning", "Status", status, err);
+    *out = status[0] == '\0'                ? DR_S3_NEVER_VERSIONED
+           : strcmp(status, "Enabled") == 0 ? DR_S3_VERSIONING_ENABLED
+                                            : DR_S3_VERSIONING_SUSPENDED;
+    if (rc == DR_UNSUPPORTED) { /* a server without versions */
+        dr_err_clear(err);
+        return DR_OK;
+    }
     return rc;
 }

@@ -106,7 +106,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     char token[S3_TOKEN_BYTES + 32];
     (void)snprintf(scope, sizeof scope, "aws:amz:%s:s3", c->region);
     (void)snprintf(token, sizeof token, "x-amz-security-token: %s", c->credentials.token);
-    const char *headers[5] = {c->sha256};
+    const char *headers[S3_LINES_MAX + S3_OWN_LINES_MAX] = {c->sha256};
     size_t count = 1;
     if (r->body != NULL) {
         headers[count++] = c->md5;
@@ -114,7 +114,14 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     if (c->credentials.token[0] != '\0') {
         headers[count++] = token;
     }
+    for (size_t i = 0; r->lines != NULL && r->lines->line[i] != NULL; i++) {
+        headers[count++] = r->lines->line[i];
+    }
     headers[count] = r->header;
+    const char *type = r->lines != NULL ? r->lines->content_type : NULL;
+    if (r->answer_lines != NULL) {
+        dr_str_clear(r->answer_lines);
+    }
 
     struct dr_str url = {0};
     s3_add_address(c->s3, c->region, r->name, &url);
@@ -124,17 +131,30 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     int64_t left_ms = c->deadline - dr_mono_now();
     left_ms = left_ms > c->attempt_ms ? c->attempt_ms : left_ms;
     const struct dr_http_signer signer = {scope, c->credentials.key_id, c->credentials.secret};
+    const bool is_ours = r->lines != NULL && r->lines->arena != NULL && !url.is_short;
+    struct s3_signing signing = {is_ours ? r->lines->arena : NULL,
+                                 &c->credentials,
+                                 c->region,
+                                 r->method,
+                                 url.data,
+                                 strchr(c->sha256, ' ') + 1,
+                                 headers,
+                                 count + (r->header != NULL)};
+    const char *authorization = is_ours ? s3_sign(&signing) : NULL;
+    url.is_short = url.is_short || (is_ours && authorization == NULL);
     const struct dr_http_request request = {
+        .authorization = authorization,
         .method = r->method,
         .url = url.data,
         .timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms,
         .body = r->body,
         .body_bytes = r->body_bytes,
-        .content_type = r->root != NULL && r->body_bytes > 0 ? "application/xml" : NULL,
+        .content_type = r->root != NULL && r->body_bytes > 0 ? "application/xml" : type,
         .answer_bytes_max = r->answer_bytes + XML_BYTES_MAX,
         .headers = headers,
-        .signer = &signer,
-        .answer_headers = reply->headers};
+        .signer = is_ours ? NULL : &signer,
+        .answer_headers = reply->headers,
+        .answer_lines = r->answer_lines};
     const enum dr_code rc =
         url.is_short ? dr_fail_nomem(err) : exchange_on_kept(c->s3, &request, &reply->http, err);
     dr_str_fini(&url);

@@ -12,7 +12,9 @@
 
 enum {
     S3_REGION_BYTES = 64,
-    S3_IDLE_MAX = 32,            /* kept connections */
+    S3_IDLE_MAX = 32,   /* kept connections */
+    S3_LINES_MAX = 400, /* S3 allows 2 kB of metadata */
+    S3_OWN_LINES_MAX = 8,
     S3_TOKEN_BYTES = 16384,      /* session tokens are usually below 4 kB */
     S3_FILE_BYTES_MAX = 1 << 22, /* of a file with settings or credentials */
 };
@@ -114,9 +116,11 @@ enum s3_header {
 struct s3_request {
     const char *action; /* for messages: "write" */
     const char *method;
-    const char *name;           /* NULL: the bucket */
-    const struct dr_str *query; /* from s3_query_add(), or NULL */
-    const char *header;         /* one more line, or NULL */
+    const char *name;             /* NULL: the bucket */
+    const struct dr_str *query;   /* from s3_query_add(), or NULL */
+    const char *header;           /* one more line, or NULL */
+    const struct s3_lines *lines; /* and these, or NULL */
+    struct dr_str *answer_lines;  /* gets the answer's headers, or NULL */
     const void *body;
     size_t body_bytes;
     size_t answer_bytes; /* of an object's data */
@@ -162,17 +166,31 @@ DR_MUST enum dr_code s3_read_range(struct dr_s3 *s3, const char *name, uint64_t 
                                    size_t bytes, uint64_t limit_ms, struct s3_reply *reply_out,
                                    struct dr_err *err);
 
-/* list.c */
+/* sign.c */
 
-struct s3_version {
-    const char *name;
-    const char *id; /* NULL: whatever is current */
-    bool is_latest;
+struct s3_signing {
+    struct dr_arena *arena;
+    const struct s3_credentials *credentials;
+    const char *region, *method, *url, *body_sha256;
+    const char **lines; /* gets two more, from the arena */
+    size_t count;
 };
-typedef enum dr_code (*s3_version_visit)(void *arg, const struct s3_version *version,
+/* Returns the value of Authorization, in the arena, or NULL. */
+const char *s3_sign(struct s3_signing *signing);
+
+/* facts.c */
+
+/* Sets piece->facts from the answer's headers, which it takes apart, and from the object's tags. */
+DR_MUST enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *lines,
+                                   uint64_t bytes, struct dr_err *err);
+/* Header lines for a request, up to a NULL. */
+struct s3_lines {
+    struct dr_arena *arena;
+    const char *line[S3_LINES_MAX + 1];
+    const char *content_type; /* or NULL */
+};
+/* The headers that give a new object these facts. Destroy out->arena in any case. */
+DR_MUST enum dr_code s3_lines_from_facts(const json_t *facts, struct s3_lines *out,
                                          struct dr_err *err);
-/* Visits the versions and delete markers that the listing names. It has no `after`. */
-DR_MUST enum dr_code s3_list_versions(struct dr_s3 *s3, const struct dr_s3_listing *listing,
-                                      s3_version_visit visit, void *arg, struct dr_err *err);
 
 #endif

@@ -27,6 +27,8 @@ struct dr_s3_upload {
     uint32_t parts;
     struct dr_str pending;   /* the next part */
     struct dr_str part_list; /* XML */
+    struct s3_lines lines;   /* without an arena unless the object was described */
+    const char *condition;   /* a header line, or NULL */
 };
 
 enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s3_upload **out,
@@ -43,6 +45,13 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
     dr_str_add(&u->part_list, "<CompleteMultipartUpload>");
     *out = u;
     return DR_OK;
+}
+
+enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, bool is_new,
+                                   struct dr_err *err)
+{
+    u->condition = is_new ? "If-None-Match: *" : NULL;
+    return s3_lines_from_facts(facts, &u->lines, err);
 }
 
 /* Sends a request about the upload. `part` is NULL unless it carries one. */
@@ -67,7 +76,11 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
     struct s3_reply reply;
     (void)snprintf(header, sizeof header, S3_UPLOAD_MARK_HEADER ": %s", u->mark);
     const struct s3_request request = {
-        .method = "POST", .header = header, .body = "", .root = "InitiateMultipartUploadResult"};
+        .method = "POST",
+        .header = u->lines.arena == NULL ? header : NULL, /* a copy gets nothing of ours */
+        .lines = &u->lines,
+        .body = "",
+        .root = "InitiateMultipartUploadResult"};
     enum dr_code rc = send_step(u, request, NULL, &reply, err);
     const char *id = s3_xml_text(reply.xml, "UploadId");
     if (rc == DR_OK && id[0] == '\0') {
@@ -134,10 +147,25 @@ static bool is_stored(struct dr_s3_upload *u)
     return is_ours;
 }
 
+static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
+{
+    struct s3_reply reply;
+    const struct s3_request request = {.action = "write",
+                                       .method = "PUT",
+                                       .name = u->name,
+                                       .header = u->condition,
+                                       .lines = &u->lines,
+                                       .body = dr_str_text(&u->pending),
+                                       .body_bytes = u->pending.len};
+    const enum dr_code rc = s3_send(u->s3, &request, &reply, err);
+    s3_reply_fini(&reply);
+    return rc;
+}
+
 enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
 {
     if (u->id == NULL) {
-        return dr_s3_put(u->s3, u->name, u->pending.data, u->pending.len, 0, err);
+        return put_whole(u, err);
     }
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
     dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
@@ -146,6 +174,7 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
     }
     struct s3_reply reply;
     const struct s3_request request = {.method = "POST",
+                                       .header = u->condition,
                                        .body = u->part_list.data,
                                        .body_bytes = u->part_list.len,
                                        .root = "CompleteMultipartUploadResult",
@@ -178,5 +207,6 @@ void dr_s3_upload_destroy(struct dr_s3_upload *u)
     dr_str_fini(&u->part_list);
     dr_free(u->id);
     dr_free(u->name);
+    dr_arena_destroy(u->lines.arena);
     dr_free(u);
 }

@@ -23,6 +23,7 @@ def prepare(host):
     host.db, host.redis, host.mongodb = samples.shop(host), samples.stats(host), samples.acme(host)
     host.qdrant = samples.articles(host)
     samples.stopped_peers(host)
+    samples.uploads(host)
     host.redis("MSET session:1 a cart:1 b")
     host.run("touch a.db b.db c.db")
 

@@ -16,11 +16,7 @@ def prepare(host):
     os.environ["SYNC_TOKENSERVER__DATABASE_URL"] = "mysql://app@db/tokenserver"
     for name in ("db1", "db2", "db3"):
         servers.postgres(host, name)
-    if reason := host.run(f"{servers.SUPPORT}/s3_server.sh available || true").strip():
-        host.missing["drover state"] = reason
-    else:
-        settings = host.run(f"setsid --wait {servers.SUPPORT}/s3_server.sh start {host.top}/s3 my-bucket")
-        os.environ.update(line.split("=", 1) for line in settings.split())
+    samples.uploads(host, "my-bucket")
     host.run("drover-sample . 200")
     host.write("job.json", '{"kind": "sql.purge", "store": "sqlite:app.db", "table": "sessions", "where": "id < 300"}')
     host.write("drop.json", '{"mongo_uri": "mongodb://router", "tenant_db_name": "acme"}')

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "s3.purge" and its command to the rest of drover. */
+#include "jobs/s3_purge/kind.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/text.h"
+#include "engine/draft.h"
+#include "engine/option_shared.h"
+
+static const struct dr_option options[] = {
+    {"url", "URL", "the bucket: s3://BUCKET", DR_OPT_TEXT, .key = "store", .is_required = true,
+     .is_url = true},
+    {"prefix", "FOLDER", "the objects below this folder, such as users/4; may be repeated",
+     DR_OPT_TEXT, .key = "prefixes", .is_many = true},
+    {"prefixes-from", "FILE", "the folders in this file, one a line; - for standard input",
+     .type = DR_OPT_TEXT},
+    {"key", "KEY", "the object with this name; may be repeated", DR_OPT_TEXT, .key = "keys",
+     .is_many = true},
+    {"keys-from", "FILE", "the objects in this file, one a line; - for standard input",
+     .type = DR_OPT_TEXT},
+    {"older-than", "AGE", "only objects that were last changed before this: 30d, 6mo, 7y",
+     DR_OPT_TEXT, .key = "older_than.age"},
+    {"whole-collection", NULL, "allow a purge of every object of the bucket", DR_OPT_FLAG,
+     .key = "whole_collection"},
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+/* Adds the lines of the option's file to the job's list. */
+static enum dr_code add_file(struct dr_draft *d, const char *option, const char *key,
+                             struct dr_err *err)
+{
+    const char *path = json_string_value(json_object_get(d->given, option));
+    char *text = NULL;
+    if (path == NULL) {
+        return DR_OK;
+    }
+    json_t *list = json_object_get(d->job, key);
+    list = list != NULL ? json_incref(list) : json_array();
+    enum dr_code rc = dr_draft_load_list(path, &text, err);
+    char *rest = text;
+    for (const char *line = NULL; rc == DR_OK && (line = strsep(&rest, "\n")) != NULL;) {
+        if (line[0] != '\0') {
+            dr_json_push(&list, json_string(line));
+        }
+    }
+    if (json_object_set_new(d->job, key, list) != 0 && rc == DR_OK) {
+        rc = dr_fail(err, DR_INPUT, "%s must be UTF-8", dr_text_source(path));
+    }
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    const enum dr_code rc = add_file(d, "keys-from", "keys", err);
+    return rc == DR_OK ? add_file(d, "prefixes-from", "prefixes", err) : rc;
+}
+
+static const struct dr_form form = {
+    .command = "s3 purge",
+    .summary = "erase objects in S3 by name, folder or age (short form of run)",
+    .help = "Builds an s3.purge job and runs it. A prefix is a folder: users/4 does not include "
+            "users/42. An object goes with all its versions. The endpoint and the credentials come "
+            "from the AWS_* variables (docs/s3-purge.md).",
+    .options = options,
+    .finish = finish,
+};
+
+/* The plan shows the lists, which can be long. */
+static const struct dr_kind_key selecting[] = {
+    {.name = "prefixes", .holds_names = true, .is_in_target = true},
+    {.name = "keys", .holds_names = true, .is_in_target = true},
+    {.name = "older_than"},
+    {0},
+};
+
+const struct dr_kind dr_s3_purge_kind = {
+    .name = "s3.purge",
+    .summary = "Erase the objects of an S3 bucket by name, prefix or age",
+    .say = {"erase", "erases", "erased", "objects"},
+    .form = &form,
+    .selecting = selecting,
+    .has_own_database = true,
+    .needs_spec = true,
+    .details_bytes = sizeof(struct dr_s3_purge),
+    .parse = dr_s3_purge_parse,
+    .guard = dr_s3_purge_guard,
+    .locate = dr_s3_purge_locate,
+    .resolve = dr_s3_purge_resolve,
+    .plan = dr_s3_purge_plan,
+};

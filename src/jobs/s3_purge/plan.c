@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans one erase and one verify step for each slice of the keys and prefixes that has objects.
+ * Pure. */
+#include "engine/plan/walk.h"
+#include "jobs/s3_purge/kind.h"
+
+enum { SHOWN_MAX = 5, NUMBER_BYTES = 32 };
+
+struct steps {
+    const struct dr_s3_purge *job;
+    struct dr_plan_part part;
+    uint64_t *chosen; /* the chunks that have objects */
+};
+
+static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
+                      struct dr_step_texts *texts)
+{
+    const struct steps *s = arg;
+    const struct dr_chunk *chunk = &s->part.surveyed->chunk[s->chosen[k]];
+    const uint64_t offset = s->chosen[k] * DR_OBJECTS_SLICE,
+                   left = s->job->selection.count - offset;
+    const struct dr_range range = {.node = chunk->node,
+                                   .collection = s->part.collection,
+                                   .access = DR_BY_KEYS,
+                                   .offset = offset,
+                                   .length = left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE,
+                                   .is_spec_of_request = true,
+                                   .is_live = true};
+    dr_str_addf(&texts->title, "%s objects of %s", step->kind == DR_STEP_ERASE ? "erase" : "verify",
+                range.node);
+    step->node = range.node;
+    if (step->kind == DR_STEP_ERASE) {
+        step->is_estimate_known = true;
+        step->estimated = chunk->rows;
+    }
+    dr_walk_print_query(step, &range, &texts->query);
+}
+
+static void show_entries(struct dr_plan *p, const struct dr_objects_selection *s, bool is_prefix)
+{
+    struct dr_str text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        const char *name = s->entry[i].text;
+        if (s->entry[i].is_prefix == is_prefix && count++ < SHOWN_MAX) {
+            dr_str_addf(&text, "%s%s", count > 1 ? ", " : "",
+                        name[0] == '\0' ? "the whole bucket"
+                                        : dr_plan_json_text(p, json_string(name)));
+        }
+    }
+    if (count > SHOWN_MAX) {
+        dr_str_addf(&text, " and %s more", dr_plan_count_text(p, count - SHOWN_MAX));
+    }
+    if (count > 0) {
+        dr_plan_add_scope(p, is_prefix ? "below" : "keys", "%s", dr_plan_take_text(p, &text));
+    }
+}
+
+static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
+{
+    char size[NUMBER_BYTES];
+    const char *spared = json_string_value(json_object_get(p->request->json, "spared"));
+    const json_int_t bytes = json_integer_value(json_object_get(p->extra, "bytes"));
+    const json_int_t versions = json_integer_value(json_object_get(p->extra, "versions"));
+    show_entries(p, &d->selection, true);
+    show_entries(p, &d->selection, false);
+    if (spared != NULL) {
+        dr_plan_add_scope(p, "except", "drover's archives in %s", spared);
+    }
+    dr_plan_add_scope(p, "size", "%s", dr_human_bytes((uint64_t)bytes, size, sizeof size));
+    if (json_is_true(json_object_get(p->extra, "versioned"))) {
+        dr_plan_add_scope(p, "versions", "all %s versions and delete markers of these objects",
+                          dr_plan_count_text(p, (uint64_t)versions));
+    }
+}
+
+enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {"keys", "prefixes", "older_than", NULL};
+    const struct dr_collection *c = p->survey->collection;
+    struct steps *s = dr_plan_alloc(p, sizeof *s);
+    if (s == NULL || (s->chosen = dr_plan_alloc(p, c->chunk_count * sizeof *s->chosen)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->job = p->request->details;
+    dr_plan_add_part(p, c, &s->part);
+    const enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    s->part.strategy = DR_BY_KEY_LIST;
+    s->part.why = "lists the objects by their names";
+    s->part.estimated = c->rows_matched;
+    dr_plan_select_by(p, selecting);
+    add_scope(p, s->job);
+    struct dr_step_source source = {.step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
+                                    .part = &s->part,
+                                    .arg = s,
+                                    .make = make_step};
+    for (uint64_t k = 0; k < c->chunk_count; k++) {
+        if (c->chunk[k].rows > 0) {
+            s->chosen[source.count++] = k;
+        }
+    }
+    const int64_t first_erase = dr_plan_add_steps(p, &source);
+    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
+    source.step.wait_for = first_erase;
+    (void)dr_plan_add_steps(p, &source);
+    return DR_OK;
+}

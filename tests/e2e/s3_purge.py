@@ -1,0 +1,222 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`drover s3 purge` and its undo, on a real S3 server. Usage: BUILD [NAME...]"""
+import datetime
+import hashlib
+import hmac
+import http.client
+import json
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import tempfile
+import traceback
+import urllib.parse
+import xml.etree.ElementTree as ElementTree
+
+DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
+SERVER = str(pathlib.Path(__file__).resolve().parent.parent / "support/s3_server.sh")
+REFUSED, INPUT, KILLED = 3, 4, -9
+COPIED = ("content-type", "cache-control", "content-disposition", "content-encoding", "x-amz-meta-")
+cases = []
+case = cases.append
+
+
+def quote(text):
+    return urllib.parse.quote(text, safe="")
+
+
+def send(method, path, body=b"", headers=None, **query):
+    """Signs by itself, so that the tests do not share a mistake with drover's client."""
+    host = os.environ["AWS_ENDPOINT_URL"].removeprefix("http://")
+    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
+    headers = {"host": host, "x-amz-date": now, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", **(headers or {})}
+    path, names = urllib.parse.quote(path), sorted(headers)
+    text = "&".join(f"{key.replace('_', '-')}={quote(value)}" for key, value in sorted(query.items()))
+    lines = "".join(f"{name}:{' '.join(headers[name].split())}\n" for name in names)
+    request = "\n".join((method, path, text, lines, ";".join(names), "UNSIGNED-PAYLOAD"))
+    scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", b"AWS4" + os.environb[b"AWS_SECRET_ACCESS_KEY"]
+    digest = hashlib.sha256(request.encode()).hexdigest()
+    for part in (*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{digest}"):
+        key = hmac.digest(key, part.encode(), "sha256")
+    headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={os.environ['AWS_ACCESS_KEY_ID']}/{scope}, "
+                                f"SignedHeaders={';'.join(names)}, Signature={key.hex()}")
+    connection = http.client.HTTPConnection(host, timeout=120)
+    connection.request(method, f"{path}?{text}", body, headers)
+    reply = connection.getresponse()
+    data = reply.read()
+    connection.close()
+    assert reply.status < 300, (method, path, data)
+    return {name.lower(): value for name, value in reply.getheaders()}, data
+
+
+class Site:
+    """One case's data folder, and its folder in the buckets."""
+
+    def __init__(self, folder, name):
+        self.data, self.top, self.bucket, self.variables = f"{folder}/{name}", name + "/", "files", {}
+
+    def put(self, name, body=b"x", **headers):
+        send("PUT", f"/{self.bucket}/{self.top}{name}", body, {k.replace("_", "-"): v for k, v in headers.items()})
+
+    def describe(self, key, version):
+        query = {"versionId": version} if self.bucket == "versioned" else {}
+        headers, data = send("GET", f"/{self.bucket}/{key}", **query)
+        tags = ElementTree.fromstring(send("GET", f"/{self.bucket}/{key}", tagging="", **query)[1])
+        return (hashlib.sha256(data).hexdigest(), {k: v for k, v in headers.items() if k.startswith(COPIED)},
+                {tag.findtext("{*}Key"): tag.findtext("{*}Value") for tag in tags.iterfind(".//{*}Tag")})
+
+    def objects(self):
+        """The history of every name, the newest version first."""
+        found = {}
+        for entry in ElementTree.fromstring(send("GET", f"/{self.bucket}", prefix=self.top, versions="")[1]):
+            if (key := entry.findtext("{*}Key")) and not key.endswith("/"):
+                found.setdefault(key.removeprefix(self.top), []).append(
+                    "marker" if entry.tag.endswith("Marker") else self.describe(key, entry.findtext("{*}VersionId")))
+        return found
+
+    def drover(self, *words, code=0, **variables):
+        run = subprocess.run([DROVER, "--data", self.data, *words], capture_output=True, text=True, timeout=300,
+                             env={**os.environ, **self.variables, **variables})
+        assert run.returncode == code, f"{words}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        return run
+
+    def json(self, *words, **more):
+        return json.loads(self.drover(*words, "--json", **more).stdout)
+
+    def purge(self, *words, prefix="", **more):
+        chosen = () if prefix is None else ("--prefix", self.top + prefix)
+        return self.drover("s3", "purge", "--url", f"s3://{self.bucket}", *chosen, "--yes", "--batch-min", "3",
+                           "--batch-max", "3", *words, **more)
+
+    def roll_back(self):
+        self.drover("rollback", "1", "--yes")
+
+    def erased(self):
+        return self.json("status", "1")["items"]["done"]
+
+
+@case
+def objects_come_back_with_all_they_had(s):
+    names = ["a b+c%20d.txt", "a..b", "é 🐑/<x>&'\"?#", "a/b", "a-b", "a.c/d", "a0", "*", "deep/" * 9 + "x"]
+    for n, name in enumerate(names):
+        s.put(f"users/4/{name}", name.encode() * n, content_type=f"text/x-{n}; charset=utf-8")
+    s.put("users/4/rich", x_amz_meta_user="two  spaces", x_amz_meta_user_id="4", x_amz_meta_empty="",
+          cache_control="no-store", content_disposition='attachment; filename="a b"', content_type="image/png",
+          x_amz_tagging="kind=a%20b%2Bc&none=")
+    s.put("users/4/large", random.Random(1).randbytes(9_000_000), content_type="video/mp4", x_amz_meta_a="1",
+          x_amz_tagging="size=large")
+    for name in ("users/42/photo", "users/4.txt", "avatar", "avatar2"):
+        s.put(name, content_type="text/plain")
+    before = s.objects()
+    chosen = ("--key", s.top + "avatar", "--key", s.top + "users", "--key", s.top + "users/4/a0")
+    assert "a b+c%20d.txt" in s.purge("--dry-run", "--sample", "20", *chosen, prefix="users/4").stdout
+    s.purge(*chosen, prefix="users/4")
+    assert (set(s.objects()), s.erased()) == ({"users/42/photo", "users/4.txt", "avatar2"}, 12)
+    rows = map(json.loads, s.drover("archive", "export", "1", "--format", "jsonl", "--output", "-").stdout.splitlines())
+    assert {row["key"].removeprefix(s.top) for row in rows} == set(before) - set(s.objects())
+    s.drover("restore", "1", "--key", s.top + "users/4/large", "--yes")
+    assert len(s.objects()) == 4
+    s.roll_back()
+    assert s.objects() == before
+
+
+@case
+def a_changed_object_is_archived_anew_and_a_rollback_never_overwrites(s):
+    for name in "abc":
+        s.put(name, content_type="text/plain")
+    s.purge(code=KILLED, DROVER_FAULT="erase.before=kill")
+    s.put("a", b"changed", content_type="text/plain")
+    s.put("b", content_type="text/plain", x_amz_tagging="only=tags")
+    before = s.objects()
+    s.drover("work")
+    assert (s.objects(), s.erased()) == ({}, 3)
+    s.put("c", b"new", content_type="text/plain")
+    before["c"] = s.objects()["c"]
+    s.roll_back()
+    assert s.objects() == before
+
+
+@case
+def every_version_goes_and_comes_back_despite_a_kill(s):
+    s.bucket = "versioned"
+    for n in range(3):
+        for name in ("4/kept", "4/hidden", "4/kept2", "4/more", "42/other"):
+            s.put(name, f"{name} {n}".encode(), content_type="text/plain", x_amz_tagging=f"n={n}")
+    send("DELETE", f"/versioned/{s.top}4/hidden")
+    before = s.objects()
+    s.purge(prefix="4")
+    assert set(s.objects()) == {"42/other"}
+    s.roll_back()
+    assert s.objects() == before
+    s.data += ".killed"
+    s.purge(prefix="4", code=KILLED, DROVER_FAULT="objects.older=kill")
+    s.drover("work")
+    assert set(s.objects()) == {"42/other"}
+    s.roll_back()
+    assert {name: history[:len(before[name])] for name, history in s.objects().items()} == before
+
+
+@case
+def a_long_list_and_an_age_select_exactly(s):
+    for n in (1, 2, 599, 1000):
+        s.put(f"{n}/file")
+    listed = pathlib.Path(s.data + ".txt")
+    listed.write_text("".join(f"{s.top}{n}\r\n" for n in range(2, 600)))
+    assert json.loads(s.purge("--older-than", "1h", "--json").stdout)["items"]["done"] == 0
+    s.purge("--prefixes-from", str(listed), "--irreversible", prefix=None)
+    assert set(s.objects()) == {"1/file", "1000/file"}
+    s.purge("--older-than", "0")
+    assert s.objects() == {}
+
+
+@case
+def a_mistake_never_widens_the_selection(s):
+    s.put("file")
+    for words in (("--prefix", ""), ("--prefix", "/"), ("--key", ""), ("--prefix", s.top + "a/.."),
+                  ("--keys-from", os.devnull), ("--prefix", "s3://files/x")):
+        s.purge(*words, prefix=None, code=INPUT)
+    s.purge(prefix=None, code=REFUSED)
+    s.purge(prefix="*")
+    assert set(s.objects()) == {"file"}
+
+
+@case
+def the_archives_in_the_bucket_are_spared(s):
+    s.put("file", content_type="text/plain")
+    s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}archives"}
+    before = s.objects()
+    s.purge()
+    s.purge(prefix="archives/x", code=REFUSED)
+    s.purge()
+    s.roll_back()
+    assert s.objects()["file"] == before["file"]
+
+
+def main():
+    counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
+    chosen = [function for function in cases if any(word in function.__name__ for word in sys.argv[2:] or [""])]
+    if reason := subprocess.run([SERVER, "available"], capture_output=True, text=True).stdout.strip():
+        print(f"SKIP S3: {reason}\n0 passed, 0 failed, {len(chosen)} skipped")
+        return 0
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            settings = subprocess.check_output([SERVER, "start", folder + "/s3", "files", "versioned"], text=True)
+            os.environ.update(line.split("=", 1) for line in settings.split())
+            send("PUT", "/versioned", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+                 versioning="")
+            for function in chosen:
+                try:
+                    function(Site(folder, function.__name__))
+                    counts["passed"] += 1
+                except Exception:
+                    counts["failed"] += 1
+                    print(f"FAIL {function.__name__}\n{traceback.format_exc()}", flush=True)
+        finally:
+            subprocess.run([SERVER, "stop", folder + "/s3"])
+    print(", ".join(f"{count} {word}" for word, count in counts.items()))
+    return int(counts["failed"] > 0)
+
+
+sys.exit(main())
