@@ -65,9 +65,19 @@ static inline bool dr_uid_is_encrypted(const char *uid)
 {
     return uid[0] == 'k';
 }
+/* A private operation is encrypted even without a key file, and so is its job. */
+static inline bool dr_uid_is_private(const char *uid)
+{
+    return uid[0] == 'k' && uid[1] == 'k';
+}
+static inline void dr_uid_make_private(char *uid)
+{
+    uid[1] = 'k';
+}
 /* Makes a data key, and the uid of its operation. */
 void dr_data_key_make(struct dr_cipher_key *out, char uid_out[DR_ARCHIVE_ID_BYTES]);
-/* Stores it for the keyring's recipients. Durable. */
+/* Stores it for the keyring's recipients; that of a private operation as it is, if the keyring has
+ * none. Durable. */
 DR_MUST enum dr_code dr_data_key_store(const struct dr_archive_place *place,
                                        const struct dr_cipher_key *key, struct dr_err *err);
 /* A plain operation has no key, which is DR_OK. DR_REFUSED if this process is not a recipient, and

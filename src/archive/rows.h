@@ -67,6 +67,11 @@ struct dr_rows;
 DR_MUST enum dr_code dr_rows_open(const struct dr_archive_place *place,
                                   const struct dr_archive_objects *known, struct dr_rows **out,
                                   struct dr_err *err);
+/* Opens only the segment place->step_id, to give every item that an undo would try to put back:
+ * also repeated ones, and those whose deletion is in doubt. */
+DR_MUST enum dr_code dr_rows_open_for_undo(const struct dr_archive_place *place,
+                                           const struct dr_archive_object *known,
+                                           struct dr_rows **out, struct dr_err *err);
 /* Reads items that are in no archive as if they were its only frame. Borrows all arguments. */
 DR_MUST enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
                                         uint64_t count, struct dr_rows **out, struct dr_err *err);
@@ -75,6 +80,15 @@ void dr_rows_close(struct dr_rows *r); /* accepts NULL */
 void dr_rows_name_store(struct dr_rows *r, const char *url);
 /* Later calls end with DR_STOPPED at the next frame once *is_asked is true. Borrows it. */
 void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked);
+/* Rows that nobody may see. They are left out of selections and counts. */
+struct dr_rows_sieve {
+    bool (*concerns)(void *arg, const struct dr_archived_table *table);
+    enum dr_code (*rejects)(void *arg, const struct dr_archived_row *row, bool *is_out,
+                            struct dr_err *err);
+    void (*destroy)(void *arg); /* called when the reader is closed */
+    void *arg;
+};
+void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve);
 /* NULL for items that are in no archive. */
 const struct dr_archive_place *dr_rows_place(const struct dr_rows *r);
 /* The members of the manifest, valid until the reader is closed. NULL without one. */
@@ -124,6 +138,7 @@ struct dr_rows_gaps {
     uint64_t damaged_frames; /* or missing; each counts once */
     uint64_t damaged_items;  /* in those frames as far as is known, and single unreadable ones */
     uint64_t uncertain;      /* rows with is_uncertain, in each table's last selection */
+    uint64_t left_out;       /* by the sieve, likewise */
     bool lacks_outcomes;     /* format 1: some rows may have stayed in the database */
     bool lacks_types;        /* format 1 */
     bool lacks_names;        /* format 1 of SQLite: columns are called column_1 and so on */

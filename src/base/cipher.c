@@ -7,6 +7,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/keyed_hash.h"
 #include "base/mem.h"
 
 enum { BASE64 = sodium_base64_VARIANT_ORIGINAL };
@@ -98,4 +99,29 @@ enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *la
     }
     dr_free(message);
     return rc;
+}
+
+char *dr_hash_key_make(char key_out[DR_HASH_KEY_BYTES])
+{
+    uint8_t bytes[DR_HASH_KEY_BYTES / 2];
+    dr_cipher_start();
+    randombytes_buf(bytes, sizeof bytes);
+    return sodium_bin2hex(key_out, DR_HASH_KEY_BYTES, bytes, sizeof bytes);
+}
+
+char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t bytes,
+                    char hash_out[DR_KEYED_HASH_BYTES])
+{
+    uint8_t hash[DR_KEYED_HASH_BYTES / 2];
+    dr_cipher_start();
+    (void)crypto_generichash(hash, sizeof hash, data, bytes, (const uint8_t *)key,
+                             DR_HASH_KEY_BYTES - 1);
+    return sodium_bin2hex(hash_out, DR_KEYED_HASH_BYTES, hash, sizeof hash);
+}
+
+size_t dr_base64_decode(const char *text, uint8_t *out, size_t room)
+{
+    size_t bytes = 0;
+    return sodium_base642bin(out, room, text, strlen(text), NULL, &bytes, NULL, BASE64) == 0 ? bytes
+                                                                                             : 0;
 }

@@ -155,6 +155,7 @@ enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err
                           .items_done = count_of(items, "done"),
                           .items_undone = count_of(items, "undone"),
                           .items_conflict = count_of(items, "conflicts"),
+                          .items_left_out = count_of(items, "left_out"),
                           .steps = count_of(steps, "total"),
                           .scanned = (double)count_of(j, "progress_percentage") / 100};
     dr_copy_text(out->target, sizeof out->target, dr_cli_text_of(j, "target"));

@@ -40,6 +40,22 @@ static enum dr_code keep_number(struct dr_bare_archives *list, const char *path,
                               (long long)op_id);
 }
 
+/* An archive can be read without a queue, but one that is there knows who was erased. */
+static enum dr_code try_queue(struct dr_cli *c, struct dr_err *err)
+{
+    enum dr_code rc = c->queue != NULL ? DR_OK : dr_cli_queue(c, true, err);
+    if (rc != DR_OK && rc != DR_NOMEM) {
+        if (rc != DR_NOT_FOUND) {
+            (void)fprintf(stderr, "drover: warning: erased people are not left out: %s\n",
+                          err->msg);
+        }
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    c->place = DR_AT_NOTHING;
+    return rc;
+}
+
 /* `op_id` chooses among several archives, unless it is 0. */
 static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_id,
                                 struct dr_cli_rows *r, struct dr_err *err)
@@ -56,11 +72,14 @@ static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_i
             r->bare.count, op_id != 0 ? " with that number" : "",
             dr_archive_folder_path(&r->bare.at[r->bare.count - 1], example, sizeof example));
     }
+    if (rc == DR_OK) {
+        rc = try_queue(c, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
     r->about = dr_look_about_bare(&r->bare.at[0]);
-    return dr_rows_open(&r->bare.at[0], NULL, &r->rows, err);
+    return dr_look_open_bare(c->queue, &r->bare.at[0], &r->rows, err);
 }
 
 /* Without a queue, the operation's folder may still be there. */
@@ -359,7 +378,10 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
         const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
         rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err);
     }
-    return rc == DR_OK ? dr_look_find_bare(&r->bare, &r->look, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = try_queue(c, err);
+    }
+    return rc == DR_OK ? dr_look_find_bare(c->queue, &r->bare, &r->look, out, err) : rc;
 }
 
 enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/keyed_hash.h"
 #include "base/str.h"
 
 enum {
@@ -94,7 +95,7 @@ static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, st
     return rc;
 }
 
-/* Its entries: {"key": ID, "sealed": BASE64}. */
+/* Its entries: {"key": ID, "sealed": BASE64}, or the only one {"open": BASE64}. */
 static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t **out,
                                   struct dr_err *err)
 {
@@ -160,9 +161,20 @@ void dr_data_key_make(struct dr_cipher_key *out, char uid_out[DR_ARCHIVE_ID_BYTE
     (void)make_uid(out, uid_out);
 }
 
+static json_t *open_entries_json(const struct dr_cipher_key *key)
+{
+    char text[sodium_base64_ENCODED_LEN(DR_CIPHER_KEY_BYTES, BASE64)];
+    return json_pack("[{s:s}]", "open",
+                     sodium_bin2base64(text, sizeof text, key->bytes, sizeof key->bytes, BASE64));
+}
+
 enum dr_code dr_data_key_store(const struct dr_archive_place *place,
                                const struct dr_cipher_key *key, struct dr_err *err)
 {
+    const struct dr_key_settings settings = dr_keyring_settings();
+    if (dr_uid_is_private(place->op_uid) && (settings.is_off || settings.key_file == NULL)) {
+        return store_entries(place, open_entries_json(key), err);
+    }
     struct dr_public_keys recipients;
     json_t *entries = json_array();
     enum dr_code rc = dr_keyring_recipients(&recipients, err);
@@ -178,15 +190,33 @@ enum dr_code dr_data_key_store(const struct dr_archive_place *place,
 
 /* ---- opening ---- */
 
-static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_key *out)
+static bool is_key_of(const struct dr_cipher_key *key, const char *uid)
 {
     char own_uid[DR_ARCHIVE_ID_BYTES];
+    (void)make_uid(key, own_uid);
+    if (dr_uid_is_private(uid)) {
+        dr_uid_make_private(own_uid);
+    }
+    return strcmp(own_uid, uid) == 0;
+}
+
+static bool is_open(const json_t *entry)
+{
+    return json_object_get(entry, "open") != NULL;
+}
+
+static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_key *out)
+{
+    if (is_open(entry)) {
+        out->is_set = dr_base64_decode(text_of(entry, "open"), out->bytes, sizeof out->bytes) ==
+                      sizeof out->bytes;
+        return out->is_set && dr_uid_is_private(uid) && is_key_of(out, uid);
+    }
     uint8_t sealed[KEYS_SEALED_BYTES] = {0};
     const char *text = text_of(entry, "sealed");
     return sodium_base642bin(sealed, sizeof sealed, text, strlen(text), NULL, NULL, NULL, BASE64) ==
                0 &&
-           keyring_unseal(text_of(entry, "key"), sealed, out) &&
-           strcmp(make_uid(out, own_uid), uid) == 0;
+           keyring_unseal(text_of(entry, "key"), sealed, out) && is_key_of(out, uid);
 }
 
 /* `why` is the failure to read the key file, if any. */
@@ -223,7 +253,7 @@ static enum dr_code open_entries(const struct dr_archive_place *place, const jso
     }
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        const bool is_own = dr_public_keys_have(&own, text_of(entry, "key"));
+        const bool is_own = is_open(entry) || dr_public_keys_have(&own, text_of(entry, "key"));
         if (is_own && open_entry(entry, place->op_uid, out)) {
             return DR_OK;
         }
@@ -261,7 +291,7 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t
     json_t *entries = NULL;
     const enum dr_code rc = fetch_entries(place, &entries, err);
     *out = rc == DR_OK ? json_array() : NULL;
-    for (size_t i = 0; i < json_array_size(entries); i++) {
+    for (size_t i = 0; i < json_array_size(entries) && !is_open(json_array_get(entries, i)); i++) {
         const char *id = text_of(json_array_get(entries, i), "key");
         dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
     }
@@ -297,7 +327,8 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
     for (size_t i = 0; rc == DR_OK && i < json_array_size(before); i++) {
         json_t *entry = json_array_get(before, i);
         const bool is_added = dr_public_keys_have(added, text_of(entry, "key"));
-        const bool stays = !is_added && !has_id(removed, text_of(entry, "key"));
+        const bool stays = is_open(entry) ? added->count == 0
+                                          : !is_added && !has_id(removed, text_of(entry, "key"));
         if (stays) {
             dr_json_push(&after, json_incref(entry));
         }

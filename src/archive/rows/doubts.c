@@ -27,6 +27,10 @@ struct rows_doubt {
 enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
                             const struct dr_archive_item *item)
 {
+    if (r->is_for_undo) {
+        return item->outcome == DR_ARCHIVE_STAYED && !c->contents.is_family ? ROWS_STAYED
+                                                                            : ROWS_DELETED;
+    }
     if (item->outcome == DR_ARCHIVE_DELETED && c->has_returned) {
         return c->contents.is_family ? ROWS_STAYED : ROWS_IN_DOUBT;
     }

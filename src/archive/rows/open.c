@@ -124,7 +124,8 @@ static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *s
     struct rows_cursor *c = &r->cursor;
     struct rows_index index;
     const struct dr_archive_frame frame = dr_archive_frame_at(c->reader, n);
-    if (frame.count > 0 && frame.stayed == frame.count && survey->progress == NULL) {
+    if (frame.count > 0 && frame.stayed == frame.count && survey->progress == NULL &&
+        !r->is_for_undo) {
         c->segment->flags[n] |= ROWS_FRAME_EMPTY;
         return DR_OK;
     }
@@ -132,7 +133,7 @@ static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *s
     if (rc == DR_OK && (c->run_count == 0 || survey->progress != NULL)) {
         rc = rows_cursor_load(r, c, n, true, err);
     }
-    if (rc == DR_OK && c->count > 0 && c->contents.is_family &&
+    if (rc == DR_OK && c->count > 0 && c->contents.is_family && !r->is_for_undo &&
         (c->schema == NULL || survey->progress != NULL)) {
         rc = follow_progress(c, survey, err);
     }
@@ -203,7 +204,7 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
     const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
     struct dr_archive_objects found = {0};
     uint64_t spare = MISSING_FRAMES_MAX;
-    enum dr_code rc = given != NULL && r->place.op_uid[0] == '\0'
+    enum dr_code rc = given != NULL && (r->place.op_uid[0] == '\0' || r->is_for_undo)
                           ? DR_OK
                           : dr_archive_list_segments(&r->place, &found, err);
     r->segment = dr_calloc(known->count + found.count + 1, sizeof *r->segment);
@@ -244,7 +245,7 @@ static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
 static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_objects *known,
                                    struct dr_err *err)
 {
-    enum dr_code rc = load_manifest(r, err);
+    enum dr_code rc = r->is_for_undo ? DR_OK : load_manifest(r, err);
     if (rc == DR_OK) {
         r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
         r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->place.op_uid);
@@ -308,9 +309,9 @@ static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **
     return DR_OK;
 }
 
-enum dr_code dr_rows_open(const struct dr_archive_place *place,
-                          const struct dr_archive_objects *known, struct dr_rows **out,
-                          struct dr_err *err)
+static enum dr_code open_archive(const struct dr_archive_place *place,
+                                 const struct dr_archive_objects *known, bool is_for_undo,
+                                 struct dr_rows **out, struct dr_err *err)
 {
     struct dr_rows *r = dr_calloc(1, sizeof *r);
     *out = NULL;
@@ -318,7 +319,24 @@ enum dr_code dr_rows_open(const struct dr_archive_place *place,
         return dr_fail_nomem(err);
     }
     r->place = *place;
+    r->is_for_undo = is_for_undo;
     return finish(r, survey_archive(r, known, err), out, err);
+}
+
+enum dr_code dr_rows_open(const struct dr_archive_place *place,
+                          const struct dr_archive_objects *known, struct dr_rows **out,
+                          struct dr_err *err)
+{
+    return open_archive(place, known, false, out, err);
+}
+
+enum dr_code dr_rows_open_for_undo(const struct dr_archive_place *place,
+                                   const struct dr_archive_object *known, struct dr_rows **out,
+                                   struct dr_err *err)
+{
+    struct dr_archive_object only = *known;
+    return open_archive(place, &(struct dr_archive_objects){.at = &only, .count = 1}, true, out,
+                        err);
 }
 
 enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
@@ -342,6 +360,9 @@ void dr_rows_close(struct dr_rows *r)
 {
     if (r == NULL) {
         return;
+    }
+    if (r->sieve.destroy != NULL) {
+        r->sieve.destroy(r->sieve.arg);
     }
     rows_walk_destroy(r);
     rows_doubts_fini(&r->doubts);
@@ -370,6 +391,11 @@ void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked)
     r->is_stop_asked = is_asked;
 }
 
+void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)
+{
+    r->sieve = sieve;
+}
+
 const struct dr_archive_place *dr_rows_place(const struct dr_rows *r)
 {
     return r->given_schema == NULL ? &r->place : NULL;
@@ -385,6 +411,7 @@ struct dr_rows_gaps dr_rows_gaps(const struct dr_rows *r)
     struct dr_rows_gaps gaps = r->gaps;
     for (size_t i = 0; i < r->tables.count; i++) {
         gaps.uncertain += r->tables.at[i]->uncertain;
+        gaps.left_out += r->tables.at[i]->left_out;
     }
     return gaps;
 }

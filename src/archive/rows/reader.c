@@ -106,7 +106,7 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
     query.filter = w->filter;
     for (size_t i = 0; rc == DR_OK && i < r->tables.count; i++) {
         if (table == NULL || table == r->tables.at[i]) {
-            r->tables.at[i]->uncertain = 0;
+            r->tables.at[i]->uncertain = r->tables.at[i]->left_out = 0;
             rc = rows_match_compile(r->tables.at[i], &query, w->arena, err);
         }
     }
@@ -415,6 +415,24 @@ static enum dr_code finish(struct dr_rows *r, struct dr_err *err)
     return rc;
 }
 
+/* An item that is left out counts once, and gives no further rows. Its key counts as found. */
+static enum dr_code sift(struct dr_rows *r, struct dr_err *err)
+{
+    struct rows_walk *w = r->walk;
+    bool is_rejected = false;
+    const enum dr_code rc = r->sieve.rejects(r->sieve.arg, &w->row, &is_rejected, err);
+    if (is_rejected) {
+        ((struct rows_table *)w->row.table)->left_out++;
+        w->row.value = NULL;
+        w->decoding = NULL;
+        w->may_finish = false;
+    }
+    if (is_rejected && w->key != NULL) {
+        w->key->is_found = true;
+    }
+    return rc;
+}
+
 enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
@@ -427,6 +445,9 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
         enum dr_code rc = w->decoding != NULL ? go_on_decoding(r, err)
                           : w->has_frame      ? take_item(r, err)
                                               : next_frame(r, err);
+        if (rc == DR_OK && w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
+            rc = sift(r, err);
+        }
         if (rc != DR_OK || rows_scratch_is_short(&w->scratch)) {
             return rc != DR_OK ? rc : dr_fail_nomem(err);
         }
@@ -469,17 +490,19 @@ enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *ta
 {
     const struct rows_table *counted = (const struct rows_table *)table;
     const struct dr_archived_row *row = NULL;
+    const bool is_sifted = r->sieve.concerns != NULL && r->sieve.concerns(r->sieve.arg, table);
+    const bool needs_scan = is_sifted || counted->needs_scan;
 
     enum dr_code rc = DR_OK;
-    *count_out = counted->sure_count;
-    if (counted->needs_scan) {
+    *count_out = is_sifted ? 0 : counted->sure_count;
+    if (needs_scan) {
         rc = dr_rows_select(r, &(struct dr_rows_query){.table = table}, err);
     }
-    if (counted->needs_scan && rc == DR_OK) {
-        r->walk->is_counting = true;
+    if (needs_scan && rc == DR_OK) {
+        r->walk->is_counting = !is_sifted;
 
         while ((rc = dr_rows_next(r, &row, err)) == DR_OK && row != NULL) {
-            ++*count_out;
+            *count_out += row->position.part <= 1;
         }
     }
     rows_walk_destroy(r);

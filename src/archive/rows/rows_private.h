@@ -164,6 +164,7 @@ struct rows_table {
     uint64_t sure_count; /* rows of the frames that are counted by their headers */
     bool needs_scan;     /* there are other frames */
     uint64_t uncertain;  /* rows given since it was last selected */
+    uint64_t left_out;   /* by the sieve, likewise */
     bool is_in_family;
     struct rows_parent *parent;
     size_t parent_count, parent_room;
@@ -283,7 +284,9 @@ struct dr_rows {
     struct dr_archive_place place;
     struct dr_manifest manifest;
     bool is_done; /* the operation has run to its end */
+    bool is_for_undo;
     const atomic_bool *is_stop_asked;
+    struct dr_rows_sieve sieve; /* zeroed: none */
     struct rows_segment *segment;
     size_t segment_count;
     struct rows_tables tables;

@@ -49,6 +49,7 @@ bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now);
 DR_MUST enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                        uint64_t *bytes_out, struct dr_err *err);
 
+#define DR_CUSTODY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)
 struct dr_expiry {
     dr_wall_ms now;
     const char *by;

@@ -5,10 +5,10 @@
 #include "archive/keys.h"
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
+#include "engine/erasure/erasure.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 
-static const dr_wall_ms overdue_ms_max = 366LL * DR_DAY_MS;
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;
 
@@ -46,7 +46,10 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
                            const char *by, uint64_t *bytes_out, struct dr_err *err)
 {
-    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_queue_archive_expire(q, op->id, by, err);
+    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_erasure_trace(q, err);
+    if (rc == DR_OK && !op->is_archive_expired) {
+        rc = dr_queue_archive_expire(q, op->id, by, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -67,14 +70,24 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
 enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                uint64_t *bytes_out, struct dr_err *err)
 {
-    struct dr_inventory v;
+    struct dr_inventory v = {0};
+    int64_t erasure = 0;
     *bytes_out = 0;
-    enum dr_code rc = dr_inventory_take(q, op, &v, err);
+    enum dr_code rc = dr_erasure_keeps(q, op, &erasure, err);
+    if (rc == DR_OK && erasure != 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "the archives of erasure %" PRId64 " go when it becomes final; to end its "
+                     "undo period now, use drover subject finalize %" PRId64,
+                     erasure, erasure);
+    }
+    if (rc == DR_OK) {
+        rc = dr_inventory_take(q, op, &v, err);
+    }
     if (rc == DR_OK) {
         rc = expire(q, op, &v, by, bytes_out, err);
     }
     dr_inventory_fini(&v);
-    return rc;
+    return rc == DR_OK && !dr_uid_is_private(op->uid) ? dr_erasure_redact(q, err) : rc;
 }
 
 struct sweep {
@@ -93,7 +106,7 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
                dr_archive_objects_find(&s->folders, op->id) != NULL;
     }
     /* A change that was stopped half way still needs its rollback. */
-    const bool needs_person = x->now - op->archive_until > overdue_ms_max ||
+    const bool needs_person = x->now - op->archive_until > DR_CUSTODY_OVERDUE_MS_MAX ||
                               (op->is_atomic && op->status == DR_O_STOPPED);
     return dr_custody_is_due(op, x->now) && op->id != x->spared_op &&
            !(x->is_automatic && needs_person);
@@ -139,7 +152,9 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     struct dr_err failure = {0};
     struct dr_op op;
     uint64_t bytes = 0;
-    if (s->is_bucket_away && listed->origin.archive_url[0] != '\0') {
+    int64_t erasure = 0;
+    if ((s->is_bucket_away && listed->origin.archive_url[0] != '\0') ||
+        dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
         return DR_OK;
     }
     if (!x->is_dry_run && has_spent_key(s, listed)) {
@@ -176,7 +191,10 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
 {
     const struct dr_repository repository = dr_custody_repository(q);
     struct sweep s = {.queue = q, .expiry = expiry};
-    enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
+    enum dr_code rc = dr_erasure_close_due(q, expiry, err);
+    if (rc == DR_OK) {
+        rc = dr_archive_list_folders(&repository, &s.folders, err);
+    }
     if (rc == DR_OK) {
         rc = dr_each_op(q, sweep_op, &s, err);
     }
@@ -184,7 +202,7 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
         rc = dr_each_op(q, sweep_child, &s, err);
     }
     dr_free(s.folders.at);
-    return rc;
+    return rc == DR_OK && !expiry->is_dry_run ? dr_erasure_redact(q, err) : rc;
 }
 
 bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)

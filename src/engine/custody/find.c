@@ -230,14 +230,14 @@ enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t
     return end_search(&s, rc, out, err);
 }
 
-enum dr_code dr_look_find_bare(const struct dr_bare_archives *list, const struct dr_look *look,
-                               json_t **out, struct dr_err *err)
+enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives *list,
+                               const struct dr_look *look, json_t **out, struct dr_err *err)
 {
     struct search s;
     enum dr_code rc = begin_search(look, &s, err);
     for (size_t i = list->count; rc == DR_OK && !s.has_more && i-- > 0;) {
         struct visit v = {.about = dr_look_about_bare(&list->at[i])};
-        rc = dr_rows_open(&list->at[i], NULL, &v.rows, err);
+        rc = dr_look_open_bare(q, &list->at[i], &v.rows, err);
         rc = search_archive(&s, &v, rc, err);
     }
     return end_search(&s, rc, out, err);

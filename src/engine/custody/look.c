@@ -8,6 +8,7 @@
 #include "archive/cell.h"
 #include "base/json_build.h"
 #include "engine/custody/inventory.h"
+#include "engine/erasure/sieve.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -16,8 +17,8 @@ enum { CELL_BYTES_MAX = 2000, WHEN_BYTES = 40, POSITION_BYTES = 96 };
 /* What JSON takes in memory for each value, beside its bytes. */
 enum { VALUE_OVERHEAD_BYTES = 16 };
 
-enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
-                          struct dr_err *err)
+enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
+                                struct dr_err *err)
 {
     struct dr_inventory v;
     *out = NULL;
@@ -42,6 +43,31 @@ enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_
     }
     dr_inventory_fini(&v);
     return rc;
+}
+
+static enum dr_code sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows **rows,
+                         struct dr_err *err)
+{
+    const enum dr_code rc = q == NULL ? DR_OK : dr_erasure_sift(q, op, *rows, err);
+    if (rc != DR_OK) {
+        dr_rows_close(*rows);
+        *rows = NULL;
+    }
+    return rc;
+}
+
+enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
+                          struct dr_err *err)
+{
+    const enum dr_code rc = dr_look_open_whole(q, op, out, err);
+    return rc == DR_OK ? sift(q, op, out, err) : rc;
+}
+
+enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place *place,
+                               struct dr_rows **out, struct dr_err *err)
+{
+    const enum dr_code rc = dr_rows_open(place, NULL, out, err);
+    return rc == DR_OK ? sift(q, NULL, out, err) : rc;
 }
 
 static json_t *when_json(dr_wall_ms at)
@@ -326,6 +352,11 @@ json_t *dr_look_gaps(const struct dr_rows *rows)
         add_gap(&list, "uncertain",
                 json_string("the last batch before a crash or a lost reply was not confirmed, so "
                             "its rows may still be in the database"));
+    }
+    if (gaps.left_out > 0) {
+        add_gap(&list, "erased",
+                json_sprintf("%" PRIu64 " item%s of erased people %s left out", gaps.left_out,
+                             gaps.left_out == 1 ? "" : "s", gaps.left_out == 1 ? "is" : "are"));
     }
     if (gaps.lacks_outcomes) {
         add_gap(&list, "no_outcomes",

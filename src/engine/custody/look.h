@@ -7,9 +7,17 @@
 #include "archive/rows.h"
 #include "engine/custody/custody.h"
 
-/* Opens an operation's archive. DR_REFUSED if it has expired, or the operation kept none. */
+/* Opens an operation's archive, without the rows of erased people. DR_REFUSED if it has expired, or
+ * the operation kept none. */
 DR_MUST enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
                                   struct dr_err *err);
+
+/* The same with those rows, which must not be shown. */
+DR_MUST enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op,
+                                        struct dr_rows **out, struct dr_err *err);
+/* Opens an archive by its path. `q` knows who was erased; it may be NULL. */
+DR_MUST enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place *place,
+                                       struct dr_rows **out, struct dr_err *err);
 
 /* {"operation", "kind", "target", "status", "note", "ended_at"}, from the queue, or from the
  * manifest; what is not known is null. NULL when memory is short. */
@@ -50,7 +58,8 @@ size_t dr_look_row_bytes(const struct dr_archived_row *row, bool wants_cells); /
 DR_MUST enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *look, json_t **out,
                                   struct dr_err *err);
 /* What the reader has found missing so far: [{"code", "message"}]. The codes are "damaged",
- * "uncertain", "no_outcomes", "no_types", "no_names" and "no_manifest". NULL when memory is short.
+ * "uncertain", "erased", "no_outcomes", "no_types", "no_names" and "no_manifest". NULL when memory
+ * is short.
  */
 json_t *dr_look_gaps(const struct dr_rows *rows);
 #define DR_LOOK_DAMAGED "damaged"
@@ -64,7 +73,7 @@ json_t *dr_look_gaps(const struct dr_rows *rows);
  * first. DR_NOT_FOUND if no archive has the table. */
 DR_MUST enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t **out,
                                   struct dr_err *err);
-DR_MUST enum dr_code dr_look_find_bare(const struct dr_bare_archives *list,
+DR_MUST enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives *list,
                                        const struct dr_look *look, json_t **out,
                                        struct dr_err *err);
 

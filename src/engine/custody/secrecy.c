@@ -8,6 +8,8 @@
 #include "base/fault.h"
 #include "base/spool.h"
 #include "engine/custody/custody_private.h"
+#include "engine/erasure/erasure.h"
+#include "engine/plan/builder.h"
 
 enum { LABEL_BYTES = 48, ARENA_BLOCK_BYTES = 16 * 1024 };
 
@@ -17,19 +19,19 @@ static char *make_label(const char *what, uint64_t number, char label[LABEL_BYTE
     return label;
 }
 
-static bool has_sealed_command(enum dr_step_kind kind)
+static bool has_sealed_command(enum dr_step_kind kind, bool is_private)
 {
-    return kind == DR_STEP_ERASE || kind == DR_STEP_VERIFY;
+    return is_private || kind == DR_STEP_ERASE || kind == DR_STEP_VERIFY;
 }
 
 /* ---- storing ---- */
 
 /* Reports list a step under its collection, so that stays readable. A title would show bounds. */
-enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
-                                  struct dr_plan_step *step, struct dr_err *err)
+static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
+                              struct dr_arena *arena, struct dr_plan_step *step, struct dr_err *err)
 {
     json_t *command = NULL;
-    if (!key->is_set || !has_sealed_command(step->kind)) {
+    if (!key->is_set || !has_sealed_command(step->kind, is_private)) {
         return DR_OK;
     }
     const size_t bytes = strlen(step->query);
@@ -56,10 +58,17 @@ enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_are
     return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_nomem(err) : DR_OK;
 }
 
+enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
+                                  struct dr_plan_step *step, struct dr_err *err)
+{
+    return seal_step(key, false, arena, step, err);
+}
+
 struct sealing_feed {
     dr_step_feed next;
     void *arg;
     struct dr_cipher_key key;
+    bool is_private, is_child;
     struct dr_arena *arena; /* has the texts of one step */
 };
 
@@ -69,7 +78,14 @@ static enum dr_code next_sealed(void *arg, struct dr_plan_step *step, bool *has_
     const struct sealing_feed *f = arg;
     dr_arena_reset(f->arena);
     const enum dr_code rc = f->next(f->arg, step, has_out, err);
-    return rc == DR_OK && *has_out ? dr_secrecy_seal_step(&f->key, f->arena, step, err) : rc;
+    if (rc != DR_OK || !*has_out) {
+        return rc;
+    }
+    if (f->is_private && f->is_child) { /* its kind does not know that it is private */
+        step->title =
+            dr_arena_printf(f->arena, "%s on %s", dr_step_kind_name(step->kind), step->node);
+    }
+    return seal_step(&f->key, f->is_private, f->arena, step, err);
 }
 
 static enum dr_code seal_slices(const struct dr_cipher_key *key, const struct dr_spool *from,
@@ -117,32 +133,62 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
     return rc;
 }
 
-static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put, dr_step_feed next,
-                               void *arg, int64_t *op_id_out, struct dr_err *err)
+static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
+                               struct sealing_feed feed, int64_t *op_id_out, struct dr_err *err)
 {
     char uid[DR_ARCHIVE_ID_BYTES];
-    struct sealing_feed feed = {
-        .next = next, .arg = arg, .arena = dr_arena_create(ARENA_BLOCK_BYTES)};
     struct dr_spool *slices = dr_spool_create();
     char *request = NULL;
+    char *summary = NULL;
     struct dr_put sealed = *put;
     sealed.uid = uid;
     sealed.slices = slices;
+    feed.arena = dr_arena_create(ARENA_BLOCK_BYTES);
     dr_data_key_make(&feed.key, uid);
+    if (feed.is_private) {
+        dr_uid_make_private(uid);
+        sealed.plan_hash = 0; /* a name could be guessed from it */
+    }
     enum dr_code rc = feed.arena == NULL || slices == NULL
                           ? dr_fail_nomem(err)
                           : seal_slices(&feed.key, put->slices, slices, err);
     if (rc == DR_OK) {
-        rc = custody_seal_request(&feed.key, put->request_json, &request, err);
+        rc = feed.is_private ? custody_seal_private(q, &feed.key, put->request_json, &request, err)
+                             : custody_seal_request(&feed.key, put->request_json, &request, err);
+    }
+    if (rc == DR_OK && feed.is_private && put->summary_json != NULL) {
+        rc = custody_seal_private(q, &feed.key, put->summary_json, &summary, err);
+        sealed.summary_json = summary;
     }
     if (rc == DR_OK) {
         sealed.request_json = request;
         rc = put_with_key(q, sealed, &feed, op_id_out, err);
     }
     dr_free(request);
+    dr_free(summary);
     dr_cipher_key_wipe(&feed.key);
     dr_arena_destroy(feed.arena);
     dr_spool_destroy(slices);
+    return rc;
+}
+
+/* An application may well make its idempotency key from the person's address. */
+static enum dr_code put_erasure(struct dr_queue *q, const json_t *erasure, struct dr_put put,
+                                struct sealing_feed feed, int64_t *op_id_out, struct dr_err *err)
+{
+    char key[DR_SECRECY_HASH_BYTES];
+    struct dr_erasure_draft draft;
+    enum dr_code rc = dr_erasure_draft(q, erasure, &draft, err);
+    if (rc == DR_OK && put.idempotency_key != NULL) {
+        rc = dr_secrecy_hash(q, put.idempotency_key, key, err);
+        put.idempotency_key = key;
+    }
+    put.erasure = &draft;
+    feed.is_private = true;
+    if (rc == DR_OK) {
+        rc = put_sealed(q, &put, feed, op_id_out, err);
+    }
+    dr_erasure_draft_fini(&draft);
     return rc;
 }
 
@@ -150,14 +196,23 @@ enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
                             const struct dr_put *put, dr_step_feed next, void *arg,
                             int64_t *op_id_out, struct dr_err *err)
 {
+    struct sealing_feed feed = {.next = next, .arg = arg, .is_child = put->parent_id != 0};
+    struct dr_op parent = {0};
     bool is_encrypted = false;
     *op_id_out = 0;
-    const enum dr_code rc = dr_secrecy_decide(q, plan, &is_encrypted, err);
+    enum dr_code rc = dr_secrecy_decide(q, plan, &is_encrypted, err);
+    if (rc == DR_OK && feed.is_child) {
+        rc = dr_queue_op(q, put->parent_id, &parent, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
-    return is_encrypted ? put_sealed(q, put, next, arg, op_id_out, err)
-                        : dr_queue_put(q, put, next, arg, op_id_out, err);
+    if (plan->request->erasure != NULL) {
+        return put_erasure(q, plan->request->erasure, *put, feed, op_id_out, err);
+    }
+    feed.is_private = dr_uid_is_private(parent.uid);
+    return is_encrypted || feed.is_private ? put_sealed(q, put, feed, op_id_out, err)
+                                           : dr_queue_put(q, put, next, arg, op_id_out, err);
 }
 
 /* ---- opening ---- */
@@ -216,7 +271,7 @@ enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
     struct dr_cipher_key key;
     char *command = NULL;
     enum dr_code rc = dr_data_key_load(&place, &key, err);
-    if (key.is_set && has_sealed_command(l->kind)) {
+    if (key.is_set && has_sealed_command(l->kind, dr_uid_is_private(l->op_uid))) {
         rc = open_command(&key, l->query, &command, err);
     }
     if (rc == DR_OK && key.is_set && l->mark.cursor_len > 0) {
@@ -295,6 +350,6 @@ enum dr_code dr_secrecy_finish(struct dr_queue *q, struct dr_lease *l, const str
 {
     char error[DR_REASON_BYTES];
     struct dr_finish sealed = *f;
-    sealed.error = custody_seal_error(&l->key, f, error);
+    sealed.error = custody_seal_error(l, f, error);
     return hand_over(q, l, 0, &sealed, is_durable, err);
 }

@@ -2,8 +2,10 @@
 /* Decides which operations are encrypted, and keeps the values of their rows out of the queue: the
  * commands of erase and verify steps, slices, cursors, errors and the surveyed part of the request
  * are sealed with the operation's data key on their way in, and opened on their way out. The queue
- * knows nothing of it, and for a plain operation every call only passes things on. Calls block; any
- * thread. */
+ * knows nothing of it, and for a plain operation every call only passes things on.
+ *
+ * An erasure and its children are *private*. They are encrypted even without a key file, and their
+ * whole job, their summary, every command and every error are sealed. Calls block; any thread. */
 #ifndef DR_ENGINE_CUSTODY_SECRECY_H
 #define DR_ENGINE_CUSTODY_SECRECY_H
 
@@ -25,6 +27,12 @@ typedef enum dr_code (*dr_step_feed)(void *arg, struct dr_plan_step *step, bool 
 DR_MUST enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
                                     const struct dr_put *put, dr_step_feed next, void *arg,
                                     int64_t *op_id_out, struct dr_err *err);
+/* What a private operation stores for an idempotency key, or for the hash of what was asked. It is
+ * "" if there never was one. */
+enum { DR_SECRECY_HASH_BYTES = 48 };
+DR_MUST enum dr_code dr_secrecy_hash(struct dr_queue *q, const char *text,
+                                     char out[DR_SECRECY_HASH_BYTES], struct dr_err *err);
+#define DR_ASKED_KEY "asked_hash" /* in a stored summary */
 /* Seals a step that an import has taken from a segment's header. New texts go into `arena`. */
 DR_MUST enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
                                           struct dr_plan_step *step, struct dr_err *err);
@@ -54,6 +62,11 @@ DR_MUST enum dr_code dr_secrecy_steps(struct dr_queue *q, int64_t op_id, enum dr
 /* The whole request, as a step needs it. Free it with dr_free. */
 DR_MUST enum dr_code dr_secrecy_request(struct dr_queue *q, int64_t op_id, char **out,
                                         struct dr_err *err);
+/* Adds to a private operation's stored job or summary what is sealed in it. Without the key it
+ * stays as it is, which is DR_OK unless the key's bucket does not answer. Sets *is_whole_out, which
+ * may be NULL. */
+DR_MUST enum dr_code dr_secrecy_complete(struct dr_queue *q, int64_t op_id, char **text,
+                                         bool *is_whole_out, struct dr_err *err);
 /* dr_data_key_load by an operation's number. */
 DR_MUST enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr_cipher_key *out,
                                     struct dr_err *err);
@@ -62,6 +75,9 @@ DR_MUST enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr
 
 /* Opens it in place for somebody who asks, or else conceals it. */
 void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_BYTES]);
+/* For the log, and for why an operation waits: `message`, unless it is private and may quote a
+ * name. Pure. */
+const char *dr_secrecy_public_error(const char *op_uid, enum dr_code code, const char *message);
 /* For alerts and other texts that are sent or stored: a sentence in place of a sealed one. Pure. */
 const char *dr_secrecy_conceal(const char *error);
 

@@ -14,7 +14,7 @@ static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struc
     struct dr_plan_iter *steps = NULL;
     struct dr_plan_step step;
     bool has_step = true;
-    *is_out = plan->request->source_op != 0;
+    *is_out = plan->request->source_op != 0 || plan->request->erasure != NULL;
     enum dr_code rc = dr_plan_begin(plan, &steps, err);
     while (rc == DR_OK && has_step && !*is_out) {
         rc = dr_plan_next(steps, &step, &has_step, err);
@@ -36,8 +36,8 @@ static enum dr_code find_encrypted(struct dr_queue *q, struct dr_op *out, struct
     const enum dr_code rc = dr_queue_ops(q, 0, page, DR_PAGE, &count, err);
     for (uint32_t i = count; rc == DR_OK && i-- > 0;) {
         const struct dr_op *op = &page[i];
-        if (dr_uid_is_encrypted(op->uid) && op->archive_until != 0 && !op->is_archive_expired &&
-            op->origin.op_id == 0) {
+        if (dr_uid_is_encrypted(op->uid) && !dr_uid_is_private(op->uid) && op->archive_until != 0 &&
+            !op->is_archive_expired && op->origin.op_id == 0) {
             *out = *op;
         }
     }

@@ -9,6 +9,7 @@
 #include "base/json_build.h"
 #include "base/str.h"
 #include "engine/custody/custody_private.h"
+#include "engine/queue/erasures.h"
 
 static const char error_mark[] = "sealed:";
 /* So much fits into DR_REASON_BYTES after sealing and base64. */
@@ -66,6 +67,76 @@ enum dr_code custody_seal_request(const struct dr_cipher_key *key, const char *r
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
+/* What stays readable of a private operation's job and summary, for those without the key. */
+static const char *const public_keys[] = {
+    "kind",         "target",    "store",        "database",   "table",          "collection",
+    "tuning",       "steps",     "irreversible", "estimated",  "estimate_known", "total",
+    "archive_days", "no_return", "held",         "nothing_due"};
+
+enum dr_code dr_secrecy_hash(struct dr_queue *q, const char *text, char out[DR_SECRECY_HASH_BYTES],
+                             struct dr_err *err)
+{
+    char key[DR_HASH_KEY_BYTES];
+    char hash[DR_KEYED_HASH_BYTES];
+    const enum dr_code rc = dr_queue_hash_key(q, false, key, err);
+    out[0] = '\0';
+    if (rc == DR_OK && key[0] != '\0') {
+        (void)snprintf(out, DR_SECRECY_HASH_BYTES, "hashed:%s",
+                       dr_keyed_hash(key, text, strlen(text), hash));
+    }
+    return rc;
+}
+
+enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key *key,
+                                  const char *text, char **out, struct dr_err *err)
+{
+    char hash[DR_SECRECY_HASH_BYTES];
+    json_t *whole = NULL;
+    json_t *stored = json_object();
+    enum dr_code rc = parse_request(text, &whole, err);
+    const char *asked = json_string_value(json_object_get(whole, DR_ASKED_KEY));
+    for (size_t i = 0; i < sizeof public_keys / sizeof public_keys[0]; i++) {
+        json_t *value = json_object_get(whole, public_keys[i]);
+        if (value != NULL) {
+            dr_json_put(&stored, public_keys[i], json_incref(value));
+        }
+    }
+    if (asked != NULL && (rc = dr_secrecy_hash(q, asked, hash, err)) == DR_OK) {
+        dr_json_put(&stored, DR_ASKED_KEY, json_string(hash));
+    }
+    char *sealed = dr_cipher_seal_text(key, "private", text);
+    dr_json_put(&stored, "private", json_pack("{s:s}", "sealed", sealed));
+    *out = stored == NULL ? NULL : dr_json_text_in_order(stored);
+    dr_free(sealed);
+    json_decref(stored);
+    json_decref(whole);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static const char *sealed_in(const json_t *job, const char *member)
+{
+    return json_string_value(json_object_get(json_object_get(job, member), "sealed"));
+}
+
+/* The readable members win, because a rollback may have given the job a new URL. */
+static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, struct dr_err *err)
+{
+    char *text = NULL;
+    json_t *whole = NULL;
+    enum dr_code rc = dr_cipher_open_text(key, "private", sealed_in(*job, "private"), &text, err);
+    if (rc == DR_OK) {
+        rc = parse_request(text, &whole, err);
+    }
+    (void)json_object_del(*job, "private");
+    if (rc == DR_OK && json_object_update(whole, *job) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(*job);
+    *job = whole;
+    dr_free(text);
+    return rc;
+}
+
 static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sealed, json_t *job,
                                 struct dr_err *err)
 {
@@ -90,13 +161,12 @@ static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **reque
     struct dr_cipher_key key = {0};
     json_t *job = NULL;
     enum dr_code rc = parse_request(*request, &job, err);
-    const char *sealed =
-        json_string_value(json_object_get(json_object_get(job, "moment"), "sealed"));
-    if (sealed != NULL) {
+    const char *sealed = sealed_in(job, "moment");
+    if (sealed != NULL || sealed_in(job, "private") != NULL) {
         rc = dr_secrecy_key(q, op_id, &key, err);
     }
     if (key.is_set) {
-        rc = open_moment(&key, sealed, job, err);
+        rc = sealed != NULL ? open_moment(&key, sealed, job, err) : open_private(&key, &job, err);
     }
     if (key.is_set && rc == DR_OK) {
         dr_free(*request);
@@ -121,6 +191,19 @@ enum dr_code dr_secrecy_request(struct dr_queue *q, int64_t op_id, char **out, s
     return rc;
 }
 
+enum dr_code dr_secrecy_complete(struct dr_queue *q, int64_t op_id, char **text, bool *is_whole_out,
+                                 struct dr_err *err)
+{
+    struct dr_err why = {0};
+    const bool is_sealed = *text != NULL && strstr(*text, "\"private\":{\"sealed\"") != NULL;
+    const enum dr_code rc = is_sealed ? open_request(q, op_id, text, &why) : DR_OK;
+    if (is_whole_out != NULL) {
+        *is_whole_out = rc == DR_OK;
+    }
+    return rc == DR_OK || rc == DR_REFUSED || rc == DR_CORRUPT ? DR_OK
+                                                               : dr_fail(err, rc, "%s", why.msg);
+}
+
 /* ---- errors ---- */
 
 /* Alerts need these, and they are about the server, not about a row. */
@@ -130,11 +213,24 @@ static bool is_about_server(enum dr_code code)
            code == DR_BRAKED;
 }
 
-const char *custody_seal_error(const struct dr_cipher_key *key, const struct dr_finish *f,
+const char *dr_secrecy_public_error(const char *op_uid, enum dr_code code, const char *message)
+{
+    if (!dr_uid_is_private(op_uid) || code == DR_BRAKED) {
+        return message;
+    }
+    return code == DR_UNREACHABLE ? "the store does not answer; drover explain has the details"
+                                  : "the error is encrypted; drover explain shows it";
+}
+
+/* Even a failure to connect may quote a private operation's key, as part of an object's URL. */
+const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish *f,
                                char stored[DR_REASON_BYTES])
 {
     char head[ERROR_BYTES + 1];
-    if (!key->is_set || f->error == NULL || is_about_server(f->error_code)) {
+    const struct dr_cipher_key *key = &l->key;
+    const bool is_public =
+        dr_uid_is_private(l->op_uid) ? f->error_code == DR_BRAKED : is_about_server(f->error_code);
+    if (!key->is_set || f->error == NULL || is_public) {
         return f->error;
     }
     size_t bytes = strnlen(f->error, ERROR_BYTES);

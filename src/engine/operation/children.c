@@ -8,6 +8,7 @@
 
 #include "base/fault.h"
 #include "base/json_scan.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/children.h"
@@ -130,11 +131,15 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
     if (rc != DR_OK) {
         return rc;
     }
+    if (c->lease->key.is_set) { /* which seals it again */
+        dr_secrecy_reveal(c->queue, child->id, failed.last_error);
+    }
     /* The child has used up its own tries. */
     rc = dr_code_retry(failed.last_error_code) == DR_RETRY_NEVER && failed.last_error_code != DR_OK
              ? failed.last_error_code
              : DR_CONFLICT;
-    return dr_fail(err, rc, "operation %" PRId64 " is blocked: %s", child->id, failed.last_error);
+    return dr_fail(err, rc, "operation %" PRId64 " is blocked: %s", child->id,
+                   dr_secrecy_conceal(failed.last_error));
 }
 
 /* ---- forward ---- */

@@ -23,8 +23,6 @@
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
 
-#define ASKED_KEY "asked_hash"
-
 /* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
  * later. */
 static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
@@ -311,7 +309,7 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     if (rc != DR_OK) {
         return rc;
     }
-    bool is_short = json_object_set_new(summary, ASKED_KEY, json_string(asked)) != 0;
+    bool is_short = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
     json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
@@ -369,6 +367,9 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     char *text = NULL;
     *out = NULL;
     enum dr_code rc = dr_queue_texts(q, op_id, NULL, &text, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_secrecy_complete(q, op_id, &text, NULL, err);
+    }
     if (rc == DR_OK && text != NULL && text[0] != '\0') {
         rc = dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err);
     }
@@ -380,10 +381,15 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
 static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
                                const char *asked, struct dr_err *err)
 {
+    char hashed[DR_SECRECY_HASH_BYTES] = "";
     json_t *summary = NULL;
     enum dr_code rc = dr_job_read_summary(q, op_id, &summary, err);
-    const char *before = json_string_value(json_object_get(summary, ASKED_KEY));
-    if (rc == DR_OK && (before == NULL || strcmp(before, asked) != 0)) {
+    if (rc == DR_OK) {
+        rc = dr_secrecy_hash(q, asked, hashed, err);
+    }
+    const char *before = json_string_value(json_object_get(summary, DR_ASKED_KEY));
+    if (rc == DR_OK &&
+        (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0))) {
         rc =
             dr_fail(err, DR_EXISTS,
                     "the key \"%.100s\" was used for another job (operation %lld); a new job needs "
@@ -398,7 +404,14 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
                          int64_t *op_id_out, struct dr_err *err)
 {
     char hash[HASH_BYTES];
+    char hashed_key[DR_SECRECY_HASH_BYTES] = "";
     enum dr_code rc = dr_queue_find_key(q, key, op_id_out, err);
+    if (rc == DR_OK && *op_id_out == 0) {
+        rc = dr_secrecy_hash(q, key, hashed_key, err);
+    }
+    if (hashed_key[0] != '\0') {
+        rc = dr_queue_find_key(q, hashed_key, op_id_out, err);
+    }
     if (rc != DR_OK || *op_id_out == 0) {
         return rc;
     }

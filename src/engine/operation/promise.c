@@ -66,7 +66,8 @@ static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct 
 {
     struct dr_plan_iter *steps = NULL;
     struct dr_plan_step step;
-    *is_out = !dr_plan_is_irreversible(p) && p->request->archive_days > 0;
+    *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
+              p->request->erasure != NULL;
     bool has_step = !*is_out && p->request->kind->runner != NULL;
     enum dr_code rc = has_step ? dr_plan_begin(p, &steps, err) : DR_OK;
     while (rc == DR_OK && has_step && !*is_out) {

@@ -63,7 +63,7 @@ bool dr_show_is_undo_possible(const struct dr_op *op)
 
 uint64_t dr_show_not_restored(const struct dr_op *op)
 {
-    return op->items_conflict + op->items_misfit + op->items_damaged;
+    return op->items_conflict + op->items_misfit + op->items_damaged + op->items_left_out;
 }
 
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES])
@@ -77,10 +77,15 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
                  is_restore ? "" : " put back, ", dr_human_count(op->items_conflict, b, sizeof b),
                  op->items_conflict == 1 ? "" : "s");
     if (op->items_misfit + op->items_damaged > 0) {
+        length += snprintf(
+            buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length, ", %s misfit%s, %s damaged",
+            dr_human_count(op->items_misfit, a, sizeof a), op->items_misfit == 1 ? "" : "s",
+            dr_human_count(op->items_damaged, b, sizeof b));
+    }
+    if (op->items_left_out > 0) {
         (void)snprintf(buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length,
-                       ", %s misfit%s, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
-                       op->items_misfit == 1 ? "" : "s",
-                       dr_human_count(op->items_damaged, b, sizeof b));
+                       ", %s of erased people left out",
+                       dr_human_count(op->items_left_out, a, sizeof a));
     }
     return buf;
 }
@@ -174,12 +179,12 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
     uint64_t late = 0;
     struct dr_err ignored = {0};
     const bool is_known = op->id == 0 || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "estimated",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
                      "misfits", (json_int_t)op->items_misfit, "damaged",
-                     (json_int_t)op->items_damaged, "late",
-                     is_known ? json_integer((json_int_t)late) : json_null());
+                     (json_int_t)op->items_damaged, "left_out", (json_int_t)op->items_left_out,
+                     "late", is_known ? json_integer((json_int_t)late) : json_null());
 }
 
 static json_t *steps_json(const struct dr_op *op)

@@ -36,7 +36,7 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
 
 /* Conflicts, misfits and damaged items together. */
 uint64_t dr_show_not_restored(const struct dr_op *op);
-enum { DR_SHOW_COUNTS_BYTES = 192 };
+enum { DR_SHOW_COUNTS_BYTES = 256 };
 /* "5 put back, 0 conflicts", with misfits and damage if there are any. Returns `buf`. */
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
 /* What to do about a rollback that left misfits or damage. One line, without its end. */

@@ -131,6 +131,7 @@ struct dr_op {
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
     uint64_t items_estimated, items_done, items_undone, items_conflict, items_misfit, items_damaged;
+    uint64_t items_left_out; /* of erased people: its rollback or restore has not put them back */
     uint32_t undo_round;   /* of its rollback, from 0; the four counts of items are this round's */
     double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
     uint64_t scan_left_ms; /* with `scanned`: the time that the rest will take; 0: not known */
@@ -173,6 +174,7 @@ struct dr_step {
     int64_t waits_for_stage;             /* or else a stage, or -1 */
 };
 
+struct dr_erasure_draft;
 struct dr_queue;
 struct dr_spool;
 
@@ -239,6 +241,7 @@ struct dr_put {
     const char *archive_url; /* NULL: the data folder */
     /* Of a child (children.h), or 0. DR_STOPPED unless that step is running without a child. */
     int64_t parent_id, parent_step;
+    const struct dr_erasure_draft *erasure; /* erasures.h; or NULL */
 };
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,

@@ -248,6 +248,7 @@ void dr_request_destroy(struct dr_request *r)
         return;
     }
     json_decref(r->json);
+    json_decref(r->erasure);
     dr_spool_destroy(r->slices);
     dr_arena_destroy(r->arena); /* holds the request itself, too */
 }

@@ -49,6 +49,8 @@ struct dr_request {
     const char *why_alone;
     struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
 
+    json_t *erasure; /* engine/erasure/erasure.h; owned. NULL unless it erases people */
+
     bool allow_scan;
     bool allow_triggers, allow_row_security, analyze; /* see dr_request_read_sql_consent */
     bool irreversible;

@@ -363,11 +363,13 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
 {
     struct move *m = run->move;
     const struct dr_item *restored = run->env->batch->item;
+    const struct dr_chosen_frame *left_out =
+        dr_choice_frame(&run->left_out, run->lease->step_id, n);
     const struct dr_archive_item *item = NULL;
     uint64_t missing = 0;
     enum dr_code rc = load_whole(m, run->reader, n, &item, err);
     for (uint64_t i = 0; rc == DR_OK && i < m->frame->count; i++) {
-        if (item[i].outcome != DR_ARCHIVE_STAYED) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i)) {
             const struct dr_reject *reject = (restored++)->reject;
             m->frame->item[i].has_stayed =
                 reject == NULL ||

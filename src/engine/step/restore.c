@@ -2,11 +2,13 @@
 /* Undoes an erase: restores the step's frames from last to first, without overwriting anything.
  * Last first, because an item that was archived twice (left alone once because it had changed,
  * erased later) must come back in its newest form. Every item is counted as restored, conflict,
- * misfit or damaged, and the last three are listed. */
+ * misfit or damaged, and the last three are listed. Items of erased people are left out, and
+ * counted apart. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/fault.h"
+#include "engine/erasure/sieve.h"
 #include "engine/step/step_private.h"
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
@@ -103,6 +105,32 @@ static bool empties_history(const struct dr_step_run *run)
            !json_is_true(json_object_get(undo->restore.fit, "keep_dest"));
 }
 
+/* Whether an item of a frame is to come back, but for erasures. */
+static bool is_chosen(const struct dr_step_run *run, uint64_t n, uint64_t item)
+{
+    return !is_partial(run) ||
+           dr_choice_has_item(dr_choice_frame(run->env->undo->choice, run->lease->step_id, n),
+                              item);
+}
+
+static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
+{
+    const enum dr_code rc = dr_erasure_find_left_out(run->env, run->lease, &run->left_out, err);
+    for (size_t k = 0; k < run->left_out.frame_count; k++) {
+        const struct dr_chosen_frame *f = &run->left_out.frame[k];
+        const uint64_t items = dr_archive_frame_at(run->reader, f->number).count;
+        for (uint64_t i = 0; i < items; i++) {
+            run->left_out_count += dr_choice_has_item(f, i) && is_chosen(run, f->number, i);
+        }
+    }
+    /* An item that was archived twice cannot make them more than were erased. */
+    if (!is_partial(run) && run->left_out_count > run->lease->mark.done) {
+        run->left_out_count = run->lease->mark.done;
+    }
+    return rc == DR_OK ? dr_erasure_count_left_out(run->env, run->lease, run->left_out_count, err)
+                       : rc;
+}
+
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
@@ -128,6 +156,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         if (rc == DR_OK && !is_partial(run) && run->spec.range.partition == NULL) {
             rc = resolve_last_frames(run, err);
         }
+    }
+    if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
+        rc = find_left_out(run, err);
     }
     if (rc == DR_OK) {
         rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
@@ -218,7 +249,7 @@ static void add_counts(struct dr_progress_mark *m, const struct counts *c)
 static void count_lost(const struct dr_step_run *run, struct dr_progress_mark *m)
 {
     const struct dr_lease *l = run->lease;
-    const uint64_t counted = m->undone + count_left(m);
+    const uint64_t counted = m->undone + count_left(m) + run->left_out_count;
     if (counted < m->done && (m->damaged > 0 || l->op_uid[0] != '\0' || l->undo_round > 0)) {
         dr_undo_list_damage(run->env->undo, l->mark.undo_position, run->spec.range.collection,
                             m->done - counted, "no readable frame of the archive holds them");
@@ -275,6 +306,29 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
                                     run->env->batch, err);
 }
 
+/* Takes the items of erased people out of the batch, which has those that load_chosen has taken. */
+static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+{
+    const struct dr_chosen_frame *f = dr_choice_frame(&run->left_out, run->lease->step_id, n);
+    struct dr_batch *b = run->env->batch;
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    uint64_t from = 0;
+    uint64_t kept = 0;
+    if (f == NULL || b->count == 0) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count && from < b->count; i++) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED && is_chosen(run, n, i)) {
+            b->item[kept] = b->item[from++];
+            kept += !dr_choice_has_item(f, i);
+        }
+    }
+    b->count = kept;
+    return rc;
+}
+
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
@@ -283,6 +337,9 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         return DR_OK; /* its rows never left the table */
     }
     enum dr_code rc = load_chosen(run, n, err);
+    if (rc == DR_OK) {
+        rc = leave_out(run, n, err);
+    }
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
         c->fate[DR_FATE_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;

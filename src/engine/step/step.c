@@ -208,6 +208,7 @@ void dr_step_end(struct dr_step_run *run)
     dr_move_end(run->move);
     dr_arena_destroy(run->arena);
     dr_passes_fini(&run->passes);
+    dr_choice_fini(&run->left_out);
     dr_free(run->seen.slot);
     dr_free(run->items);
     dr_free(run->slices.spec);

@@ -88,6 +88,8 @@ struct dr_step_run {
     /* restore */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
+    struct dr_choice left_out; /* the items of erased people */
+    uint64_t left_out_count;
     const char *note; /* for the next report */
     /* a whole partition */
     const struct dr_partition_ops *partition_ops;

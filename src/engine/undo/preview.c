@@ -210,13 +210,14 @@ static json_t *result_of(const struct preview *p)
     if (p->undo.creates_tables) {
         forget_missing_tables(p->undo.restore.differences);
     }
-    return json_pack("{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O}",
+    return json_pack("{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O}",
                      "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
                      m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
                      (json_int_t)m->done, "undone", (json_int_t)m->undone, "missing",
                      (json_int_t)missing, "conflicts", (json_int_t)m->conflicts, "misfits",
-                     (json_int_t)m->misfits, "damaged", (json_int_t)m->damaged, "differences",
-                     p->undo.restore.differences, "causes", p->causes, "not_restored", p->lines);
+                     (json_int_t)m->misfits, "damaged", (json_int_t)m->damaged, "left_out",
+                     (json_int_t)p->undo.left_out, "differences", p->undo.restore.differences,
+                     "causes", p->causes, "not_restored", p->lines);
 }
 
 static void fini(struct preview *p)

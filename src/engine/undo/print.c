@@ -109,6 +109,9 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     dr_str_addf(out, "conflicts: %s\n", count_of(items, "conflicts", a));
     dr_str_addf(out, "misfits:   %s\n", count_of(items, "misfits", a));
     dr_str_addf(out, "damaged:   %s\n", count_of(items, "damaged", a));
+    if (json_integer_value(json_object_get(items, "left_out")) > 0) {
+        dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
+    }
     json_object_foreach((json_t *)causes, cause, count)
     {
         dr_str_addf(out, "%s%s %s", separator, count_of(causes, cause, a), cause);

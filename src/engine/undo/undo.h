@@ -31,6 +31,7 @@ struct dr_undo {
     /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */
     bool creates_tables;
     uint64_t written;    /* the step adds the items that were missing and are back now */
+    uint64_t left_out;   /* and those of erased people (engine/erasure/sieve.h) */
     struct dr_str lines; /* listed, but not saved yet */
     /* A dry run gets the saved lines instead of the file. May be NULL. */
     void (*show)(void *arg, const struct dr_str *lines);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/custody/secrecy.h"
 #include "engine/worker/worker_private.h"
 
 enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32 };
@@ -115,8 +116,12 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
     if (rc == DR_OK) {
         rc = parse_tuning(tuning, &o->stored_tuning, err);
     }
+    bool is_whole = false; /* if not, the steps will say that the key is missing */
+    if (rc == DR_OK) {
+        rc = dr_secrecy_complete(c->queue, o->op_id, &request, &is_whole, err);
+    }
     if (rc == DR_OK && !o->is_loaded) {
-        rc = parse_guards(request, o, err);
+        rc = parse_guards(is_whole ? request : NULL, o, err);
     }
     if (rc == DR_OK && tuning != NULL && tuning[0] != '\0') {
         o->max_items = o->stored_tuning.max_items; /* an explicit 0 removes the limit */

@@ -534,6 +534,7 @@ static void log_end(struct worker *w, const struct dr_lease *l, const struct dr_
     struct dr_log *log = w->pool->config->log;
     long long op = (long long)l->op_id;
     long long step = (long long)l->step_id;
+    const char *why = dr_secrecy_public_error(l->op_uid, code, f->error);
     switch (f->outcome) {
     case DR_OUT_DONE:
         dr_log(log, DR_LOG_INFO, "step done", "op=%lld step=%lld node=%s to=%s items=%llu ms=%llu",
@@ -549,11 +550,11 @@ static void log_end(struct worker *w, const struct dr_lease *l, const struct dr_
         dr_log(log, code == DR_BRAKED ? DR_LOG_DEBUG : DR_LOG_WARN,
                f->outcome == DR_OUT_RETRY ? "step will be retried" : "outcome unknown",
                "op=%lld step=%lld node=%s tries=%u in_ms=%llu why=%s", op, step, l->node,
-               l->tries + 1, (unsigned long long)delay_ms, f->error);
+               l->tries + 1, (unsigned long long)delay_ms, why);
         return;
     case DR_OUT_QUARANTINE:
         dr_log(log, DR_LOG_ERROR, "step quarantined", "op=%lld step=%lld node=%s why=%s", op, step,
-               l->node, f->error);
+               l->node, why);
         return;
     }
 }
@@ -613,7 +614,8 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
     *delay_ms = plan.delay_ms;
     f.next_attempt_at = dr_queue_now(w->pool->config->queue) + (dr_wall_ms)plan.delay_ms;
     if (plan.is_lane_wide) {
-        dr_control_lane_brake(w->pool->control, l, plan.delay_ms, err->msg, true);
+        dr_control_lane_brake(w->pool->control, l, plan.delay_ms,
+                              dr_secrecy_public_error(l->op_uid, code, err->msg), true);
     }
     return f;
 }

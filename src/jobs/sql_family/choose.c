@@ -6,19 +6,22 @@
  *     look     for those in the database; a row must not hang under a missing or a newer parent
  *
  * A row belongs to a parent if a purge of that parent alone would have deleted it. Only hashes of
- * the chosen rows are kept. Worker threads, or the planning thread. */
+ * the chosen rows are kept. The rows of erased people are spread in the same way, and left out.
+ * Worker threads, or the planning thread. */
 #include "jobs/sql_family/run_private.h"
+
+#include "engine/erasure/sieve.h"
 
 static const struct dr_choice *choice_of(const struct fam_run *r)
 {
     return r->env->undo->choice;
 }
 
-static bool has_chosen_parent(struct fam_run *r, const struct fam_section *s,
-                              const struct dr_sql_row *row)
+static bool has_parent_in(struct fam_run *r, const struct fam_counts *parents,
+                          const struct fam_section *s, const struct dr_sql_row *row)
 {
     for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        if (fam_counts_get(&r->chosen.parents, fam_parent_hash(&r->db, s, ref, row)) > 0 &&
+        if (fam_counts_get(parents, fam_parent_hash(&r->db, s, ref, row)) > 0 &&
             (s->reset != NULL || !fam_flag(ref->link, "resets"))) {
             return true;
         }
@@ -30,7 +33,7 @@ static bool has_chosen_parent(struct fam_run *r, const struct fam_section *s,
 static bool is_reset_chosen(struct fam_run *r, const struct fam_section *s, struct dr_sql_row *row)
 {
     const struct dr_choice *c = choice_of(r);
-    const bool has_parent = has_chosen_parent(r, s, row);
+    const bool has_parent = has_parent_in(r, &r->chosen.parents, s, row);
     const bool is_own = fam_counts_get(&r->chosen.rows, fam_row_identity(s, row)) > 0;
     if (c->aim.is_copy) {
         return has_parent && is_own;
@@ -41,16 +44,31 @@ static bool is_reset_chosen(struct fam_run *r, const struct fam_section *s, stru
 static bool is_chosen(struct fam_run *r, const struct dr_chosen_frame *f,
                       const struct fam_section *s, size_t i)
 {
+    if (choice_of(r) == NULL) {
+        return true;
+    }
     if (s->reset != NULL) {
         return is_reset_chosen(r, s, &s->row[i]);
     }
     return !choice_of(r)->is_partial || dr_choice_has_item(f, s->first_item + i) ||
-           has_chosen_parent(r, s, &s->row[i]);
+           has_parent_in(r, &r->chosen.parents, s, &s->row[i]);
 }
 
 static const struct dr_chosen_frame *frame_of(const struct fam_run *r, const struct fam_entry *e)
 {
-    return dr_choice_frame(choice_of(r), r->lease->step_id, e->number);
+    return choice_of(r) == NULL ? NULL
+                                : dr_choice_frame(choice_of(r), r->lease->step_id, e->number);
+}
+
+/* Also a reference to such a row, which stays reset. */
+static bool is_erased(struct fam_run *r, const struct fam_entry *e, const struct fam_section *s,
+                      size_t i)
+{
+    const struct fam_chosen *c = &r->chosen;
+    return c->erased.frame_count > 0 &&
+           (dr_choice_has_item(dr_choice_frame(&c->erased, r->lease->step_id, e->number),
+                               s->first_item + i) ||
+            has_parent_in(r, &c->erased_parents, s, &s->row[i]));
 }
 
 /* Leaves out the other rows, and sections that are empty then. */
@@ -63,7 +81,7 @@ static void sieve(struct fam_run *r, const struct fam_entry *e, struct fam_secti
         struct fam_section s = all->at[n];
         size_t rows = 0;
         for (size_t i = 0; i < s.count; i++) {
-            if (is_chosen(r, f, &s, i)) {
+            if (is_chosen(r, f, &s, i) && !is_erased(r, e, &s, i)) {
                 s.row[rows++] = s.row[i];
             }
         }
@@ -95,10 +113,12 @@ uint64_t fam_choose_rows(struct fam_run *r, const struct fam_entry *e, struct fa
 {
     uint64_t awaiting = 0;
     size_t kept = 0;
+    if (r->chosen.is_ready || r->chosen.erased.frame_count > 0) {
+        sieve(r, e, all);
+    }
     if (!r->chosen.is_ready) {
         return 0;
     }
-    sieve(r, e, all);
     for (size_t n = 0; n < all->count; n++) {
         struct fam_section *s = &all->at[n];
         aim(&choice_of(r)->aim, s);
@@ -289,12 +309,60 @@ static bool look_in_frame(struct fam_run *r, const struct fam_entry *e)
     return true;
 }
 
+/* ---- erased people ---- */
+
+static bool spread_erased(struct fam_run *r, const struct fam_entry *e)
+{
+    const struct dr_chosen_frame *f = frame_of(r, e);
+    const bool is_counted = !is_void(r, e);
+    const struct fam_sections all = fam_frame_sections(r, e);
+    for (size_t n = all.count; n-- > 0;) {
+        const struct fam_section *s = &all.at[n];
+        for (size_t i = 0; s->reset == NULL && i < s->count; i++) {
+            if (!is_erased(r, e, s, i)) {
+                continue;
+            }
+            r->chosen.left_out += is_counted && is_chosen(r, f, s, i);
+            for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
+                fam_counts_set(&r->db, &r->chosen.erased_parents,
+                               fam_reference_hash(ref, &s->row[i]), 1);
+            }
+        }
+    }
+    return true;
+}
+
+static void leave_out_erased(struct fam_run *r, uint64_t progress)
+{
+    struct fam_chosen *c = &r->chosen;
+    size_t known = SIZE_MAX;
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_erasure_find_left_out(r->env, r->lease, &c->erased, &r->db.err);
+    }
+    while (fam_ok(&r->db) && c->erased.frame_count > 0 && known != c->erased_parents.count) {
+        known = c->erased_parents.count;
+        c->progress = progress;
+        c->left_out = 0;
+        fam_each_frame(r, spread_erased);
+    }
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_erasure_count_left_out(r->env, r->lease, c->left_out, &r->db.err);
+    }
+}
+
 void fam_choose(struct fam_run *r)
 {
-    r->restorer.schema = choice_of(r)->aim.schema;
-    spread(r);
-    r->chosen.progress = r->walk.state == NULL ? UINT64_MAX : fam_state_progress(r->walk.state);
-    const uint64_t progress = r->chosen.progress;
+    const uint64_t progress =
+        r->walk.state == NULL ? UINT64_MAX : fam_state_progress(r->walk.state);
+    if (choice_of(r) != NULL) {
+        r->restorer.schema = choice_of(r)->aim.schema;
+        spread(r);
+    }
+    leave_out_erased(r, progress);
+    if (choice_of(r) == NULL) {
+        return;
+    }
+    r->chosen.progress = progress;
     fam_each_frame(r, count_frame);
     if (r->chosen.needed.count > 0 && r->restorer.restore.mode != DR_RESTORE_COMPARE) {
         r->chosen.progress = progress;
@@ -305,7 +373,9 @@ void fam_choose(struct fam_run *r)
 
 void fam_choose_fini(struct fam_chosen *c)
 {
-    struct fam_counts *const sets[] = {&c->parents, &c->rows, &c->needed, &c->frames, &c->compared};
+    struct fam_counts *const sets[] = {&c->parents, &c->rows,     &c->needed,
+                                       &c->frames,  &c->compared, &c->erased_parents};
+    dr_choice_fini(&c->erased);
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
         fam_counts_clear(sets[i]);
     }

@@ -67,6 +67,9 @@ struct fam_chosen {
     struct fam_counts frames;   /* 1 + the number of each frame that has chosen rows */
     struct fam_counts compared; /* tables */
     uint64_t progress;          /* that the next frame of a pass must not exceed */
+    struct dr_choice erased;    /* rows of erased people, which a rollback leaves out as well */
+    struct fam_counts erased_parents; /* the values by which children refer to those */
+    uint64_t left_out;
 };
 
 /* Why a batch stopped before its families were gone. */

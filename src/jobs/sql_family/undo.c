@@ -503,9 +503,7 @@ void fam_undo_open(struct fam_run *r)
     if (has_reset_and_deleted_rows(&r->state)) {
         fam_each_frame(r, note_resets);
     }
-    if (is_restore) {
-        fam_choose(r);
-    }
+    fam_choose(r);
     if (!is_comparing) {
         resume(r);
     }

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 
+#include "archive/keys.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
@@ -56,13 +57,15 @@ static json_t *head_json(const struct fam_run *r)
     const char *schema = r->db.sql->engine == DR_SQL_POSTGRES ? r->model->database : NULL;
     const char *database =
         schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
-    json_t *facts =
-        json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id, "note",
-                  fam_string(r->job, "note"), "database", database, "schema", schema);
+    const bool is_private = dr_uid_is_private(r->lease->op_uid);
+    json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
+                              "note", is_private ? NULL : fam_string(r->job, "note"), "database",
+                              database, "schema", schema);
     dr_json_put(&facts, "selection",
-                tenant != NULL ? json_sprintf("%s = %s", fam_string(tenant, "column"),
-                                              fam_string(tenant, "value"))
-                               : fam_selection_json(r));
+                is_private       ? json_string("the rows of an erased person")
+                : tenant != NULL ? json_sprintf("%s = %s", fam_string(tenant, "column"),
+                                                fam_string(tenant, "value"))
+                                 : fam_selection_json(r));
     dr_json_put(&facts, "started",
                 json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
     dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));

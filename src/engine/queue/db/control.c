@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/keys.h"
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/queue/children.h"
@@ -66,6 +67,15 @@ static enum dr_code name_no_return(struct dr_queue *q, const struct dr_op *op, s
                      " has begun and cannot be undone; let it finish, and make the opposite change "
                      "with a new operation",
                      op->id, step);
+}
+
+static enum dr_code refuse_expired(const struct dr_op *op, struct dr_err *err)
+{
+    return refuse(op,
+                  dr_uid_is_private(op->uid) && op->status == DR_O_DONE
+                      ? "cannot be rolled back: the erasure is final, and its key is destroyed"
+                      : "cannot be rolled back: its archive has expired",
+                  err);
 }
 
 /* Before the first step without a rollback command begins, what an irreversible plan did can be
@@ -133,7 +143,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
         return is_rolling_back ? refuse(op, "is rolling back; pause it instead", err) : DR_OK;
     case DR_WISH_ROLLBACK:
         if (op->is_archive_expired && !op->is_irreversible) {
-            return refuse(op, "cannot be rolled back: its archive has expired", err);
+            return refuse_expired(op, err);
         }
         return dr_op_status_of(op->wish, op->count) == DR_O_ROLLED_BACK
                    ? refuse(op, "is rolled back already", err)
@@ -361,7 +371,7 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     if (rc == DR_OK && op->is_archive_expired && !op->is_irreversible) {
-        rc = refuse(op, "cannot be rolled back: its archive has expired", err);
+        rc = refuse_expired(op, err);
     }
     if (rc == DR_OK) {
         rc = check_family(q, op, w->wish, err);

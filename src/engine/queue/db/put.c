@@ -292,6 +292,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     if (rc == DR_OK && w->put->parent_id != 0) {
         rc = dr_q_link_child(q, w->put, w->op_id, err);
     }
+    if (rc == DR_OK && w->put->erasure != NULL) {
+        rc = dr_q_insert_erasure(q, w->put->erasure, w->op_id, err);
+    }
     if (rc == DR_OK) {
         rc = insert_steps(q, w, err);
     }

@@ -239,6 +239,11 @@ DR_MUST enum dr_code dr_q_list_nodes(struct dr_queue *q, int64_t op_id, struct d
 DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p,
                                            int64_t op_id, dr_wall_ms now, struct dr_err *err);
 
+/* ---- erasures.c ---- */
+
+DR_MUST enum dr_code dr_q_insert_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
+                                         int64_t op_id, struct dr_err *err);
+
 /* ---- rounds.c ---- */
 
 /* Stores the options and the URL of the wish. */

@@ -215,6 +215,7 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
+    " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND e.closed_at=0)"      \
     " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 
@@ -236,7 +237,8 @@ static enum dr_code forget_operation(struct dr_queue *q, struct retain_work *w, 
         "DELETE FROM stages WHERE op_id=?",   "DELETE FROM lanes WHERE op_id=?",
         "DELETE FROM notes WHERE op_id=?",    "DELETE FROM scans WHERE op_id=?",
         "DELETE FROM cleanups WHERE op_id=?", "DELETE FROM texts WHERE op_id=?",
-        "DELETE FROM slices WHERE op_id=?",   "DELETE FROM operations WHERE id=?",
+        "DELETE FROM slices WHERE op_id=?",   "DELETE FROM left_out WHERE op_id=?",
+        "DELETE FROM operations WHERE id=?",
     };
     enum dr_code rc = dr_q_run(&q->w, err, note, "i", op_id);
     for (size_t i = 0; rc == DR_OK && i < sizeof rest / sizeof rest[0]; i++) {

@@ -31,7 +31,9 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
                 (SELECT p.id FROM operations p
                  WHERE p.id = o.parent_id AND p.archive_days > 0 AND p.archive_expired = 0)),
        greatest(created_at, wanted_since), parent_id, parent_step,
-       (SELECT 1 FROM operations c WHERE c.parent_id = o.id AND c.parent_id > 0 LIMIT 1)
+       (SELECT 1 FROM operations c WHERE c.parent_id = o.id AND c.parent_id > 0 LIMIT 1),
+       items_left_out + coalesce((SELECT sum(c.items_left_out) FROM operations c
+                                  WHERE c.parent_id = o.id AND c.parent_id > 0), 0)
 FROM operations o
 WHERE id BETWEEN ?1 AND ?2
 ORDER BY id DESC

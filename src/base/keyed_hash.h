@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keyed hashes by which a value is recognised without being kept: BLAKE2b of 128 bits. Keys and
+ * hashes are in hexadecimal. cipher.c has the code. Any thread. */
+#ifndef DR_BASE_KEYED_HASH_H
+#define DR_BASE_KEYED_HASH_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum { DR_KEYED_HASH_BYTES = 33, DR_HASH_KEY_BYTES = 65 }; /* with the NUL */
+
+char *dr_hash_key_make(char key_out[DR_HASH_KEY_BYTES]);
+char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t bytes,
+                    char hash_out[DR_KEYED_HASH_BYTES]);
+/* Returns the number of bytes; 0 if the text is not base64, or they do not fit. */
+size_t dr_base64_decode(const char *text, uint8_t *out, size_t room);
+
+#endif

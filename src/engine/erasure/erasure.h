@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The record of a request to erase people. It outlasts its operation, and knows the people only by
+ * keyed hashes. Calls block; any thread.
+ *
+ *   open ──> done ──> final          the keys of its operations are destroyed
+ *     └───────┴─────> rolled back    it no longer keeps anybody out of older archives
+ *
+ * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
+ * then stored in the transaction of the operation. That operation and its children are *private*
+ * (engine/custody/secrecy.h). The JSON, which is never stored as it is:
+ *
+ *   {"people": 1, "received_ms": 1700000000000,                            received_ms is optional
+ *    "identifiers": {"email": ["ann@example.com"], "users.id": ["42"]},    strings or integers
+ *    "places": [{"name": "users", "store": "postgresql://...", "database_id": "...",
+ *                "table": "public.users", "action": "delete",
+ *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
+ *
+ * store        the URL as a parsed job has it; its password is not kept
+ * database_id  dr_store_identity.database; optional. It finds archives made through another URL
+ * table        "table", "schema.table", "collection" or "database.collection"; none for keys and
+ *              objects
+ * action       delete, mask or keep
+ * match        columns or dotted paths, of which all must fit their template. Keys and objects have
+ *              the column "key". In a template, {NAME} is a value of that identifier, * is any
+ * text, ? is any byte, and \ quotes the next character. Alternatives are further places gives the
+ * columns of a matching row whose values are identifiers too; optional. Values that only archives
+ * still have are found by the record itself, so the list may be empty
+ *
+ * Values are the texts of archive/cell.h. An ObjectId is its 24 digits, and a UUID has hyphens. */
+#ifndef DR_ENGINE_ERASURE_ERASURE_H
+#define DR_ENGINE_ERASURE_ERASURE_H
+
+#include "engine/queue/erasures.h"
+
+struct dr_expiry;
+
+/* Hashes that JSON for dr_put.erasure. Release *out also after a failure. */
+DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
+                                      struct dr_erasure_draft *out, struct dr_err *err);
+/* Adds to the records what only archives know of their people. Call it before an archive goes. It
+ * reads every archive that can have such identifiers, once for each erasure. */
+DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
+
+/* --- showing ---------------------------------------------------------------------------------- */
+
+const char *dr_erasure_state_name(enum dr_erasure_state state);
+/* Whether it is still open after its due date. Pure. */
+bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
+
+/* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
+ * "overdue", "waits_because"}. `status` is the operation's, and `final_at` lies ahead while it is
+ * done. NULL when memory is short. */
+json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
+/* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
+ * erasures of that person. */
+DR_MUST enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
+                                     struct dr_err *err);
+
+/* The hashes of all erasures that are done, with their keys. An import takes them as final, and
+ * skips those that it knows. */
+DR_MUST enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported,
+                                       uint64_t *added_out, struct dr_err *err);
+
+/* --- becoming final --------------------------------------------------------------------------- */
+
+/* DR_REFUSED with the reason if it cannot become final now. */
+DR_MUST enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
+                                            struct dr_err *err);
+/* The erasure that still needs an operation's archive for its undo, or 0. */
+DR_MUST enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op,
+                                      int64_t *erasure_out, struct dr_err *err);
+/* Two parts of dr_custody_expire_due: finalizes the erasures whose undo period has ended, and takes
+ * the names of finally erased people out of the texts of operations without an archive. */
+DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                          struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);
+/* Makes the erasure of this operation final now, or destroys what is left of one that was rolled
+ * back. DR_REFUSED says why it cannot. May be repeated. */
+DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
+                                         struct dr_err *err);
+
+#endif

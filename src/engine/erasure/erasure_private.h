@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Marks: the hashes and places of erasures in memory, and what recognises an item by them. One
+ * thread per struct. */
+#ifndef DR_ENGINE_ERASURE_ERASURE_PRIVATE_H
+#define DR_ENGINE_ERASURE_ERASURE_PRIVATE_H
+
+#include "archive/rows.h"
+#include "base/str.h"
+#include "engine/erasure/erasure.h"
+
+enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
+
+/* One erasure, or all that have the same key and places. */
+struct erasure_marks {
+    struct erasure_marks *next;
+    struct dr_erasure_draft stored; /* the first of them */
+    json_t *places;
+    json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
+    json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
+    dr_wall_ms until; /* the latest of those times */
+    uint64_t added;   /* hashes that tracing has found */
+};
+/* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
+DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
+                                       bool may_merge, struct erasure_marks **list,
+                                       struct dr_err *err);
+void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
+/* The stored form of `sets`; dr_free it. NULL when memory is short. */
+char *erasure_sets_text(const json_t *sets);
+/* An e-mail address has the same hash in any case. */
+char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
+/* Whether any set of the list has the value. */
+bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
+/* Adds a value to a set, unless it is empty or too long. False when memory is short. */
+DR_MUST bool erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
+                              size_t bytes, dr_wall_ms until);
+
+/* Where an archive's items come from, and when their operation was planned. */
+struct erasure_origin {
+    const char *url, *database_id;
+    dr_wall_ms at;
+};
+/* Sets `nearby` in each of the list. *is_any_out: whether any erasure can concern that archive. */
+DR_MUST enum dr_code erasure_marks_aim(struct erasure_marks *list,
+                                       const struct erasure_origin *origin, bool *is_any_out,
+                                       struct dr_err *err);
+DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q,
+                                          const struct dr_op *op, bool *is_any_out,
+                                          struct dr_err *err);
+
+/* ---- match.c ---- */
+
+struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
+    const struct dr_archived_row *row;
+    dr_wall_ms at; /* only erasures that were done after this count */
+    json_t *found; /* NULL, or gets {IDENTIFIER: {VALUE: true}} of what fits */
+    json_t *document;
+    struct dr_str text;
+    bool is_short;
+};
+DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
+bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table);
+bool erasure_place_is_kept(const json_t *place);
+bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
+                       const json_t *place);
+/* Calls `take` for each value of a column or path until it returns true, and returns that. */
+typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
+bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+
+/* ---- trace.c ---- */
+
+/* Whether an erasure has deleted anything that is still to stay away. Pure. */
+bool erasure_is_in_force(const struct dr_erasure *e);
+
+#endif

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps erased people out of what older archives give. An item is left out if it is at a place of
+ * an erasure that deletes or masks, and was archived before that erasure was done. Calls block; any
+ * thread. */
+#ifndef DR_ENGINE_ERASURE_SIEVE_H
+#define DR_ENGINE_ERASURE_SIEVE_H
+
+#include "archive/rows.h"
+#include "engine/queue/queue.h"
+#include "engine/undo/choice.h"
+
+struct dr_step_env;
+
+/* Gives a reader its sieve. `op` is NULL for an archive that was opened by its path. */
+DR_MUST enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op,
+                                     struct dr_rows *rows, struct dr_err *err);
+
+/* The items that the undo of an erase step must leave out. Release *out with dr_choice_fini. */
+DR_MUST enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env,
+                                              const struct dr_lease *l, struct dr_choice *out,
+                                              struct dr_err *err);
+/* Reports their number, once for each lease. */
+DR_MUST enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env,
+                                               const struct dr_lease *l, uint64_t items,
+                                               struct dr_err *err);
+
+#endif

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Follows erased people through the archives. An order that was purged last week is known only to
+ * its archive, and so are the identifiers by which its items belong to the person. Their hashes are
+ * added to the record, until a pass finds no more. No state; any thread. */
+#include "engine/custody/look.h"
+#include "engine/erasure/erasure_private.h"
+#include "engine/operation/steer.h"
+
+struct tracing {
+    struct dr_queue *queue;
+    struct erasure_marks *list;
+    bool has_added;
+    bool has_unread; /* so it is tried again the next time */
+};
+
+bool erasure_is_in_force(const struct dr_erasure *e)
+{
+    return e->state != DR_ERASURE_ROLLED_BACK && e->started_at != 0;
+}
+
+static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct tracing *t = arg;
+    return e->is_traced || !erasure_is_in_force(e)
+               ? DR_OK
+               : erasure_marks_add(t->queue, e, false, &t->list, err);
+}
+
+struct gift {
+    struct erasure_marks *marks;
+    const char *name;
+    bool is_short;
+};
+
+static bool take_gift(void *arg, const char *value, size_t bytes)
+{
+    struct gift *g = arg;
+    struct erasure_marks *m = g->marks;
+    const size_t before = json_object_size(json_object_get(m->sets, g->name));
+    g->is_short |= !erasure_sets_add(m->sets, g->name, m->stored.key, value, bytes, m->until);
+    m->added += json_object_size(json_object_get(m->sets, g->name)) - before;
+    return false;
+}
+
+static void follow_row(struct tracing *t, struct erasure_marks *m, struct erasure_item *item)
+{
+    const uint64_t before = m->added;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        json_t *gives = json_object_get(place, "gives");
+        const char *path = NULL;
+        json_t *name = NULL;
+        if (json_object_size(gives) == 0 || !erasure_item_fits(item, m, place)) {
+            continue;
+        }
+        json_object_foreach(gives, path, name)
+        {
+            struct gift g = {.marks = m, .name = json_string_value(name)};
+            (void)(g.name != NULL && erasure_item_values(item, path, take_gift, &g));
+            item->is_short |= g.is_short;
+        }
+    }
+    t->has_added |= m->added > before;
+}
+
+static bool gives_identifiers(const struct tracing *t, const struct dr_archived_table *table)
+{
+    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (json_object_size(json_object_get(place, "gives")) > 0 &&
+                erasure_place_has_table(place, table)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
+                                 const struct dr_archived_table *table, struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+        struct erasure_item item = {
+            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+            follow_row(t, m, &item);
+        }
+        rc = erasure_item_fini(&item, err);
+    }
+    return rc;
+}
+
+static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct tracing *t = arg;
+    struct dr_rows *rows = NULL;
+    bool is_concerned = false;
+    if (op->is_archive_expired || op->is_irreversible || op->source_op != 0 ||
+        op->started_at == 0 || op->has_children) {
+        return DR_OK;
+    }
+    enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
+    if (rc != DR_OK || !is_concerned) {
+        return rc;
+    }
+    rc = dr_look_open_whole(t->queue, op, &rows, err);
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        rc = gives_identifiers(t, table) ? follow_table(t, op, rows, table, err) : DR_OK;
+    }
+    dr_rows_close(rows);
+    if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
+        t->has_unread = true;
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code store_marks(const struct tracing *t, const struct erasure_marks *m,
+                                struct dr_err *err)
+{
+    const struct dr_erasure *e = &m->stored.record;
+    const bool is_complete = !t->has_unread && e->done_at != 0;
+    if (m->added == 0 && !is_complete) {
+        return DR_OK;
+    }
+    char *text = erasure_sets_text(m->sets);
+    const enum dr_code rc = text == NULL ? dr_fail_nomem(err)
+                                         : dr_queue_trace_erasure(t->queue, e->id, m->stored.hashes,
+                                                                  text, is_complete, err);
+    dr_free(text);
+    return rc;
+}
+
+enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err)
+{
+    struct tracing t = {.queue = q, .has_added = true};
+    enum dr_code rc = dr_queue_each_erasure(q, 0, add_untraced, &t, err);
+    while (rc == DR_OK && t.list != NULL && t.has_added) {
+        t.has_added = false;
+        rc = dr_each_op(q, follow_op, &t, err);
+    }
+    for (const struct erasure_marks *m = t.list; rc == DR_OK && m != NULL; m = m->next) {
+        rc = store_marks(&t, m, err);
+    }
+    erasure_marks_destroy(t.list);
+    return rc;
+}

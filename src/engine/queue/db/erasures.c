@@ -1,0 +1,351 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores, reads and closes the records of erasures. Until a record closes, its state follows from
+ * its operation. Any thread. */
+#include "engine/queue/erasures.h"
+
+#include <inttypes.h>
+
+#include "engine/queue/db/queue_private.h"
+
+enum { PAGE_RECORDS = 64 };
+
+#define ERASURE_COLUMNS                                                                            \
+    "id, op_id, people, received_at, due_at, started_at, done_at, final_at, rolled_back,"          \
+    " closed_at, traced"
+/* The operation ?1 and its children. */
+#define FAMILY_OF_1                                                                                \
+    "(SELECT id FROM operations WHERE id=?1 UNION ALL SELECT id FROM operations WHERE"             \
+    " parent_id>0 AND parent_id=?1)"
+
+/* ---- reading ---- */
+
+struct page {
+    struct dr_erasure at[PAGE_RECORDS];
+    size_t count;
+};
+
+static void take_record(struct queue_statement *st, void *arg)
+{
+    struct page *page = arg;
+    page->at[page->count++] = (struct dr_erasure){
+        .id = dr_q_number(st, 0),
+        .op_id = dr_q_number(st, 1),
+        .people = (uint64_t)dr_q_number(st, 2),
+        .received_at = dr_q_number(st, 3),
+        .due_at = dr_q_number(st, 4),
+        .started_at = dr_q_number(st, 5),
+        .done_at = dr_q_number(st, 6),
+        .final_at = dr_q_number(st, 7),
+        .is_closing = dr_q_number(st, 7) != 0,
+        .state = dr_q_number(st, 8) != 0   ? DR_ERASURE_ROLLED_BACK
+                 : dr_q_number(st, 9) != 0 ? DR_ERASURE_FINAL
+                                           : DR_ERASURE_DONE,
+        .is_closed = dr_q_number(st, 9) != 0,
+        .is_traced = dr_q_number(st, 10) != 0,
+    };
+}
+
+static enum dr_code follow_operation(struct dr_queue *q, struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_op op;
+    if (e->is_closing) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_queue_op(q, e->op_id, &op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    e->state = op.status == DR_O_DONE          ? DR_ERASURE_DONE
+               : op.status == DR_O_ROLLED_BACK ? DR_ERASURE_ROLLED_BACK
+                                               : DR_ERASURE_OPEN;
+    e->started_at = op.started_at;
+    e->done_at = e->state == DR_ERASURE_DONE ? op.ended_at : 0;
+    if (e->state != DR_ERASURE_OPEN) {
+        e->final_at = op.archive_until > op.ended_at ? op.archive_until : op.ended_at;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_queue_erasure(struct dr_queue *q, int64_t op_id, struct dr_erasure *out,
+                              struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT " ERASURE_COLUMNS " FROM erasures WHERE op_id=? AND op_id>0 LIMIT 1";
+    struct page page = {0};
+    enum dr_code rc = dr_q_each(&q->r, take_record, &page, err, sql, "i", op_id);
+    if (rc == DR_OK && page.count == 0) {
+        rc = dr_fail(err, DR_NOT_FOUND,
+                     "operation %" PRId64 " is not an erasure; drover subject list shows them",
+                     op_id);
+    }
+    *out = page.at[0];
+    return rc == DR_OK ? follow_operation(q, out, err) : rc;
+}
+
+enum dr_code dr_queue_has_erasures(struct dr_queue *q, bool *has_out, struct dr_err *err)
+{
+    int64_t found = 0;
+    const enum dr_code rc = dr_q_int(&q->r, &found, 0, err, "SELECT 1 FROM erasures LIMIT 1", "");
+    *has_out = found != 0;
+    return rc;
+}
+
+enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_erasure_visit visit,
+                                   void *arg, struct dr_err *err)
+{
+    static const char sql[] = "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND"
+                              " (closed_at=0 OR closed_at>=?2) ORDER BY id DESC LIMIT ?3";
+    struct page page = {.count = PAGE_RECORDS};
+    enum dr_code rc = DR_OK;
+    for (int64_t before = INT64_MAX; rc == DR_OK && page.count == PAGE_RECORDS;) {
+        page.count = 0;
+        rc = dr_q_each(&q->r, take_record, &page, err, sql, "iii", before, since,
+                       (int64_t)PAGE_RECORDS);
+        for (size_t i = 0; rc == DR_OK && i < page.count; i++) {
+            before = page.at[i].id;
+            rc = follow_operation(q, &page.at[i], err);
+            if (rc == DR_OK) {
+                rc = visit(arg, &page.at[i], err);
+            }
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_queue_next_of_family(struct dr_queue *q, int64_t op_id, int64_t after,
+                                     int64_t *id_out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT min(id) FROM operations WHERE id>?2 AND id IN " FAMILY_OF_1;
+    return dr_q_int(&q->r, id_out, 0, err, sql, "ii", op_id, after);
+}
+
+/* ---- hashes ---- */
+
+static void take_key(struct queue_statement *st, void *arg)
+{
+    dr_copy_text(arg, DR_HASH_KEY_BYTES, dr_q_text(st, 0));
+}
+
+static enum dr_code run_make_key(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO erasure_keys(hash_key) SELECT ?1 WHERE NOT EXISTS(SELECT 1 FROM erasure_keys)";
+    return dr_q_run(&q->w, err, sql, "s", (const char *)job->arg);
+}
+
+enum dr_code dr_queue_hash_key(struct dr_queue *q, bool may_make, char key_out[DR_HASH_KEY_BYTES],
+                               struct dr_err *err)
+{
+    static const char sql[] = "SELECT hash_key FROM erasure_keys ORDER BY id LIMIT 1";
+    key_out[0] = '\0';
+    enum dr_code rc = dr_q_each(&q->r, take_key, key_out, err, sql, "");
+    if (rc != DR_OK || key_out[0] != '\0' || !may_make) {
+        return rc;
+    }
+    rc = dr_q_commit(q, run_make_key, dr_hash_key_make(key_out), err);
+    return rc == DR_OK ? dr_q_each(&q->r, take_key, key_out, err, sql, "") : rc;
+}
+
+void dr_erasure_draft_fini(struct dr_erasure_draft *d)
+{
+    dr_free(d->places);
+    dr_free(d->hashes);
+    *d = (struct dr_erasure_draft){0};
+}
+
+static void take_hashes(struct queue_statement *st, void *arg)
+{
+    struct dr_erasure_draft *d = arg;
+    take_key(st, d->key);
+    d->places = dr_strdup(dr_q_text(st, 1));
+    d->hashes = dr_strdup(dr_q_text(st, 2));
+}
+
+enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id, struct dr_erasure_draft *out,
+                                     struct dr_err *err)
+{
+    static const char sql[] = "SELECT hash_key, places_json, hashes_json FROM erasures WHERE id=?";
+    *out = (struct dr_erasure_draft){0};
+    const enum dr_code rc = dr_q_each(&q->r, take_hashes, out, err, sql, "i", id);
+    return rc == DR_OK && (out->places == NULL || out->hashes == NULL) ? dr_fail_nomem(err) : rc;
+}
+
+struct trace_work {
+    int64_t id;
+    const char *before, *hashes;
+    bool is_complete;
+};
+
+static enum dr_code run_trace(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "UPDATE erasures SET hashes_json=?, traced=? WHERE id=? AND hashes_json=?";
+    const struct trace_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "siis", w->hashes, (int64_t)w->is_complete, w->id, w->before);
+}
+
+enum dr_code dr_queue_trace_erasure(struct dr_queue *q, int64_t id, const char *before,
+                                    const char *hashes, bool is_complete, struct dr_err *err)
+{
+    return dr_q_commit(q, run_trace, &(struct trace_work){id, before, hashes, is_complete}, err);
+}
+
+/* ---- storing ---- */
+
+enum dr_code dr_q_insert_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
+                                 int64_t op_id, struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO erasures(op_id, people, received_at, due_at, started_at, done_at, final_at,"
+        " closed_at, hash_key, places_json, hashes_json) VALUES(?1,?2,?3,?4,?5,?5,?6,?7,?8,?9,?10)";
+    const struct dr_erasure *e = &d->record;
+    return dr_q_run(&q->w, err, sql, "iiiiiiisss", op_id, (int64_t)e->people, e->received_at,
+                    e->due_at, e->done_at, e->final_at, e->final_at, d->key, d->places, d->hashes);
+}
+
+struct import_work {
+    const struct dr_erasure_draft *draft;
+    int64_t known;
+};
+
+static enum dr_code run_import(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "SELECT count(*) FROM erasures WHERE received_at=?1 AND hash_key=?2"
+                              " AND (hashes_json=?3 OR rolled_back=1 OR final_at=0 OR done_at=?4)";
+    struct import_work *w = job->arg;
+    const struct dr_erasure_draft *d = w->draft;
+    const enum dr_code rc = dr_q_int(&q->w, &w->known, 0, err, sql, "issi", d->record.received_at,
+                                     d->key, d->hashes, d->record.done_at);
+    return rc == DR_OK && w->known == 0 ? dr_q_insert_erasure(q, d, 0, err) : rc;
+}
+
+enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
+                                     bool *is_new_out, struct dr_err *err)
+{
+    struct import_work w = {.draft = d};
+    const enum dr_code rc = dr_q_commit(q, run_import, &w, err);
+    *is_new_out = w.known == 0;
+    return rc;
+}
+
+/* ---- closing ---- */
+
+struct close_work {
+    int64_t op_id;
+    const char *by;
+};
+
+static enum dr_code check_closing(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    static const char busy[] = "SELECT min(id) FROM operations WHERE ended_at=0 AND"
+                               " (id IN " FAMILY_OF_1 " OR source_op IN " FAMILY_OF_1 ")";
+    int64_t other = 0;
+    if (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK) {
+        return dr_fail(err, DR_REFUSED, "erasure %" PRId64 " is %s, so it cannot become final",
+                       op->id, dr_op_status_name(op->status));
+    }
+    const enum dr_code rc = dr_q_int(&q->w, &other, 0, err, busy, "i", op->id);
+    return rc != DR_OK || other == 0
+               ? rc
+               : dr_fail(err, DR_REFUSED,
+                         "erasure %" PRId64 " cannot become final before operation %" PRId64
+                         " has ended, which needs its archives",
+                         op->id, other);
+}
+
+static enum dr_code expire_family(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    static const char *const statements[] = {
+        "UPDATE operations SET archive_expired=1, plan_hash=0, wish_reason='', waiting=''"
+        " WHERE id IN " FAMILY_OF_1,
+        "UPDATE steps SET cursor=NULL, last_error='' WHERE id IN (SELECT s.id FROM operations o"
+        " JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE o.id "
+        "IN " FAMILY_OF_1 ")",
+        "UPDATE rollbacks SET reason='', first_error='' WHERE op_id IN " FAMILY_OF_1,
+        "DELETE FROM notes WHERE op_id IN " FAMILY_OF_1,
+        "DELETE FROM slices WHERE op_id IN " FAMILY_OF_1,
+    };
+    static const char next[] = "SELECT min(id) FROM operations WHERE id>?2 AND id IN " FAMILY_OF_1;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof statements / sizeof statements[0]; i++) {
+        rc = dr_q_run(&q->w, err, statements[i], "i", op_id);
+    }
+    for (int64_t id = op_id; rc == DR_OK && id != 0;) {
+        rc = dr_q_drop_lists(q, id, err);
+        if (rc == DR_OK) {
+            rc = dr_q_int(&q->w, &id, 0, err, next, "ii", op_id, id);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code run_begin_closing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "UPDATE erasures SET started_at=?2, done_at=?3, final_at=?4, rolled_back=?5,"
+        " hashes_json=CASE WHEN ?5=1 THEN '{}' ELSE hashes_json END WHERE op_id=?1 AND final_at=0";
+    const struct close_work *w = job->arg;
+    uint64_t changed = 0;
+    struct dr_op op;
+    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = check_closing(q, &op, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const bool is_done = op.status == DR_O_DONE;
+    rc = dr_q_change(&q->w, &changed, err, sql, "iiiii", op.id, op.started_at,
+                     is_done ? op.ended_at : 0, dr_queue_now(q), (int64_t)!is_done);
+    if (rc != DR_OK || changed == 0) {
+        return rc;
+    }
+    rc = expire_family(q, op.id, err);
+    return rc == DR_OK ? dr_q_audit(q, op.id, w->by,
+                                    is_done ? "made the erasure final" : "archive expired", err)
+                       : rc;
+}
+
+enum dr_code dr_queue_begin_closing(struct dr_queue *q, int64_t op_id, const char *by,
+                                    struct dr_err *err)
+{
+    return dr_q_commit(q, run_begin_closing, &(struct close_work){op_id, by}, err);
+}
+
+static enum dr_code run_end_closing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE erasures SET closed_at=? WHERE op_id=? AND closed_at=0";
+    return dr_q_run(&q->w, err, sql, "ii", dr_queue_now(q), *(const int64_t *)job->arg);
+}
+
+enum dr_code dr_queue_end_closing(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    return dr_q_commit(q, run_end_closing, &op_id, err);
+}
+
+/* ---- what an undo leaves out ---- */
+
+struct left_out_work {
+    int64_t op_id, step_id, items;
+};
+
+static enum dr_code run_left_out(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char step[] = "INSERT INTO left_out(op_id, step_id, items) VALUES(?1,?2,?3)"
+                               " ON CONFLICT(op_id, step_id) DO UPDATE SET items=?3";
+    static const char sum[] = "UPDATE operations SET items_left_out=(SELECT sum(items) FROM"
+                              " left_out WHERE op_id=?1) WHERE id=?1";
+    const struct left_out_work *w = job->arg;
+    const enum dr_code rc = dr_q_run(&q->w, err, step, "iii", w->op_id, w->step_id, w->items);
+    return rc == DR_OK ? dr_q_run(&q->w, err, sum, "i", w->op_id) : rc;
+}
+
+enum dr_code dr_queue_note_left_out(struct dr_queue *q, int64_t op_id, int64_t step_id,
+                                    uint64_t items, struct dr_err *err)
+{
+    static const char sql[] = "SELECT items FROM left_out WHERE op_id=? AND step_id=?";
+    struct left_out_work w = {op_id, step_id, (int64_t)items};
+    int64_t before = 0;
+    const enum dr_code rc = dr_q_int(&q->r, &before, 0, err, sql, "ii", op_id, step_id);
+    return rc != DR_OK || before == w.items ? rc : dr_q_commit(q, run_left_out, &w, err);
+}
