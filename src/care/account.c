@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
+#include "engine/plan/nouns.h"
 
 enum { FACTS = 128, ROOM_FIRST = 16, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
 
@@ -333,12 +334,14 @@ static void print_row(const struct widths *w, const struct dr_account_row *r, co
                 has_error ? "  " : "", has_error ? r->error : "");
 }
 
-void dr_account_print(const struct dr_account *a, uint32_t rows_max, struct dr_str *out)
+void dr_account_print(const struct dr_account *a, const char *store_url, uint32_t rows_max,
+                      struct dr_str *out)
 {
+    const char *heading = dr_nouns_of(store_url)->heading;
     const bool is_undo = a->total.steps_undone > 0;
     const char *items = is_undo ? "PUT BACK" : "DELETED";
-    struct widths w = {wider(0, "COLLECTION"), wider(0, "NODE"), wider(0, "CHUNKS"),
-                       wider(0, items), is_undo};
+    struct widths w = {wider(0, heading), wider(0, "NODE"), wider(0, "CHUNKS"), wider(0, items),
+                       is_undo};
     uint32_t left_out = 0;
     for (uint32_t i = 0; i < a->row_count; i++) {
         w.collection = wider(w.collection, a->row[i].collection);
@@ -346,8 +349,8 @@ void dr_account_print(const struct dr_account *a, uint32_t rows_max, struct dr_s
         measure_row(&w, &a->row[i]);
     }
     measure_row(&w, &a->total);
-    dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s  ERROR\n", w.collection, "COLLECTION", w.node,
-                "NODE", "STATUS", w.chunks, "CHUNKS", w.items, items);
+    dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s  ERROR\n", w.collection, heading, w.node, "NODE",
+                "STATUS", w.chunks, "CHUNKS", w.items, items);
     for (uint32_t i = 0; i < a->row_count; i++) {
         const struct dr_account_row *r = &a->row[i];
         if (rows_max == 0 || i < rows_max || r->status == DR_ROW_FAILED) {

@@ -129,6 +129,10 @@ DR_MUST enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope,
 /* Show the plan on the terminal and have it confirmed. */
 DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
                                     struct dr_err *err);
+/* The plan for people: in a few lines, or whole with --verbose and where a command lacks that. */
+DR_MUST enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *plan,
+                                        bool is_dry_run, uint64_t steps_max, struct dr_str *out,
+                                        struct dr_err *err);
 /* The question before a rollback: of everything, or of the steps after `to_step` unless it is 0. */
 DR_MUST enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op,
                                              int64_t to_step, struct dr_err *err);

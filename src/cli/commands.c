@@ -85,8 +85,9 @@ static const struct dr_option key_reseal_options[] = {
 };
 static const struct dr_option plan_options[] = {
     {"save", NULL, "store the plan; it runs only after drover run OP", .type = DR_OPT_FLAG},
-    {"steps", "N", "show N steps (default 20, 0 for all)", .type = DR_OPT_U64},
+    {"steps", "N", "as --verbose, with N steps (default 20, 0 for all)", .type = DR_OPT_U64},
     DR_OPTION_SAMPLE,
+    DR_OPTION_VERBOSE,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_GUARDS,
     {0},
@@ -94,6 +95,7 @@ static const struct dr_option plan_options[] = {
 static const struct dr_option run_options[] = {
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
     DR_OPTION_SAMPLE,
+    DR_OPTION_VERBOSE,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_GUARDS,
@@ -102,6 +104,7 @@ static const struct dr_option run_options[] = {
 static const struct dr_option submit_options[] = {
     DR_OPTIONS_IDEMPOTENCY,
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS},
+    DR_OPTION_VERBOSE,
     DR_OPTIONS_GUARDS,
     {0},
 };
@@ -206,9 +209,11 @@ static const struct dr_option cleanup_options[] = {
     {"dry-run", NULL, "only say what would be removed", .type = DR_OPT_FLAG},
     {"older-than", "AGE", "remove operations that ended this long ago (default 30d)",
      .type = DR_OPT_DURATION},
-    {"clusters", NULL, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
-    {"groups", NULL, "roll back and remove failed table operations, older than 1d",
+    {"leftovers", NULL, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
+    {"clusters", NULL, "the same as --leftovers", .type = DR_OPT_ALIAS},
+    {"failed", NULL, "roll back and remove failed table operations, older than 1d",
      .type = DR_OPT_FLAG},
+    {"groups", NULL, "the same as --failed", .type = DR_OPT_ALIAS},
     {"queue", NULL, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
     {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG},
     {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
@@ -401,7 +406,7 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_quarantine_retry},
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
      "Removes what operations left in a database, such as temporary indexes, and then old "
-     "operations whose archives are gone. Options such as --clusters choose other parts "
+     "operations whose archives are gone. Options such as --leftovers choose other parts "
      "(docs/health.md). It removes only what drover has recorded as its own.",
      cleanup_options, .action = dr_cli_cleanup, .is_short = true},
     {"archive list", "[OP]", 0, 1, "list the archives",
@@ -470,8 +475,8 @@ static const struct dr_command other_commands[] = {
     {"audit", "[OP]", 0, 1, "show who did what, and when",
      "Lists the audit log of one operation or of all, oldest first.", no_options,
      .action = dr_cli_audit},
-    {"help", "[COMMAND]", 0, 3, "explain a command", "Without COMMAND, lists all commands.",
-     no_options, .action = dr_cli_help},
+    {"help", "[COMMAND|all]", 0, 3, "explain a command",
+     "Without COMMAND, lists the main commands by task.", no_options, .action = dr_cli_help},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual},
     {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
@@ -635,5 +640,5 @@ enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, st
         return dr_fail(err, DR_USAGE, "unknown command \"%.60s\" (did you mean \"%s\"?)", word[0],
                        nearest);
     }
-    return dr_fail(err, DR_USAGE, "unknown command \"%.60s\"; drover help lists them all", word[0]);
+    return dr_fail(err, DR_USAGE, "unknown command \"%.60s\"; drover help all lists them", word[0]);
 }

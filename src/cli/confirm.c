@@ -114,15 +114,26 @@ static void describe(const struct dr_op *op, const char *target, char *buf, size
     }
 }
 
+enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *plan, bool is_dry_run,
+                                uint64_t steps_max, struct dr_str *out, struct dr_err *err)
+{
+    const bool is_brief = dr_option_find(c->command->options, "verbose") != NULL &&
+                          !dr_args_has(c->args, "verbose") && !dr_args_has(c->args, "steps");
+    return is_brief && dr_plan_has_brief(plan)
+               ? dr_plan_print_brief(plan, is_dry_run, out, err)
+               : dr_plan_print(plan, is_dry_run, steps_max, out, err);
+}
+
 enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
 {
     char what[WHAT_BYTES];
     const char *target = dr_request_target(p->request);
     c->place = DR_AT_NOTHING;
-    if (!c->is_yes && !c->is_quiet && dr_cli_has_terminal(c)) {
+    const bool shows_plan = will_ask(c) && !c->is_quiet;
+    if (shows_plan) {
         struct dr_str out;
         dr_str_init(&out);
-        enum dr_code rc = dr_plan_print(p->plan, false, STEPS_SHOWN, &out, err);
+        enum dr_code rc = dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err);
         if (rc == DR_OK) {
             (void)fprintf(stderr, "%s\n", dr_str_text(&out));
         }
@@ -136,7 +147,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
                        .is_irreversible = dr_plan_is_irreversible(p->plan)};
     dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
     describe(&op, target, what, sizeof what);
-    return dr_cli_confirm_scope(c, dr_plan_scope(p->plan), what, target, err);
+    return dr_cli_confirm_scope(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, target, err);
 }
 
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)

@@ -140,20 +140,21 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     }
     dr_str_init(&out);
     /* Errors are ignored here, because the final status line follows anyway. */
+    struct dr_op op;
+    const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
     json_t *conflicts = NULL;
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
         dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
         json_decref(conflicts);
     } else if (!dr_certificate_print(c->queue, op_id, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
-        dr_account_print(a, ROWS_SHOWN, &out);
+        dr_account_print(a, has_op ? op.store_url : NULL, ROWS_SHOWN, &out);
     }
     json_t *summary = NULL;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
-    struct dr_op op;
-    if (dr_queue_op(c->queue, op_id, &op, &err) == DR_OK && op.wish != DR_WISH_ROLLBACK) {
+    if (has_op && op.wish != DR_WISH_ROLLBACK) {
         dr_space_print(summary, &op, "", &out);
     }
     (void)fputs(dr_str_text(&out), stderr);

@@ -152,7 +152,7 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
     }
     struct dr_str out;
     dr_str_init(&out);
-    enum dr_code rc = dr_plan_print(p->plan, op_id == 0, steps_max, &out, err);
+    enum dr_code rc = dr_cli_format_plan(c, p->plan, op_id == 0, steps_max, &out, err);
     if (rc != DR_OK) {
         dr_str_fini(&out);
         return rc;

@@ -84,12 +84,16 @@
 #define DR_OPTION_SAMPLE \
     {"sample", "N", "with the plan, show N of the selected items", .type = DR_OPT_U64}
 
+#define DR_OPTION_VERBOSE \
+    {"verbose", NULL, "show the whole plan: strategy, steps and hash", .type = DR_OPT_FLAG}
+
 /* What every kind that erases has. */
 #define DR_OPTIONS_ERASE \
     DR_OPTIONS_REPORT, \
     DR_OPTIONS_IDEMPOTENCY, \
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
     DR_OPTION_SAMPLE, \
+    DR_OPTION_VERBOSE, \
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS, \
      .key = "archive_days"}, \
     {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \

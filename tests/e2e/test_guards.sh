@@ -25,7 +25,7 @@ expect 3 "a scan without consent" 'allow.scan' -- "$drover" run "$top/scan" --ye
 expect_error 3 "no --yes and no terminal" REFUSED '--yes' -- "$drover" run "$top/drop"
 truth "no data folder was made" [ ! -e "$DROVER_DATA/queue.db" ]
 same "nothing was touched by any refusal" "$(sums '%')" "$before"
-expect 0 "a plan of the drop" 'shard-range' -- "$drover" plan "$top/drop"
+expect 0 "a plan of the drop" 'shard-range' -- "$drover" plan "$top/drop" --verbose
 expect_json 0 "the dry run of run" '.estimated == 2000 and (.step_list | length) > 0' -- "$drover" run "$top/drop" --dry-run
 truth "a dry run makes no data folder" [ ! -e "$DROVER_DATA" ]
 same "a dry run touches nothing" "$(sums '%')" "$before"

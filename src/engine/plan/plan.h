@@ -107,6 +107,11 @@ void dr_plan_end(struct dr_plan_iter *it);
  * `steps_max` steps (0: all), totals, the undo and the point of no return. */
 DR_MUST enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t steps_max,
                                    struct dr_str *out, struct dr_err *err);
+/* Whether the plan only erases items, so that a few lines can say it. */
+bool dr_plan_has_brief(const struct dr_plan *p);
+/* Those lines: what, how many, how long it may take, and the undo. Warnings are never left out. */
+DR_MUST enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run,
+                                         struct dr_str *out, struct dr_err *err);
 /* What the plan selects, when, and what it keeps, in words: [{"label", "text"}]. Borrowed. */
 const json_t *dr_plan_scope(const struct dr_plan *p);
 /* As much of that as the request tells without a survey. Release with json_decref. */

@@ -17,4 +17,11 @@ void dr_plan_finish_scope(struct dr_plan *p, bool has_work);
 void dr_plan_tell_age(struct dr_plan *p);
 bool dr_plan_add_age(const struct dr_plan *p, json_t *summary);
 
+/* print.c */
+void plan_print_line(struct dr_str *out, const char *head, const char *text);
+/* "1,234"; ">= 1,234" where a count failed, "up to 1,234" where nothing can be counted beforehand,
+ * "about 1,234" for a share, and "unknown" where there is nothing to go by. */
+void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out);
+void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out);
+
 #endif

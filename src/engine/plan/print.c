@@ -7,20 +7,19 @@
 #include <string.h>
 
 #include "engine/plan/columns.h"
+#include "engine/plan/nouns.h"
 #include "obs/log.h"
 
 enum { CELL_BYTES = 48, URL_BYTES = 1024, TITLE_WIDTH_MAX = 90 };
 
-static void add_line(struct dr_str *out, const char *head, const char *text)
+void plan_print_line(struct dr_str *out, const char *head, const char *text)
 {
     dr_str_add(out, head);
     dr_print_cell(out, text, 0, false);
     dr_str_addc(out, '\n');
 }
 
-/* "1,234"; ">= 1,234" where a count failed, "up to 1,234" where nothing can be counted beforehand,
- * "about 1,234" for a share, and "unknown" where there is nothing to go by. */
-static void add_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out)
+void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out)
 {
     if (!is_known && (p->is_upper_bound || p->is_shared) && n == 0) {
         dr_str_add(out, "unknown");
@@ -40,11 +39,11 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     dr_str_addf(out, "%s of ", r->kind_name);
     dr_print_cell(out, p->target, 0, false);
     bool has_store = r->store_url != NULL && r->kind->fixed_store == NULL;
-    add_line(out, has_store ? " on " : "",
-             has_store ? dr_url_redact(r->store_url, url, sizeof url) : "");
+    plan_print_line(out, has_store ? " on " : "",
+                    has_store ? dr_url_redact(r->store_url, url, sizeof url) : "");
     dr_plan_print_scope(p->scope, NULL, out);
     if (r->note != NULL) {
-        add_line(out, "note: ", r->note);
+        plan_print_line(out, "note: ", r->note);
     }
 }
 
@@ -62,25 +61,44 @@ static bool fill_part_row(void *arg, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[1], is_idle ? "-" : dr_strategy_name(part->strategy));
     dr_str_add(&cell[2], is_idle ? "-" : dr_strategy_efficiency(part->strategy));
     dr_print_count(&cell[3], part->steps);
-    add_estimate(l->plan, part->estimated, part->is_estimate_known, &cell[4]);
+    plan_print_estimate(l->plan, part->estimated, part->is_estimate_known, &cell[4]);
     dr_print_count(&cell[5], part->total);
     if (!is_idle) {
-        add_line(&cell[6], "    why: ", part->why);
+        plan_print_line(&cell[6], "    why: ", part->why);
     }
     if (part->warning != NULL) {
-        add_line(&cell[6], "    warning: ", part->warning);
+        plan_print_line(&cell[6], "    warning: ", part->warning);
     }
     return true;
 }
 
-static void add_parts(const struct dr_plan *p, struct dr_str *out)
+static bool fill_brief_row(void *arg, uint64_t row, struct dr_str *cell)
 {
-    static const struct dr_column columns[] = {{"COLLECTION", false, 0}, {"STRATEGY", false, 0},
-                                               {"EFFICIENCY", false, 0}, {"STEPS", true, 0},
-                                               {"TO ERASE", true, 0},    {"OF TOTAL", true, 0}};
+    const struct listing *l = arg;
+    const struct dr_plan_part *part = l->plan->part[row];
+    dr_str_add(&cell[0], part->collection);
+    plan_print_estimate(l->plan, part->estimated, part->is_estimate_known, &cell[1]);
+    dr_print_count(&cell[2], part->total);
+    if (part->warning != NULL) {
+        plan_print_line(&cell[3], "    warning: ", part->warning);
+    }
+    return true;
+}
+
+void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out)
+{
+    const char *heading = dr_nouns_of(p->request->store_url)->heading;
+    const struct dr_column full[] = {{heading, false, 0},      {"STRATEGY", false, 0},
+                                     {"EFFICIENCY", false, 0}, {"STEPS", true, 0},
+                                     {"TO ERASE", true, 0},    {"OF TOTAL", true, 0}};
+    const struct dr_column brief[] = {full[0], full[4], full[5]};
     struct listing l = {.plan = p};
-    dr_print_columns(columns, sizeof columns / sizeof columns[0], p->part_count, fill_part_row, &l,
-                     out);
+    if (with_strategy) {
+        dr_print_columns(full, sizeof full / sizeof full[0], p->part_count, fill_part_row, &l, out);
+    } else {
+        dr_print_columns(brief, sizeof brief / sizeof brief[0], p->part_count, fill_brief_row, &l,
+                         out);
+    }
 }
 
 static const char *show_undo(const struct dr_plan_step *s)
@@ -111,7 +129,7 @@ static bool fill_step_row(void *arg, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[2], s.node);
     dr_str_add(&cell[3], s.title);
     if (s.kind == DR_STEP_ERASE || s.kind == DR_STEP_COPY) {
-        add_estimate(l->plan, s.estimated, s.is_estimate_known, &cell[4]);
+        plan_print_estimate(l->plan, s.estimated, s.is_estimate_known, &cell[4]);
     } else {
         dr_str_add(&cell[4], "-");
     }
@@ -219,7 +237,7 @@ static void add_totals(const struct dr_plan *p, struct dr_str *out)
     }
     dr_str_addf(out, "total: %s step%s, ", dr_human_count(p->step_count, number, sizeof number),
                 p->step_count == 1 ? "" : "s");
-    add_estimate(p, p->estimated, p->is_estimate_known, out);
+    plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
     if (p->part_count > 0) {
         dr_str_addf(out, " of %s", dr_human_count(p->total, number, sizeof number));
     }
@@ -240,7 +258,7 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
         dr_str_add(out, p->about);
     }
     if (p->part_count > 0) {
-        add_parts(p, out);
+        plan_print_parts(p, true, out);
     }
     if (p->print_details != NULL && !p->print_details(p, steps_max, out)) {
         return dr_fail_nomem(err);
