@@ -109,8 +109,9 @@ static const struct {
     const char *name;
     uint32_t what;
 } whats[] = {
-    {"clusters", DR_CLEAN_CLUSTERS}, {"groups", DR_CLEAN_GROUPS},     {"queue", DR_CLEAN_QUEUE},
-    {"state", DR_CLEAN_STATE},       {"archives", DR_CLEAN_ARCHIVES}, {"all", DR_CLEAN_ALL},
+    {"leftovers", DR_CLEAN_CLUSTERS}, {"failed", DR_CLEAN_GROUPS}, {"clusters", DR_CLEAN_CLUSTERS},
+    {"groups", DR_CLEAN_GROUPS},      {"queue", DR_CLEAN_QUEUE},   {"state", DR_CLEAN_STATE},
+    {"archives", DR_CLEAN_ARCHIVES},  {"all", DR_CLEAN_ALL},
 };
 
 static enum dr_code add_what(const json_t *item, size_t n, uint32_t *what, struct dr_err *err)
@@ -123,7 +124,7 @@ static enum dr_code add_what(const json_t *item, size_t n, uint32_t *what, struc
         }
     }
     return dr_fail(err, DR_INPUT,
-                   "body.what[%zu]: must be clusters, groups, queue, state, archives or all", n);
+                   "body.what[%zu]: must be leftovers, failed, queue, state, archives or all", n);
 }
 
 static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry_run,

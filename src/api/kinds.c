@@ -21,10 +21,11 @@ static json_t *command_json(const struct dr_form *form)
         if (o->type == DR_OPT_ALIAS) {
             continue;
         }
-        json_t *one = json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s, s:s?, s:b}", "name", o->name,
-                                "key", o->key, "type", type_names[o->type], "required",
-                                o->is_required, "repeatable", o->is_many, "help", o->help,
-                                "placeholder", o->value, "cli_only", dr_option_is_cli_only(o));
+        json_t *one =
+            json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s, s:s?, s:b, s:b}", "name", o->name, "key",
+                      o->key, "type", type_names[o->type], "required", o->is_required, "repeatable",
+                      o->is_many, "help", o->help, "placeholder", o->value, "cli_only",
+                      dr_option_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
         if (json_array_append_new(options, one) != 0) {
             json_decref(options);
             return NULL;

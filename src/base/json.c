@@ -324,6 +324,18 @@ static const json_t *get_value(struct dr_jr *r, const char *key, bool is_require
     return value;
 }
 
+const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old)
+{
+    if (r->rc != DR_OK || json_object_get(r->object, old) == NULL) {
+        return key;
+    }
+    if (json_object_get(r->object, key) != NULL) {
+        r->rc = dr_fail(r->err, DR_INPUT, "%s.%s: is an older name of \"%s\"; give only one",
+                        r->path, old, key);
+    }
+    return old;
+}
+
 bool dr_jr_any(struct dr_jr *r, const char *key, bool is_required, const json_t **out)
 {
     const json_t *value = get_value(r, key, is_required);

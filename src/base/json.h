@@ -70,6 +70,9 @@ bool dr_jr_span(struct dr_jr *r, const char *key, bool is_required, uint64_t uni
                 uint64_t max, uint64_t *units_out);
 /* A string or a whole number as dr_parse_date reads it, so 20190101 is a day either way. */
 bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_date *out);
+/* For a key that was renamed: `old` if the object has only that, otherwise `key`. Both together are
+ * a mistake. */
+const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old);
 /* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
 

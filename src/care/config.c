@@ -154,7 +154,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "encryption", false, &encryption);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
-    (void)dr_jr_object(&r, "tend", false, &schedule);
+    (void)dr_jr_object(&r, dr_jr_spelling(&r, "maintenance", "tend"), false, &schedule);
     (void)dr_jr_object(&r, "notify", false, &schedule);
     enum dr_code rc = read_route_sections(&r, name, err);
     if (rc == DR_OK) {

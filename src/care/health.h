@@ -24,8 +24,8 @@ struct dr_health_rules {
     uint64_t archive_bytes; /* of the archives to read at least: 16 MiB; 0 skips their checks */
 };
 void dr_health_rules_default(struct dr_health_rules *r);
-/* The same with what the configuration file's object (may be NULL) says under "alerts" and "tend";
- * DR_INPUT with the key. */
+/* The same with what the configuration file's object (may be NULL) says under "alerts" and
+ * "maintenance"; DR_INPUT with the key. */
 DR_MUST enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *out,
                                         struct dr_err *err);
 
@@ -88,7 +88,7 @@ struct dr_cleanup_ages { /* ms; defaults: 1 h, 24 h, 7 d, 30 d */
     uint64_t clusters, groups, queue, state;
 };
 void dr_cleanup_ages_default(struct dr_cleanup_ages *a);
-/* The same with what the configuration file's object (may be NULL) says under "tend". */
+/* The same with what the configuration file's object (may be NULL) says under "maintenance". */
 DR_MUST enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_ages *out,
                                         struct dr_err *err);
 /* {"timestamp", "dry_run", "actions_taken": [{"what": "clusters", "cleaned_count", "errors":
@@ -148,15 +148,16 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
 
 /* --- the schedule of a daemon: health every 5 minutes, clusters hourly, groups and queue daily at
  * 02:00, all of these and the state weekly on Sunday at 03:00 (local time), all configurable under
- * "tend"
+ * "maintenance"
  * ---------- */
 struct dr_scheduler_config {
     struct dr_queue *queue;
     const struct dr_context *context;
     struct dr_log *log;
     struct dr_metrics *metrics; /* drover_health_*, drover_alert_firing{alert}; may be NULL */
-    const json_t *config;       /* the configuration file's object: "alerts", "tend"; may be NULL */
-    bool recovers;              /* act on what is found: "tend": {"recover": true}, the default */
+    const json_t
+        *config;   /* the configuration file's object: "alerts", "maintenance"; may be NULL */
+    bool recovers; /* act on what is found: "maintenance": {"recover": true}, the default */
 };
 struct dr_scheduler;
 DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
@@ -164,7 +165,7 @@ DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
 void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the running check; accepts NULL */
 /* Whether the owner of the data folder removes archives when they are due. `config` may be NULL. */
 bool dr_scheduler_expires_archives(const json_t *config);
-/* Validates the sections "tend" and "alerts". DR_INPUT names the key. */
+/* Validates the sections "maintenance" and "alerts". DR_INPUT names the key. */
 DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err);
 
 #endif

@@ -92,8 +92,8 @@ static bool parse_clock(const char *text, struct at_time *out)
 }
 
 /* "02:00", or with `has_day` "sun 03:00"; "off". */
-static enum dr_code parse_time(const char *key, const char *text, bool has_day, struct at_time *out,
-                               struct dr_err *err)
+static enum dr_code parse_time(const char *section, const char *key, const char *text, bool has_day,
+                               struct at_time *out, struct dr_err *err)
 {
     static const char *const days[] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
     *out = (struct at_time){.hour = OFF, .week_day = OFF};
@@ -109,19 +109,22 @@ static enum dr_code parse_time(const char *key, const char *text, bool has_day, 
         has_day ? out->week_day != OFF && parse_clock(text + 4, out) : parse_clock(text, out);
     return is_fine
                ? DR_OK
-               : dr_fail(err, DR_INPUT, "tend.%s: \"%.40s\" is not a time; write \"%s\" or \"off\"",
-                         key, text, has_day ? "sun 03:00" : "02:00");
+               : dr_fail(err, DR_INPUT, "%s.%s: \"%.40s\" is not a time; write \"%s\" or \"off\"",
+                         section, key, text, has_day ? "sun 03:00" : "02:00");
 }
 
-static enum dr_code parse_ages(const json_t *j, struct dr_cleanup_ages *out, struct dr_err *err)
+static enum dr_code parse_ages(const json_t *j, const char *section, struct dr_cleanup_ages *out,
+                               struct dr_err *err)
 {
     struct dr_jr r;
     if (j == NULL) {
         return DR_OK;
     }
-    dr_jr_init(&r, j, "tend.ages", err);
-    (void)dr_jr_duration(&r, "clusters", false, &out->clusters);
-    (void)dr_jr_duration(&r, "groups", false, &out->groups);
+    char path[sizeof "maintenance.ages"];
+    (void)snprintf(path, sizeof path, "%s.ages", section);
+    dr_jr_init(&r, j, path, err);
+    (void)dr_jr_duration(&r, dr_jr_spelling(&r, "leftovers", "clusters"), false, &out->clusters);
+    (void)dr_jr_duration(&r, dr_jr_spelling(&r, "failed", "groups"), false, &out->groups);
     (void)dr_jr_duration(&r, "queue", false, &out->queue);
     (void)dr_jr_duration(&r, "state", false, &out->state);
     return dr_jr_finish(&r);
@@ -133,7 +136,8 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     const char *daily = "02:00";
     const char *weekly = "sun 03:00";
     const json_t *ages = NULL;
-    const json_t *j = json_object_get(config, "tend");
+    const char *section = json_object_get(config, "tend") != NULL ? "tend" : "maintenance";
+    const json_t *j = json_object_get(config, section);
     *out = (struct schedule){.is_enabled = true,
                              .recovers = true,
                              .asks_nodes = true,
@@ -144,13 +148,14 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     dr_cleanup_ages_default(&out->ages);
     enum dr_code rc = DR_OK;
     if (j != NULL) {
-        dr_jr_init(&r, j, "tend", err);
+        dr_jr_init(&r, j, section, err);
         (void)dr_jr_bool(&r, "enabled", false, &out->is_enabled);
         (void)dr_jr_bool(&r, "recover", false, &out->recovers);
         (void)dr_jr_bool(&r, "asks_nodes", false, &out->asks_nodes);
         (void)dr_jr_duration(&r, "node_wait", false, &out->node_wait_ms);
         (void)dr_jr_duration(&r, "health_every", false, &out->health_ms);
-        (void)dr_jr_duration(&r, "clusters_every", false, &out->clusters_ms);
+        (void)dr_jr_duration(&r, dr_jr_spelling(&r, "leftovers_every", "clusters_every"), false,
+                             &out->clusters_ms);
         (void)dr_jr_string(&r, "daily_at", false, &daily);
         (void)dr_jr_string(&r, "weekly_at", false, &weekly);
         (void)dr_jr_object(&r, "ages", false, &ages);
@@ -159,15 +164,15 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
         rc = dr_jr_finish(&r);
     }
     if (rc == DR_OK && out->node_wait_ms > MINUTE_MS) {
-        rc = dr_fail(err, DR_INPUT, "tend.node_wait: must be at most a minute");
+        rc = dr_fail(err, DR_INPUT, "%s.node_wait: must be at most a minute", section);
     }
     if (rc == DR_OK) {
-        rc = parse_ages(ages, &out->ages, err);
+        rc = parse_ages(ages, section, &out->ages, err);
     }
     if (rc == DR_OK) {
-        rc = parse_time("daily_at", daily, false, &out->daily, err);
+        rc = parse_time(section, "daily_at", daily, false, &out->daily, err);
     }
-    return rc == DR_OK ? parse_time("weekly_at", weekly, true, &out->weekly, err) : rc;
+    return rc == DR_OK ? parse_time(section, "weekly_at", weekly, true, &out->weekly, err) : rc;
 }
 
 enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *out,

@@ -60,6 +60,8 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_help_command(command, &out);
     } else if (c->word_count == 0) {
         dr_help_overview(&out);
+    } else if (c->word_count == 1 && strcmp(c->word[0], "all") == 0) {
+        dr_help_all(&out);
     } else if (c->word_count > 1 || !dr_help_group(c->word[0], &out)) {
         dr_str_fini(&out);
         return dr_command_unknown(c->word, c->word_count, err);

@@ -267,9 +267,9 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
     static const struct {
         const char *option;
         uint32_t what;
-    } parts[] = {{"clusters", DR_CLEAN_CLUSTERS}, {"groups", DR_CLEAN_GROUPS},
-                 {"queue", DR_CLEAN_QUEUE},       {"state", DR_CLEAN_STATE},
-                 {"archives", DR_CLEAN_ARCHIVES}, {"all", DR_CLEAN_ALL}};
+    } parts[] = {{"leftovers", DR_CLEAN_CLUSTERS}, {"failed", DR_CLEAN_GROUPS},
+                 {"queue", DR_CLEAN_QUEUE},        {"state", DR_CLEAN_STATE},
+                 {"archives", DR_CLEAN_ARCHIVES},  {"all", DR_CLEAN_ALL}};
     uint32_t what = 0;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         for (uint32_t n = 0; n < a->given_count; n++) { /* the global --state has a URL */

@@ -4,16 +4,43 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <text/cli/overview.txt.h>
 
+#include "cli/examples.h"
+
+enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8 };
+
+static void add_option(const struct dr_option *o, struct dr_str *out)
+{
+    char left[64];
+    (void)snprintf(left, sizeof left, "--%s%s%s", o->name, o->value != NULL ? " " : "",
+                   o->value != NULL ? o->value : "");
+    dr_str_addf(out, "  %-27s %s\n", left, o->help);
+    if (strcmp(o->name, "url") == 0) {
+        dr_str_addf(out, "  %-28s(also called --store and --uri)\n", "");
+    }
+}
+
+/* A short list stays in one piece. */
 static void add_options(const struct dr_option *options, struct dr_str *out)
 {
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
-        char left[64];
-        int length = snprintf(left, sizeof left, "--%s%s%s", o->name, o->value != NULL ? " " : "",
-                              o->value != NULL ? o->value : "");
-        dr_str_addf(out, "  %-28s%s%s\n", left, length >= 28 ? " " : "", o->help);
-        if (strcmp(o->name, "url") == 0) {
-            dr_str_addf(out, "  %-28s(also called --store and --uri)\n", "");
+    static const char *const headings[DR_OPTION_RANKS] = {"options", "more options",
+                                                          "speed and quiet hours"};
+    size_t count = 0;
+    size_t shown = 0;
+    while (options[count].name != NULL) {
+        count++;
+    }
+    for (unsigned rank = 0; rank < DR_OPTION_RANKS; rank++) {
+        const size_t before = shown;
+        for (const struct dr_option *o = options; o->name != NULL; o++) {
+            if ((count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o)) != rank) {
+                continue;
+            }
+            if (shown++ == before) {
+                dr_str_addf(out, "\n%s:\n", headings[before == 0 ? 0 : rank]);
+            }
+            add_option(o, out);
         }
     }
 }
@@ -28,7 +55,7 @@ static void add_line(const struct dr_command *c, struct dr_str *out)
 {
     char left[64];
     (void)snprintf(left, sizeof left, "%s %s", c->name, c->args);
-    dr_str_addf(out, "  %-28s%s\n", left, c->summary);
+    dr_str_addf(out, "  %-27s %s\n", left, c->summary);
 }
 
 bool dr_help_group(const char *first, struct dr_str *out)
@@ -52,22 +79,6 @@ bool dr_help_group(const char *first, struct dr_str *out)
     return is_group;
 }
 
-void dr_help_overview(struct dr_str *out)
-{
-    uint32_t count;
-    const struct dr_command *c = dr_command_table(&count);
-    dr_str_add(
-        out,
-        "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n\nDeletes and moves sharded data in small "
-        "batches. An operation can be paused,\nresumed and rolled back, even after a crash.\n\n");
-    for (uint32_t i = 0; i < count; i++) {
-        add_line(&c[i], out);
-    }
-    dr_str_add(out, "\noptions of all commands:\n");
-    add_options(dr_global_options(), out);
-    dr_str_add(out, "\nFor details, run drover help COMMAND or drover manual | man -l -\n");
-}
-
 /* Wraps `text` into lines of at most 78 columns, indented by two. */
 static void add_filled(const char *text, struct dr_str *out)
 {
@@ -86,16 +97,58 @@ static void add_filled(const char *text, struct dr_str *out)
     dr_str_addc(out, '\n');
 }
 
-void dr_help_command(const struct dr_command *command, struct dr_str *out)
+void dr_help_overview(struct dr_str *out)
 {
-    dr_str_add(out, "usage: ");
-    add_usage(command, out);
-    dr_str_addf(out, "\n\n  %s\n\n", command->summary);
-    add_filled(command->help, out);
-    if (command->options[0].name != NULL) {
-        dr_str_add(out, "\noptions:\n");
-        add_options(command->options, out);
+    dr_str_add(out, overview_txt);
+}
+
+void dr_help_all(struct dr_str *out)
+{
+    uint32_t count;
+    const struct dr_command *c = dr_command_table(&count);
+    dr_str_add(out, "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n\n");
+    for (uint32_t i = 0; i < count; i++) {
+        add_line(&c[i], out);
     }
     dr_str_add(out, "\noptions of all commands:\n");
-    add_options(dr_global_options(), out);
+    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
+        add_option(o, out);
+    }
+    dr_str_add(out, "\nFor details, run drover help COMMAND or drover manual | man -l -\n");
+}
+
+static void add_examples(const struct dr_command *command, struct dr_str *out)
+{
+    struct dr_example example = {0};
+    for (unsigned shown = 0; shown < EXAMPLES_SHOWN && dr_example_next(&example);) {
+        if (dr_example_is_of(&example, command->name)) {
+            dr_str_addf(out, "  %s\n    drover %s\n", example.sentence, example.command);
+            shown++;
+        }
+    }
+}
+
+static void add_global_names(struct dr_str *out)
+{
+    struct dr_str names = {0};
+    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
+        dr_str_addf(&names, "--%s ", o->name);
+    }
+    dr_str_add(&names, "(see drover help all)");
+    dr_str_add(out, "\noptions of all commands:\n");
+    add_filled(dr_str_text(&names), out);
+    out->is_short |= names.is_short;
+    dr_str_fini(&names);
+}
+
+void dr_help_command(const struct dr_command *command, struct dr_str *out)
+{
+    dr_str_addf(out, "drover %s: %s\n\n", command->name, command->summary);
+    add_examples(command, out);
+    dr_str_add(out, "\nusage: ");
+    add_usage(command, out);
+    dr_str_add(out, "\n\n");
+    add_filled(command->help, out);
+    add_options(command->options, out);
+    add_global_names(out);
 }

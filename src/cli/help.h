@@ -9,7 +9,9 @@
 #include "base/str.h"
 #include "cli/commands.h"
 
+/* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);
+void dr_help_all(struct dr_str *out);
 /* The commands that begin with this word; false when none has a second one. */
 bool dr_help_group(const char *first, struct dr_str *out);
 void dr_help_command(const struct dr_command *command, struct dr_str *out);

@@ -2,8 +2,8 @@
 /* Writes manual pages from the command table and examples.txt. Pure. */
 #include <stdio.h>
 #include <string.h>
-#include <text/cli/examples.txt.h>
 
+#include "cli/examples.h"
 #include "cli/exits.h"
 #include "cli/help.h"
 
@@ -55,7 +55,7 @@ static const struct {
     {"defaults", "default tuning for jobs, such as {\"rate\": 5000}"},
     {"notify", "a webhook or command to call when an operation ends or needs attention"},
     {"alerts", "the thresholds and hooks of alerts"},
-    {"tend", "when drover serve checks health and cleans up"},
+    {"maintenance", "when drover serve checks health and cleans up"},
 };
 
 /* Escapes backslashes and a leading dot or quote for roff. Dashes are escaped too, so that they can
@@ -106,20 +106,16 @@ static bool is_in_group(const char *command, const char *group)
            (strncmp(command, group, strlen(group)) == 0 && command[strlen(group)] == ' ');
 }
 
-/* examples.txt holds pairs of lines: a sentence and a command. */
 static void add_roff_examples(const char *group, struct dr_str *out)
 {
-    char sentence[256];
-    char command[256];
-    int used = 0;
+    struct dr_example example = {0};
     dr_str_add(out, ".SH EXAMPLES\n");
-    for (const char *at = examples_txt;
-         sscanf(at, " %255[^\n] drover %255[^\n]%n", sentence, command, &used) == 2; at += used) {
-        if (is_in_group(command, group)) {
+    while (dr_example_next(&example) && !example.is_more) {
+        if (group == NULL || dr_example_is_of(&example, group)) {
             dr_str_add(out, ".TP\n");
-            add_roff(sentence, out);
+            add_roff(example.sentence, out);
             dr_str_add(out, "\n\\fBdrover ");
-            add_roff(command, out);
+            add_roff(example.command, out);
             dr_str_add(out, "\\fR\n");
         }
     }

@@ -63,11 +63,16 @@ static void print_section(const json_t *section, const char *path, const char *c
 static void print_config(const json_t *config)
 {
     static const char *const alerts[] = {"stuck", "repeat", NULL};
-    static const char *const schedule[] = {"node_wait", "health_every", "clusters_every", NULL};
-    static const char *const ages[] = {"clusters", "groups", "queue", "state", NULL};
+    static const char *const schedule[] = {"node_wait", "health_every", "leftovers_every",
+                                           "clusters_every", NULL};
+    static const char *const ages[] = {"leftovers", "failed", "clusters", "groups",
+                                       "queue",     "state",  NULL};
     print_section(json_object_get(config, "alerts"), "alerts", alerts);
     print_section(json_object_get(config, "tend"), "tend", schedule);
     print_section(json_object_get(json_object_get(config, "tend"), "ages"), "tend.ages", ages);
+    print_section(json_object_get(config, "maintenance"), "maintenance", schedule);
+    print_section(json_object_get(json_object_get(config, "maintenance"), "ages"),
+                  "maintenance.ages", ages);
 }
 
 void dr_cli_print_unit_warnings(const struct dr_cli *c)

@@ -48,6 +48,10 @@ struct dr_option {
     const char *key;  /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
 };
 
+/* Help and the web page show the common options first. */
+enum dr_option_rank { DR_OPTION_COMMON, DR_OPTION_RARE, DR_OPTION_TUNING, DR_OPTION_RANKS };
+enum dr_option_rank dr_option_rank_of(const struct dr_option *option);
+
 /* A job that is being built from a command line. */
 struct dr_draft {
     json_t *job;    /* holds the kind and every option that names a key */

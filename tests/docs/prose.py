@@ -16,7 +16,7 @@ def broken_links(page):
 
 def read_commands(drover):
     """Maps each command to its help text."""
-    overview = subprocess.check_output([drover, "help"], text=True)
+    overview = subprocess.check_output([drover, "help", "all"], text=True)
     names = re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?) ", overview, re.M)
     return {name: subprocess.check_output([drover, "help", *name.split()], text=True) + overview for name in names}
 

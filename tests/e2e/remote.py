@@ -95,7 +95,7 @@ def served(folder, *words):
 
 
 def commands_of(folder):
-    names = re.findall(r"^  ([a-z]+(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", folder.run("help").stdout, re.MULTILINE)
+    names = re.findall(r"^  ([a-z]+(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", folder.run("help", "all").stdout, re.MULTILINE)
     assert len(names) > 50, names
     return names
 

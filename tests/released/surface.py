@@ -159,7 +159,8 @@ def list_commands(drover):
         found = re.findall(r"(?m)^  (--[\w-]+)(?: ([A-Z[]\S*|\w+\|\S+))? +(the same as --idem)?", text)
         return [[f"{name}={value}" if value else name for name, value, alias in found if bool(alias) == is_alias]
                 for is_alias in (False, True)]
-    commands, _, common = drover.run("help").partition("options of all commands:")
+    overview = drover.run("help")
+    commands, _, common = (drover.run("help", "all") if "help all" in overview else overview).partition("options of all commands:")
     lines = options(common)[:1]
     for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
         text = drover.run("help", *command.split()).partition("options of all commands:")[0]

@@ -385,6 +385,9 @@ static void a_wrong_schedule_is_named(void **state)
         {"{\"tend\":{\"daily_at\":\"25:00\"}}", "tend.daily_at"},
         {"{\"tend\":{\"weekly_at\":\"02:00\"}}", "tend.weekly_at"},
         {"{\"tend\":{\"ages\":{\"qeue\":\"1d\"}}}", "tend.ages: *\"qeue\""},
+        {"{\"maintenance\":{\"daily_at\":\"25:00\"}}", "maintenance.daily_at"},
+        {"{\"maintenance\":{\"ages\":{\"failed\":\"1d\",\"groups\":\"2d\"}}}",
+         "maintenance.ages*groups*failed"},
         {"{\"tend\":{\"health\":\"1m\"}}", "tend: *\"health\""},
         {"{\"alerts\":{\"orphans\":-1}}", "alerts.orphans"},
     };

@@ -11,6 +11,7 @@
 
 #include "base/str.h"
 #include "cli/commands.h"
+#include "cli/examples.h"
 #include "cli/exits.h"
 #include "cli/help.h"
 #include "cli/options.h"
@@ -209,7 +210,8 @@ static void assert_options_are_sane(const struct dr_option *options, const char 
 {
     for (const struct dr_option *o = options; o->name != NULL; o++) {
         bool is_whole =
-            o->help != NULL && o->help[0] != '\0' && (o->type == DR_OPT_FLAG) == (o->value == NULL);
+            o->help != NULL && o->help[0] != '\0' &&
+            (dr_option_find(options, o->name)->type == DR_OPT_FLAG) == (o->value == NULL);
         if (!is_whole) {
             print_error("%s: --%s has no help, or flag and value disagree\n", of, o->name);
             fail();
@@ -399,9 +401,9 @@ static void the_help_of_a_command_has_usage_and_options(void **state)
     dr_help_command(dr_command_find((const char *const[]){"tune"}, 1, &used), &out);
     assert_has(dr_str_text(&out), "usage: drover tune OP [OPTIONS]\n");
     assert_has(dr_str_text(&out), "--quiet-hours WINDOW");
-    assert_has(dr_str_text(&out), "--data DIR");
+    assert_has(dr_str_text(&out), "--data ");
     dr_str_clear(&out);
-    dr_help_overview(&out);
+    dr_help_all(&out);
     uint32_t count;
     const struct dr_command *c = dr_command_table(&count);
     for (uint32_t i = 0; i < count; i++) {
@@ -411,6 +413,87 @@ static void the_help_of_a_command_has_usage_and_options(void **state)
         assert_true(strcspn(line, "\n") <= 100);
         line = strchr(line, '\n');
         line = line != NULL ? line + 1 : NULL;
+    }
+    dr_str_fini(&out);
+}
+
+/* Splits as a shell would, for quotes without escapes. Returns the number of words. */
+static int split_words(char *line, const char **word, int count_max)
+{
+    int count = 0;
+    while (*line != '\0') {
+        const bool is_quoted = *line == '"' || *line == '\'';
+        char *end = is_quoted ? strchr(line + 1, *line) : line + strcspn(line, " ");
+        assert_true(end != NULL && count < count_max);
+        word[count++] = line + is_quoted;
+        line = end + is_quoted;
+        line += *line == ' ';
+        *end = '\0';
+    }
+    return count;
+}
+
+static const struct dr_option *own_options(void *arg, const char *const *word, uint32_t word_count)
+{
+    uint32_t used = 0;
+    const struct dr_command *command = dr_command_find(word, word_count, &used);
+    (void)arg;
+    return command != NULL ? command->options : NULL;
+}
+
+static void every_command_has_two_examples_that_parse(void **state)
+{
+    uint32_t count;
+    unsigned lacking = 0;
+    const struct dr_command *c = dr_command_table(&count);
+    (void)state;
+    for (uint32_t i = 0; i < count; i++) {
+        unsigned found = 0;
+        for (struct dr_example e = {0}; dr_example_next(&e);) {
+            const char *argv[32] = {"drover"};
+            struct dr_args a;
+            struct dr_err err = {0};
+            uint32_t used = 0;
+            if (!dr_example_is_of(&e, c[i].name)) {
+                continue;
+            }
+            const int argc = 1 + split_words(e.command, argv + 1, 31);
+            if (dr_args_parse(argc, argv, dr_global_options(), own_options, NULL, &a, &err) !=
+                DR_OK) {
+                fail_msg("%s %s", e.sentence, err.msg);
+            }
+            assert_ptr_equal(dr_command_find(a.word, a.word_count, &used), &c[i]);
+            assert_in_range(a.word_count - used, c[i].words_min, c[i].words_max);
+            found++;
+        }
+        if (found < 2) {
+            print_error("drover %s has %u examples\n", c[i].name, found);
+            lacking++;
+        }
+    }
+    assert_int_equal(lacking, 0);
+}
+
+static void the_overview_fits_a_screen_and_names_real_commands(void **state)
+{
+    enum { NAME_AT = 20, NAME_BYTES = 16 };
+    struct dr_str out = {0};
+    unsigned lines = 0;
+    (void)state;
+    dr_help_overview(&out);
+    for (const char *line = dr_str_text(&out); *line != '\0'; line = strchr(line, '\n') + 1) {
+        char name[NAME_BYTES + 1] = "";
+        const char *word[NAME_BYTES];
+        uint32_t used = 0;
+        const size_t length = strcspn(line, "\n");
+        assert_true(length < 80 && ++lines < 24);
+        if (length > NAME_AT + NAME_BYTES && strncmp(line + NAME_AT - 2, "  ", 2) == 0) {
+            memcpy(name, line + NAME_AT, NAME_BYTES);
+            if (dr_command_find(word, (uint32_t)split_words(name, word, NAME_BYTES), &used) ==
+                NULL) {
+                fail_msg("not a command: %.*s", (int)length, line);
+            }
+        }
     }
     dr_str_fini(&out);
 }
@@ -486,6 +569,8 @@ int main(void)
         cmocka_unit_test(completions_have_every_command_and_option),
         cmocka_unit_test(an_unknown_shell_is_refused),
         cmocka_unit_test(the_help_of_a_command_has_usage_and_options),
+        cmocka_unit_test(every_command_has_two_examples_that_parse),
+        cmocka_unit_test(the_overview_fits_a_screen_and_names_real_commands),
         cmocka_unit_test(result_codes_map_to_the_documented_exit_codes),
         cmocka_unit_test(endings_map_to_the_documented_exit_codes),
     };

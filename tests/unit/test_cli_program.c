@@ -142,6 +142,8 @@ static void help_is_given_for_every_command_in_every_form(void **state)
 {
     (void)state;
     assert_int_equal(DRIVE("help"), 0);
+    assert_has(said, "sql purge");
+    assert_int_equal(DRIVE("help", "all"), 0);
     assert_has(said, "quarantine retry");
     assert_int_equal(DRIVE("--help"), 0);
     assert_int_equal(DRIVE("run", "--help"), 0);

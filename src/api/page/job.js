@@ -27,6 +27,7 @@ function valueOf({type, repeatable, input}) {
 function optionField({name, help, repeatable, required, input}) {
   const names = input.hasAttribute('list') && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
   const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
+  if (name === 'where') return field('Where *', input, [hint, '; needed unless an age or a list chooses them']);
   return field([title(name), required && ' *'], input, hint);
 }
 
@@ -35,13 +36,16 @@ function optionsEditor({name: kind, command}) {
   const name = command.name_key ? inputFor({name: command.name_key, required: true}) : undefined;
   const isTuning = option => option.key?.startsWith('tuning.');
   const fields = test => options.filter(test).map(optionField);
+  const folded = (label, ...tests) =>
+    tests.some(test => options.some(test)) && h('details', h('summary', label), tests.map(test => h('div.fields', fields(test))));
   return {
     content: [
       storeList(),
       h('div.fields', name && field(`${title(command.name_key)} *`, name), fields(option => option.required),
-        fields(option => !option.required && !isTuning(option) && option.type !== 'flag')),
-      h('div.fields', fields(option => !isTuning(option) && option.type === 'flag')),
-      options.some(isTuning) && h('details', h('summary', 'Speed and quiet hours'), h('div.fields', fields(isTuning))),
+        fields(option => !option.required && option.common)),
+      folded('More options', option => !option.common && !isTuning(option) && option.type !== 'flag',
+        option => !option.common && !isTuning(option) && option.type === 'flag'),
+      folded('Speed and quiet hours', isTuning),
     ],
     body(keep) {
       const given = options.filter(valueOf).map(option => [option.name, valueOf(option)]);

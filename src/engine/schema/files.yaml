@@ -49,7 +49,7 @@ config:
         lost_copies: *count
         lost_archives: *count
         repeat: {<<: *span, description: how often to repeat an alert that keeps firing}
-    tend:
+    maintenance: &maintenance
       <<: *closed
       description: when the daemon checks health and cleans up
       properties:
@@ -58,11 +58,13 @@ config:
         recover: *flag
         asks_nodes: *flag
         node_wait: *span
-        clusters_every: *span
+        leftovers_every: *span
+        clusters_every: {<<: *span, description: the same as leftovers_every}
         daily_at: {<<: *text, description: 'such as 02:00, or off'}
         weekly_at: {<<: *text, description: 'such as sun 03:00, or off'}
         expire_archives: *flag
-        ages: {<<: *closed, properties: {clusters: *span, groups: *span, queue: *span, state: *span}}
+        ages: {<<: *closed, properties: {leftovers: *span, failed: *span, queue: *span, state: *span, clusters: *span, groups: *span}}
+    tend: {<<: *maintenance, description: the same as maintenance}
 
 # A policy also takes the keys of every kind that can be a policy.
 policy:

@@ -127,7 +127,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_mongodb_drop_form = {
     .command = "mongodb drop",
-    .summary = "empty a tenant's MongoDB database, chunk by chunk (short form of run)",
+    .summary = "empty a tenant's MongoDB database, chunk by chunk",
     .help = "Builds a mongodb.drop job and runs it. Either --config FILE, a JSON object with "
             "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
             "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "

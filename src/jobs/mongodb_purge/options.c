@@ -61,7 +61,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_mongodb_purge_form = {
     .command = "mongodb purge",
-    .summary = "erase old MongoDB documents, or one customer's (short form of run)",
+    .summary = "erase old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
         "--field and --collection, or --tenant-field, or --filter. Conditions add up. "

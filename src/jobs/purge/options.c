@@ -50,7 +50,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_purge_form = {
     .command = "purge",
-    .summary = "erase rows that a filter selects (short form of run)",
+    .summary = "erase rows that a filter selects",
     .help = "Builds a purge job from its options and runs it. Needs --url, --database, "
             "--collection and --filter. On MongoDB, --filter also takes a query as in mongosh; one "
             "that needs more than comparisons runs as a mongodb.drop job.",

@@ -21,7 +21,7 @@ static const struct dr_option options[] = {
 
 static const struct dr_form form = {
     .command = "qdrant purge",
-    .summary = "erase Qdrant points that match a filter (short form of run)",
+    .summary = "erase Qdrant points that match a filter",
     .help = "Builds a qdrant.purge job and runs it. The filter has Qdrant's own form, such as "
             "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}. The API key is "
             "taken from QDRANT_API_KEY (docs/qdrant-purge.md).",

@@ -96,7 +96,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_redis_purge_form = {
     .command = "redis purge",
-    .summary = "delete or expire Redis keys by pattern (short form of run)",
+    .summary = "delete or expire Redis keys by pattern",
     .help = "Needs --url and one of --match, --keys-from and --all-keys. A key must meet all "
             "conditions, which are checked again when it is deleted. --dry-run counts the keys and "
             "their memory (docs/redis-purge.md).",

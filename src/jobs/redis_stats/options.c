@@ -75,7 +75,7 @@ static const struct dr_form_route route = {
 
 const struct dr_form dr_redis_stats_form = {
     .command = "redis purge-stats",
-    .summary = "delete the statistics of services from Redis (short form of run)",
+    .summary = "delete the statistics of services from Redis",
     .help = "Builds a redis.purge-stats job from its options and runs it. Needs --url and one of "
             "--service, --marked and --zero-values. With applications, metrics and a period the "
             "keys are "

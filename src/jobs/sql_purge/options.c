@@ -140,7 +140,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_sql_purge_form = {
     .command = "sql purge",
-    .summary = "delete rows of an SQL table by an expression (short form of run)",
+    .summary = "delete rows of an SQL table by an expression",
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
         "SQLite. Needs --table, a selection (--where, --older-than with --field, --keep-newest or "

@@ -32,7 +32,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_tenant_drop_form = {
     .command = "tenant drop",
-    .summary = "erase all of one database (short form of run)",
+    .summary = "erase all of one database",
     .help =
         "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
         "--tenant-column the tenant is a set of rows instead (docs/purge-with-children.md).",

@@ -9,7 +9,7 @@ from page import ROOT
 UNKNOWN = {"????????": 0}
 SECTIONS = {"`encryption`": {"encryption": UNKNOWN},
             "Configuration": UNKNOWN, "`notify`": {"notify": UNKNOWN}, "`alerts`": {"alerts": UNKNOWN},
-            "`tend`": {"tend": UNKNOWN}, "`ages`": {"tend": {"ages": UNKNOWN}}}
+            "`maintenance`": {"maintenance": UNKNOWN}, "`ages`": {"maintenance": {"ages": UNKNOWN}}}
 
 
 def prepare(host):

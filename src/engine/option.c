@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sorts options by how often people need them. Pure. */
+#include "engine/option.h"
+
+#include <string.h>
+
+/* A name has one meaning in all commands. */
+static const char *const common_names[] = {
+    "add",    "collection", "database",      "dry-run",      "field",
+    "filter", "from",       "hold",          "into",         "keys-from",
+    "listen", "map",        "mask",          "match",        "max-items",
+    "node",   "older-than", "oneshot",       "prefix",       "reason",
+    "remove", "rf",         "secret-file",   "service",      "shard-number",
+    "shards", "table",      "tenant-column", "tenant-field", "to",
+    "tokens", "url",        "where",         "with-children"};
+
+enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
+{
+    if (option->type == DR_OPT_ALIAS) {
+        return dr_option_rank_of(option - 1) == DR_OPTION_TUNING ? DR_OPTION_TUNING
+                                                                 : DR_OPTION_RARE;
+    }
+    if (option->key != NULL && strncmp(option->key, "tuning.", strlen("tuning.")) == 0) {
+        return DR_OPTION_TUNING;
+    }
+    for (size_t i = 0; i < sizeof common_names / sizeof common_names[0]; i++) {
+        if (strcmp(common_names[i], option->name) == 0) {
+            return DR_OPTION_COMMON;
+        }
+    }
+    return option->is_required ? DR_OPTION_COMMON : DR_OPTION_RARE;
+}
