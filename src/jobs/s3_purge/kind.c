@@ -83,6 +83,7 @@ const struct dr_kind dr_s3_purge_kind = {
     .say = {"erase", "erases", "erased", "objects"},
     .form = &form,
     .selecting = selecting,
+    .policy = {.engines = "s3"},
     .has_own_database = true,
     .needs_spec = true,
     .details_bytes = sizeof(struct dr_s3_purge),

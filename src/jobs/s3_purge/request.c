@@ -93,7 +93,7 @@ enum dr_code dr_s3_purge_locate(struct dr_request *r, const struct dr_context *c
     (void)json_object_del(r->json, "spared");
     (void)json_object_del(r->json, "before_ms");
     if (r->age != NULL) {
-        dr_age_fix(r->age, r->planned_at, r->planned_at);
+        dr_age_fix(r->age, r->planned_at, 0);
         if (json_object_set_new(r->json, "before_ms", json_integer(r->age->cutoff)) != 0) {
             return dr_fail_nomem(err);
         }
@@ -106,8 +106,9 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
 {
     json_t *extra = NULL;
     const enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
-    if (r->age != NULL) {
-        r->age->oldest_overdue = json_integer_value(json_object_get(extra, "oldest_ms"));
+    if (r->age != NULL && s->collection->rows_matched > 0) {
+        dr_age_note_oldest(r->age, json_integer_value(json_object_get(extra, "oldest_ms")),
+                           r->age->span);
     }
     json_decref(extra);
     return rc;

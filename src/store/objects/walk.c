@@ -256,7 +256,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     for (size_t k = 0; rc == DR_OK && k < chunks; k++) {
         const struct listing first = {.store = s, .entry = k * DR_OBJECTS_SLICE};
         const size_t left = s->selection.count - first.entry;
-        c.chunk[k] = (struct dr_chunk){.node = name + strlen("s3."), .is_rows_known = true};
+        c.chunk[k] = (struct dr_chunk){.node = strchr(name, '.') + 1, .is_rows_known = true};
         rc = list_entries(&first, left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE, add_to_census,
                           &c, err);
     }

@@ -116,12 +116,12 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
         body.is_short |= key == NULL;
         if (key != NULL && fits_xml(key)) {
             dr_str_add(&body, "<Object>");
-            s3_xml_add(&body, "Key", key);
+            dr_html_add(&body, "Key", key);
             if (items[i].id != NULL) {
-                s3_xml_add(&body, "VersionId", items[i].id);
+                dr_html_add(&body, "VersionId", items[i].id);
             }
             if (items[i].etag != NULL) {
-                s3_xml_add(&body, "ETag", items[i].etag);
+                dr_html_add(&body, "ETag", items[i].etag);
             }
             dr_str_add(&body, "</Object>");
         }

@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "base/html.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "store/http.h"
@@ -32,7 +33,6 @@ const struct s3_xml *s3_xml_parse(struct dr_arena *arena, const char *text, size
 bool s3_xml_is(const struct s3_xml *element, const char *name);
 const struct s3_xml *s3_xml_child(const struct s3_xml *parent, const char *name);
 const char *s3_xml_text(const struct s3_xml *parent, const char *name);
-void s3_xml_add(struct dr_str *out, const char *name, const char *text);
 
 /* profile.c */
 

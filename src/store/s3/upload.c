@@ -108,8 +108,8 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
         .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
     rc = send_step(u, request, number, &reply, err);
     dr_str_add(&u->part_list, "<Part>");
-    s3_xml_add(&u->part_list, "PartNumber", number);
-    s3_xml_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
+    dr_html_add(&u->part_list, "PartNumber", number);
+    dr_html_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
     dr_str_add(&u->part_list, "</Part>");
     s3_reply_fini(&reply);
     dr_str_clear(&u->pending);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads S3's XML into a tree, with expat, and writes elements. Any thread. */
+/* Reads S3's XML into a tree, with expat. Any thread. */
 #include <expat.h>
 #include <limits.h>
 #include <string.h>
@@ -99,17 +99,4 @@ const char *s3_xml_text(const struct s3_xml *parent, const char *name)
 {
     const struct s3_xml *child = s3_xml_child(parent, name);
     return child == NULL ? "" : child->text;
-}
-
-void s3_xml_add(struct dr_str *out, const char *name, const char *text)
-{
-    dr_str_addf(out, "<%s>", name);
-    for (; *text != '\0'; text++) {
-        if (strchr("<>&", *text) != NULL) {
-            dr_str_addf(out, "&#%d;", *text);
-        } else {
-            dr_str_addc(out, *text);
-        }
-    }
-    dr_str_addf(out, "</%s>", name);
 }
