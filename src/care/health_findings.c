@@ -118,7 +118,7 @@ static const char *const all_types[] = {
     "unreachable_nodes",  "under_replicated",     "table_mismatch",       "cleanup_failing",
     "locked_tables",      "non_primary_clusters", "incomplete_rollbacks", "damaged_archives",
     "overdue_archives",   "orphaned_archives",    "outdated_queue",       "low_disk_space",
-    "locked_archives",    "unreachable_archives",
+    "locked_archives",    "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

@@ -236,7 +236,8 @@ static const struct answer {
     {"incomplete_rollbacks", TELL},   {"overdue_archives", TELL},
     {"orphaned_archives", TELL},      {"outdated_queue", TELL},
     {"low_disk_space", TELL},         {"locked_archives", TELL},
-    {"unreachable_archives", TELL},
+    {"unreachable_archives", TELL},   {"overdue_erasures", TELL},
+    {"unfinalized_erasures", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

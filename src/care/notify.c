@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "care/hook.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/erasure.h"
 #include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
@@ -129,8 +131,13 @@ static bool is_blocked(const struct dr_op *op)
 /* NULL: nothing to tell. */
 static const char *event_of(const struct dr_op *op, dr_wall_ms now)
 {
+    const bool is_private = dr_uid_is_private(op->uid);
+    if (is_private && op->parent_id != 0) { /* the erasure speaks for its parts */
+        return NULL;
+    }
     if (dr_op_status_is_final(op->status)) {
-        return "ended";
+        return is_private && op->status == DR_O_DONE && op->origin.op_id == 0 ? "erasure_done"
+                                                                              : "ended";
     }
     if (is_blocked(op)) {
         return "blocked";
@@ -198,9 +205,44 @@ static enum dr_code enqueue(struct dr_notifier *n, json_t *payload, struct dr_er
     return failed == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, struct dr_err *err)
+/* Sends an event, unless the last poll has seen it. */
+static enum dr_code tell(struct dr_notifier *n, const struct dr_op *op, const char *event,
+                         const struct cause *cause, json_t *seen, struct dr_err *err)
 {
     char id[DR_NAME_BYTES];
+    struct dr_erasure e;
+    (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op->id, event, (long long)cause->at);
+    if (json_object_set_new(seen, id, json_true()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    if (json_object_get(n->seen, id) != NULL) {
+        return DR_OK;
+    }
+    json_t *payload = payload_json(n, op, event, id, cause->text);
+    if (dr_uid_is_private(op->uid) && dr_queue_erasure(n->queue, op->id, &e, NULL) == DR_OK) {
+        dr_json_put(&payload, "erasure", dr_erasure_json(n->queue, &e));
+    }
+    return enqueue(n, payload, err);
+}
+
+struct final_look {
+    struct dr_notifier *notifier;
+    json_t *seen;
+};
+
+static enum dr_code look_at_final(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct final_look *l = arg;
+    const struct cause cause = {e->final_at, "the erasure is final"};
+    struct dr_op op;
+    const enum dr_code rc = dr_queue_op(l->notifier->queue, e->op_id, &op, err);
+    return rc == DR_OK          ? tell(l->notifier, &op, "erasure_final", &cause, l->seen, err)
+           : rc == DR_NOT_FOUND ? DR_OK
+                                : rc;
+}
+
+static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, struct dr_err *err)
+{
     struct dr_op op;
     enum dr_code rc = dr_queue_op(n->queue, op_id, &op, err);
     const char *event = rc == DR_OK ? event_of(&op, dr_queue_now(n->queue)) : NULL;
@@ -209,16 +251,7 @@ static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, 
     }
     struct cause cause;
     rc = find_cause(n, &op, &cause, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op.id, event, (long long)cause.at);
-    if (json_object_set_new(seen, id, json_true()) != 0) {
-        return dr_fail_nomem(err);
-    }
-    return json_object_get(n->seen, id) != NULL
-               ? DR_OK
-               : enqueue(n, payload_json(n, &op, event, id, cause.text), err);
+    return rc == DR_OK ? tell(n, &op, event, &cause, seen, err) : rc;
 }
 
 static void look(struct dr_notifier *n)
@@ -238,6 +271,10 @@ static void look(struct dr_notifier *n)
             after = ids.id[i];
             rc = look_at(n, after, seen, &err);
         }
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_each_final_erasure(n->queue, n->since, look_at_final,
+                                         &(struct final_look){n, seen}, &err);
     }
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications are delayed", &err);

@@ -6,6 +6,7 @@
 #include "archive/remote.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
@@ -349,6 +350,7 @@ static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
     enum dr_code rc = dr_cli_queue(x->c, true, err);
     if (rc == DR_OK) {
         rc = dr_custody_expire_due(x->c->queue, &expiry, err);
+        dr_cli_notify_final(x->c);
     }
     if (rc == DR_OK && x->failure.code != DR_OK) {
         *err = x->failure;

@@ -9,6 +9,7 @@
 
 #include "cli/cli_private.h"
 #include "cli/draft_cmd.h"
+#include "cli/erasure_cmd.h"
 #include "cli/import_cmd.h"
 #include "cli/key_cmd.h"
 #include "cli/look_cmd.h"
@@ -448,6 +449,22 @@ static const struct dr_command other_commands[] = {
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",
      expire_options, .action = dr_cli_archive_expire},
+    {"subject list", "[IDENTITY=VALUE]", 0, 1, "list erasures, or those of one person",
+     "Shows when each request was received, is due, was done and becomes final. With an identity, "
+     "answers whether that person was erased, by a keyed hash (docs/erasure-final.md).",
+     no_options, .action = dr_cli_subject_list},
+    {"subject finalize", "[OP]", 0, 1, "end the undo period of erasures",
+     "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
+     "ended. A daemon does that by itself. Ending a period early needs confirmation.",
+     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .is_short = true},
+    {"subject backup", "FILE", 1, 1, "save the hashes of erased people",
+     "Writes the keyed hashes of all erasures that are done, with their key. Keep the file secret, "
+     "and apart from the data folder.",
+     no_options, .action = dr_cli_subject_backup},
+    {"subject import", "FILE", 1, 1, "make erased people known again after a lost state",
+     "Reads a file of subject backup. Its people are then left out of older archives, and subject "
+     "replay finds them. Erasures that are known already are skipped.",
+     no_options, .action = dr_cli_subject_import},
     {"key create", "[FILE]", 0, 1, "make a key, and encrypt new archives",
      "Writes a secret key to FILE, to the file of --key-file, or else into ~/.config/drover, and "
      "prints its public key. The data folder remembers where the file is. Without that file, no "

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "care/health.h"
-#include "cli/cli_private.h"
+#include "cli/erasure_cmd.h"
 #include "engine/custody/secrecy.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
@@ -323,6 +323,9 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
     }
     if (rc == DR_OK) {
         rc = dr_cleanup_run(c->queue, context_of(c), what, &ages, is_dry_run, c->who, &done, err);
+    }
+    if (!is_dry_run) {
+        dr_cli_notify_final(c);
     }
     if (rc != DR_OK) {
         return rc;

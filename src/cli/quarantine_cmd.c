@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "cli/cli_private.h"
+#include "cli/erasure_cmd.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
 
@@ -216,6 +216,9 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     if (rc == DR_OK && may) {
         rc = do_cleanups(c, is_dry_run, &t, err);
+    }
+    if (rc == DR_OK && !is_dry_run) {
+        rc = dr_cli_finalize_due(c, NULL, err);
     }
     if (rc == DR_OK) {
         dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;

@@ -37,6 +37,11 @@ typedef enum dr_code (*dr_erasure_visit)(void *arg, const struct dr_erasure *e, 
 DR_MUST enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since,
                                            dr_erasure_visit visit, void *arg, struct dr_err *err);
 
+/* The same for those alone that have become final here since then. */
+DR_MUST enum dr_code dr_queue_each_final_erasure(struct dr_queue *q, dr_wall_ms since,
+                                                 dr_erasure_visit visit, void *arg,
+                                                 struct dr_err *err);
+
 /* --- hashes ----------------------------------------------------------------------------------- */
 
 /* The installation's key. It is "" if there is none yet, unless `may_make`. */

@@ -90,11 +90,9 @@ enum dr_code dr_queue_has_erasures(struct dr_queue *q, bool *has_out, struct dr_
     return rc;
 }
 
-enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_erasure_visit visit,
-                                   void *arg, struct dr_err *err)
+static enum dr_code visit_records(struct dr_queue *q, const char *sql, dr_wall_ms since,
+                                  dr_erasure_visit visit, void *arg, struct dr_err *err)
 {
-    static const char sql[] = "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND"
-                              " (closed_at=0 OR closed_at>=?2) ORDER BY id DESC LIMIT ?3";
     struct page page = {.count = PAGE_RECORDS};
     enum dr_code rc = DR_OK;
     for (int64_t before = INT64_MAX; rc == DR_OK && page.count == PAGE_RECORDS;) {
@@ -110,6 +108,23 @@ enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_eras
         }
     }
     return rc;
+}
+
+enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_erasure_visit visit,
+                                   void *arg, struct dr_err *err)
+{
+    static const char sql[] = "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND"
+                              " (closed_at=0 OR closed_at>=?2) ORDER BY id DESC LIMIT ?3";
+    return visit_records(q, sql, since, visit, arg, err);
+}
+
+enum dr_code dr_queue_each_final_erasure(struct dr_queue *q, dr_wall_ms since,
+                                         dr_erasure_visit visit, void *arg, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id+0<?1 AND closed_at>0"
+        " AND closed_at>=?2 AND op_id>0 AND rolled_back=0 ORDER BY id+0 DESC LIMIT ?3";
+    return visit_records(q, sql, since, visit, arg, err);
 }
 
 enum dr_code dr_queue_next_of_family(struct dr_queue *q, int64_t op_id, int64_t after,

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* subject list, finalize, backup and import. The command's thread. */
+#include "cli/erasure_cmd.h"
+
+#include <string.h>
+
+#include "base/file.h"
+#include "base/json_build.h"
+#include "care/notify.h"
+#include "cli/served.h"
+#include "engine/custody/custody.h"
+#include "engine/erasure/erasure.h"
+#include "engine/plan/columns.h"
+
+enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
+
+const struct dr_option dr_cli_finalize_options[] = {
+    {"due", NULL, "all erasures whose undo period has ended", .type = DR_OPT_FLAG},
+    {0},
+};
+
+/* ---- list ---- */
+
+static void add_day(const json_t *record, const char *key, struct dr_str *cell)
+{
+    const char *when = json_string_value(json_object_get(record, key));
+    dr_str_addf(cell, "%.*s", DAY_BYTES, when != NULL ? when : "-");
+}
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *record = json_array_get(list, row);
+    const json_t *op = json_object_get(record, "operation");
+    const char *why = json_string_value(json_object_get(record, "waits_because"));
+    if (json_is_integer(op)) {
+        dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(op));
+    } else {
+        dr_str_add(&cell[0], "imported");
+    }
+    dr_str_addf(&cell[1], "%s%s", json_string_value(json_object_get(record, "state")),
+                json_is_true(json_object_get(record, "overdue")) ? ", OVERDUE" : "");
+    dr_print_count(&cell[2], (uint64_t)json_integer_value(json_object_get(record, "people")));
+    add_day(record, "received_at", &cell[3]);
+    add_day(record, "due_at", &cell[4]);
+    add_day(record, "done_at", &cell[5]);
+    add_day(record, "final_at", &cell[6]);
+    if (why != NULL) {
+        dr_str_add(&cell[7], "  ");
+        dr_print_cell(&cell[7], why, 0, false);
+        dr_str_addc(&cell[7], '\n');
+    }
+    return true;
+}
+
+/* Takes the reference to `list`. */
+static enum dr_code put_list(const struct dr_cli *c, json_t *list, const char *none,
+                             struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{.head = "operation", .is_number = true},
+                                               {.head = "state"},
+                                               {.head = "people", .is_number = true},
+                                               {.head = "received"},
+                                               {.head = "due"},
+                                               {.head = "done"},
+                                               {.head = "final"}};
+    struct dr_str out = {0};
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:o}", "erasures", list), err);
+    }
+    if (json_array_size(list) == 0) {
+        dr_str_addf(&out, "%s\n", none);
+    } else {
+        dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list),
+                         fill_row, list, &out);
+    }
+    json_decref(list);
+    return dr_cli_put_text(&out, err);
+}
+
+static enum dr_code read_identity(const struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    const char *word = c->word[0];
+    const size_t name_bytes = strcspn(word, "=");
+    if (name_bytes == 0 || word[name_bytes] == '\0' || word[name_bytes + 1] == '\0') {
+        return dr_fail(err, DR_USAGE, "name the person as IDENTITY=VALUE, such as email=...");
+    }
+    *out = json_pack("{s#:s}", word, (int)name_bytes, word + name_bytes + 1);
+    return *out == NULL ? dr_fail(err, DR_USAGE, "the identity is not valid UTF-8") : DR_OK;
+}
+
+enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *identity = NULL;
+    json_t *list = NULL;
+    (void)exit_out;
+    enum dr_code rc = c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK;
+    if (rc == DR_OK && identity != NULL) {
+        rc = dr_cli_need(c, DR_ROLE_ROWS, "asking about a person", err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, true, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_erasure_list(c->queue, identity, &list, err);
+    }
+    json_decref(identity);
+    return rc != DR_OK
+               ? rc
+               : put_list(c, list,
+                          c->word_count > 0 ? "no erasure has this identity" : "no erasures", err);
+}
+
+/* ---- finalize ---- */
+
+void dr_cli_notify_final(struct dr_cli *c)
+{
+    struct dr_err ignored = {0};
+    bool has_erasures = false;
+    if (c->served == NULL && c->queue != NULL && !dr_queue_is_shared(c->queue) &&
+        json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
+        dr_queue_has_erasures(c->queue, &has_erasures, NULL) == DR_OK && has_erasures &&
+        dr_cli_own(c, &ignored) == DR_OK) {
+        dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
+    }
+}
+
+static enum dr_code add_record(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
+{
+    struct dr_erasure e;
+    const enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
+    return rc == DR_OK && json_array_append_new(list, dr_erasure_json(q, &e)) != 0
+               ? dr_fail_nomem(err)
+               : rc;
+}
+
+struct closing {
+    struct dr_queue *queue;
+    json_t *list;
+    struct dr_err failure; /* the first */
+};
+
+static enum dr_code note_closed(void *arg, const struct dr_op *op, uint64_t bytes,
+                                const struct dr_err *failure, struct dr_err *err)
+{
+    struct closing *x = arg;
+    (void)bytes;
+    if (failure != NULL && x->failure.code == DR_OK) {
+        x->failure = *failure;
+    }
+    return failure != NULL || x->list == NULL ? DR_OK : add_record(x->queue, op->id, x->list, err);
+}
+
+enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err)
+{
+    struct closing x = {.queue = c->queue, .list = list};
+    const struct dr_expiry expiry = {
+        .now = dr_queue_now(c->queue), .by = c->who, .tell = note_closed, .arg = &x};
+    enum dr_code rc = dr_erasure_close_due(c->queue, &expiry, err);
+    if (rc == DR_OK) {
+        rc = dr_erasure_redact(c->queue, err);
+    }
+    dr_cli_notify_final(c);
+    if (rc == DR_OK && x.failure.code != DR_OK) {
+        *err = x.failure;
+        rc = err->code;
+    }
+    return rc;
+}
+
+static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    char when[WHEN_BYTES];
+    struct dr_erasure e;
+    struct dr_op op;
+    enum dr_code rc = dr_cli_op(c, &op, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_erasure(c->queue, op.id, &e, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_erasure_check_final(c->queue, &e, err);
+    }
+    if (rc == DR_OK && e.state == DR_ERASURE_DONE && !e.is_closing &&
+        e.final_at > dr_queue_now(c->queue)) {
+        (void)snprintf(what, sizeof what,
+                       "Erasure %lld can be rolled back until %s; this destroys its keys now, and "
+                       "cannot be undone.",
+                       (long long)op.id, dr_show_when(e.final_at, when, sizeof when));
+        rc = dr_cli_confirm(c, what, op.target, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->place = DR_AT_DATA;
+    rc = dr_erasure_finalize(c->queue, op.id, c->who, err);
+    dr_cli_notify_final(c);
+    return rc == DR_OK ? add_record(c->queue, op.id, list, err) : rc;
+}
+
+enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    const bool is_due = dr_args_has(c->args, "due");
+    (void)exit_out;
+    if (is_due == (c->word_count > 0)) {
+        return dr_fail(err, DR_USAGE,
+                       "drover subject finalize needs the number of an operation or --due");
+    }
+    json_t *list = json_array();
+    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : dr_cli_queue(c, true, err);
+    if (rc == DR_OK) {
+        rc = is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(list);
+        return rc;
+    }
+    return put_list(c, list, "no erasure can become final now", err);
+}
+
+/* ---- backup and import ---- */
+
+static enum dr_code put_count(const struct dr_cli *c, const char *verb, uint64_t count,
+                              struct dr_err *err)
+{
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:I}", "erasures", (json_int_t)count), err);
+    }
+    (void)printf("%s %llu erasure%s\n", verb, (unsigned long long)count, count == 1 ? "" : "s");
+    return DR_OK;
+}
+
+enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *all = NULL;
+    char *text = NULL;
+    (void)exit_out;
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_OK) {
+        rc = dr_erasure_export(c->queue, &all, err);
+    }
+    if (rc == DR_OK) {
+        text = dr_json_text_in_order(all);
+        c->place = DR_AT_NOTHING;
+        rc = text == NULL ? dr_fail_nomem(err)
+                          : dr_file_replace(c->word[0], text, strlen(text), err);
+    }
+    const size_t count = json_array_size(json_object_get(all, "erasures"));
+    dr_free(text);
+    json_decref(all);
+    return rc == DR_OK ? put_count(c, "saved", count, err) : rc;
+}
+
+enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *all = NULL;
+    char *text = NULL;
+    size_t bytes = 0;
+    uint64_t added = 0;
+    (void)exit_out;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_file_load(c->word[0], BACKUP_BYTES_MAX, &text, &bytes, err);
+    if (rc == DR_OK) {
+        rc = dr_json_parse_saved(c->word[0], text, bytes, BACKUP_BYTES_MAX, &all, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, false, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_erasure_import(c->queue, all, &added, err);
+    }
+    c->place = rc == DR_INPUT ? DR_AT_NOTHING : c->place;
+    dr_free(text);
+    json_decref(all);
+    return rc == DR_OK ? put_count(c, "imported", added, err) : rc;
+}

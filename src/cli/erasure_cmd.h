@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands on the records of erasures. */
+#ifndef DR_CLI_ERASURE_CMD_H
+#define DR_CLI_ERASURE_CMD_H
+
+#include "cli/cli_private.h"
+
+extern const struct dr_option dr_cli_finalize_options[];
+
+DR_MUST enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err);
+
+/* Makes the erasures final whose undo period has ended. Appends their records to `list`, unless it
+ * is NULL. A failure does not hold up the others. */
+DR_MUST enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err);
+/* Sends the notifications of erasures that have become final, unless a daemon will. */
+void dr_cli_notify_final(struct dr_cli *c);
+
+#endif
