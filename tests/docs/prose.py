@@ -17,7 +17,7 @@ def broken_links(page):
 def read_commands(drover):
     """Maps each command to its help text."""
     overview = subprocess.check_output([drover, "help", "all"], text=True)
-    names = re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?) ", overview, re.M)
+    names = re.findall(r"^  ([a-z][a-z0-9-]*(?: [a-z][a-z-]*)?) ", overview, re.M)
     return {name: subprocess.check_output([drover, "help", *name.split()], text=True) + overview for name in names}
 
 
@@ -42,5 +42,6 @@ def problems(page, commands):
     yield from unknown_words(page, commands)
     for line in re.findall(r"\n\n(?: {4}|\t).*|\n *(?:```|~~~).*", page.prose):
         yield f"a code block needs a fence at the start of its line: {line.strip()}"
-    if page.path.parent == ROOT / "docs" and f"(docs/{page.path.name})" not in Page(PATHS["README"]).text:
-        yield "the README does not link to this page"
+    is_listed = page.path == PATHS["index"] or f"({page.path.name})" in Page(PATHS["index"]).text
+    if page.path.parent == ROOT / "docs" and not is_listed:
+        yield "docs/README.md does not link to this page"

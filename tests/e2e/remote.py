@@ -95,7 +95,7 @@ def served(folder, *words):
 
 
 def commands_of(folder):
-    names = re.findall(r"^  ([a-z]+(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", folder.run("help", "all").stdout, re.MULTILINE)
+    names = re.findall(r"^  ([a-z][a-z0-9-]*(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", folder.run("help", "all").stdout, re.MULTILINE)
     assert len(names) > 50, names
     return names
 
@@ -108,7 +108,7 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
         described = json.loads(ask(port, "GET", "/kinds")[1])["kinds"]
     kinds = {kind["command"]["name"] for kind in described if kind["command"]}
     for name in commands_of(folder):
-        usage = re.search(rf"drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
+        usage = re.search(rf"usage: drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
         words = [job if word == "JOB" else "1" for word in re.sub(r"\[.*?\]", "", usage).split()]
         done = folder.run(*name.split(), *words, "--yes", "--server", nowhere)
         if name in LOCAL:

@@ -37,7 +37,7 @@ job quiet "{$purge,\"tuning\":{\"quiet\":[\"$window\"]}}"
 fill
 
 # --- plans and questions --------------------------------------------------------------------------------
-expect 0 "a plan shows its moment" "^as of: $day" -- d plan quiet --save
+expect 0 "a plan shows its moment" "^as of: $day" -- d plan quiet --save --verbose
 truth "the end of its archive" has "^archive: .*\\b30 days.*$day"
 truth "and the end of the quiet hours" has "^quiet hours: .*$day.${window#*-}:00"
 moment=$(grep '^as of' "$out")
