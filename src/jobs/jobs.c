@@ -10,6 +10,7 @@
     X(dr_redis_stats_kind)                                                                         \
     X(dr_sql_purge_kind)                                                                           \
     X(dr_sql_family_kind)                                                                          \
+    X(dr_sql_mask_kind)                                                                            \
     X(dr_mongodb_drop_kind)                                                                        \
     X(dr_mongodb_purge_kind)                                                                       \
     X(dr_qdrant_purge_kind)                                                                        \

@@ -232,6 +232,15 @@ static void hash_text(crypto_generichash_state *state, const char *text)
     (void)crypto_generichash_update(state, (const uint8_t *)text, strlen(text) + 1);
 }
 
+void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys)
+{
+    static const uint8_t label[] = "drover's key for masks";
+    dr_cipher_start();
+    (void)crypto_generichash(keys->key.bytes, sizeof keys->key.bytes, secret, bytes, label,
+                             sizeof label - 1);
+    keys->key.is_set = true;
+}
+
 /* Tables hold these digits, so the way to compute them must never change. */
 static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys,
                         const struct dr_mask_source *from, char out[DR_MASK_DIGITS])
@@ -248,7 +257,7 @@ static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys
         (void)crypto_generichash_init(&state, NULL, 0, sizeof hash);
         hash_text(&state, keys->seed);
         hash_text(&state, from->place);
-        (void)crypto_generichash_update(&state, from->item->key, from->item->key_len);
+        (void)crypto_generichash_update(&state, from->key, from->key_bytes);
         (void)crypto_generichash_final(&state, hash, sizeof hash);
     }
     for (size_t i = 0; i < DR_MASK_DIGITS; i++) {

@@ -58,9 +58,13 @@ static inline bool dr_mask_makes_token(const struct dr_mask *m)
 }
 bool dr_mask_is_token(const char *text, size_t bytes);
 
+/* Sets the key of hashes, from a secret of any length. */
+void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys);
+
 /* Where a token comes from. A hash depends on the value alone, a random token on all but it. */
 struct dr_mask_source {
-    const struct dr_item *item;
+    const void *key; /* of the item */
+    size_t key_bytes;
     const char *place; /* in the item */
     const char *value; /* UTF-8 */
     size_t value_bytes;

@@ -126,6 +126,16 @@ const char *dr_purge_zone(const char *zone)
     return is_utc ? NULL : zone;
 }
 
+enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
+                                  struct dr_err *err)
+{
+    if (spec->unmasked == NULL || spec->where == NULL) {
+        return DR_OK;
+    }
+    spec->where = dr_arena_printf(a, "(%s) AND (%s)", spec->where, spec->unmasked);
+    return spec->where == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 /* A stored request without a moment was planned in UTC, and keeps that meaning. */
 static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
                                    struct dr_purge_spec *out, struct dr_err *err)
@@ -166,6 +176,12 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     enum dr_code rc = read_table(schema, job, a, out, err);
     if (rc == DR_OK) {
         rc = read_selection(job, dialect, a, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_purge_spec_narrow(out, a, err);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);

@@ -11,6 +11,7 @@ struct dr_purge_spec {
     const char *written;   /* the expression as the job has it, unchecked; NULL also with a slice */
     const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
     const char *age_where; /* for a survey: what the ages add to `written` (sql_age.h) */
+    const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
@@ -29,6 +30,9 @@ struct dr_purge_spec {
 DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema,
                                          enum dr_dialect dialect, struct dr_arena *a,
                                          struct dr_purge_spec *out, struct dr_err *err);
+/* Adds `unmasked` to a `where` that the caller has replaced. */
+DR_MUST enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
+                                          struct dr_err *err);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 

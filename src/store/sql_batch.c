@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "store/sql_mask.h"
+
 /* ---- writing ---- */
 
 const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_table *t,
@@ -121,6 +123,9 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     load.arena = b->arena;
     if (b->shape.column_count == 0) {
         return DR_OK;
+    }
+    if (b->range->mask != NULL) {
+        return is_look ? dr_sql_mask_look(b, err) : dr_sql_mask_undo(b, err);
     }
     return is_look ? dr_sql_look(b->loader, &load, err) : dr_sql_load(b->loader, &load, err);
 }

@@ -37,8 +37,9 @@ enum { DR_SQL_LISTED_KEYS_MAX = 10000000 };
 
 struct dr_sql_selection {
     const char *schema, *table;
-    const char *where; /* translated, and fixed at its moment; NULL: only the list selects */
-    const char *zone;  /* of `where`; NULL: UTC */
+    const char *where;    /* translated, and fixed at its moment; NULL: only the list selects */
+    const char *unmasked; /* a checked condition that the rows must meet too, or NULL */
+    const char *zone;     /* of `where`; NULL: UTC */
     /* NULL, or the text of a CSV file, or an array of values or of arrays of values. */
     const json_t *list;
     const json_t *list_columns; /* "COLUMN", "COLUMN=HEADING" or "COLUMN=NUMBER"; NULL: the key */

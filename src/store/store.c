@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "store/mask.h"
 #include "store/partition.h"
 #include "store/store_private.h"
 
@@ -143,6 +144,9 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
     enum dr_code rc = check_range(s, range, err);
     if (rc == DR_OK) {
         rc = s->ops->scan(s->impl, range, budget, from, batch, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_mask_note_schema(range, batch, err);
     }
     if (rc != DR_OK) {
         dr_batch_reset(batch); /* discard a partial batch */

@@ -169,7 +169,8 @@ static void the_list_of_kinds_is_true(void **state)
     (void)state;
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
-                        "sql.purge-family mongodb.drop mongodb.purge qdrant.purge qdrant.reshard "
+                        "sql.purge-family sql.mask mongodb.drop mongodb.purge "
+                        "qdrant.purge qdrant.reshard "
                         "qdrant.promote s3.purge archive.restore "
                         "table.create table.rebalance table.reshard table.distribute "
                         "table.undistribute table.drop table.exec "

@@ -53,12 +53,12 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
     const char *share =
         r->asked == 1 ? ""
                       : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
-    dr_plan_add_scope(p, "rehearsal",
-                      "rehearsed on %" PRIu64 " row%s%s: deleted, restored and found equal in a "
-                      "transaction that was rolled back%s%s",
-                      r->items, r->items == 1 ? "" : "s", share,
-                      r->obstacle == NULL ? "" : "; not on ",
-                      r->obstacle == NULL ? "" : r->obstacle);
+    dr_plan_add_scope(
+        p, "rehearsal",
+        "rehearsed on %" PRIu64 " row%s%s: %s, restored and found equal in a "
+        "transaction that was rolled back%s%s",
+        r->items, r->items == 1 ? "" : "s", share, p->request->mask != NULL ? "masked" : "deleted",
+        r->obstacle == NULL ? "" : "; not on ", r->obstacle == NULL ? "" : r->obstacle);
 }
 
 /* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */

@@ -112,7 +112,9 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         return dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
     }
     const struct dr_sql_intent intent = {
-        .events = DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
+        .events = p->request->mask != NULL
+                      ? DR_SQL_ON_UPDATE
+                      : DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
         .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
         .allows_triggers = p->request->allow_triggers,
         .allows_row_security = p->request->allow_row_security,
@@ -164,8 +166,9 @@ enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s: %s%" PRIu64 " %s would be erased, max_items allows %" PRIu64
+                   "%s: %s%" PRIu64 " %s would be %s, max_items allows %" PRIu64
                    "; narrow the job or raise \"max_items\"",
                    p->target, doubtful > 0 ? "about " : "", p->estimated,
-                   p->request->kind->say.items, limit);
+                   p->request->kind->say.items, p->request->mask != NULL ? "masked" : "erased",
+                   limit);
 }

@@ -15,6 +15,7 @@ void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_wa
                   .access = DR_BY_SCAN,
                   .epoch = c->epoch,
                   .is_live = true,
+                  .mask = p->request->mask,
                   .allows_triggers = p->request->allow_triggers},
         .count = c->chunk_count,
         .chunk = c->chunk,

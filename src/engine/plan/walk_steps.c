@@ -64,7 +64,10 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
         step->is_estimate_known = chunk->is_rows_known;
     }
     dr_walk_print_query(step, &range, &texts->query);
-    dr_str_addf(&texts->title, "%s %s", dr_step_kind_name(step->kind), range.collection);
+    dr_str_addf(&texts->title, "%s %s",
+                step->kind == DR_STEP_ERASE && range.mask != NULL ? "mask"
+                                                                  : dr_step_kind_name(step->kind),
+                range.collection);
     print_range(&range, &texts->title);
     dr_str_addf(&texts->title, " on %s", range.node);
 }

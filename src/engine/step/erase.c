@@ -199,7 +199,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     struct dr_budget own = *budget;
     bool is_look = budget->items_max == 0;
     own.items_max = is_look ? 1 : budget->items_max;
-    own.with_values = run->spec.with_archive;
+    own.with_values = run->spec.with_archive || run->spec.range.mask != NULL;
     enum dr_code rc = run->has_open_frame ? dr_step_resolve_open_frames(run, err) : DR_OK;
     bool is_taken = false;
     if (rc == DR_OK) {

@@ -104,7 +104,7 @@ enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK && range->is_spec_of_request) {
         rc = dr_slices_count(range->spec, &run->slices.count, err);
     }
-    return rc;
+    return rc == DR_OK ? dr_step_prepare_mask(run, err) : rc;
 }
 
 static enum dr_code choose_way(const struct dr_lease *l, const struct step_way **out,

@@ -171,6 +171,11 @@ DR_MUST enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_r
 DR_MUST enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
                                            struct dr_step_report *report, struct dr_err *err);
 
+/* --- mask.c --- */
+
+/* Completes a range that has masks. */
+DR_MUST enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err);
+
 /* --- ahead.c: batches that are read and sent to a bucket before their turn --- */
 
 /* Makes the next of them the environment's batch. False if there is none that suits the budget. */

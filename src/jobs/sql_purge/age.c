@@ -105,11 +105,15 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
     const struct dr_sql_purge *p = r->details;
     const json_t *moment = json_object_get(r->json, "moment");
     const char *zone = json_string_value(json_object_get(moment, "timezone"));
-    const struct visit v = {.request = r,
-                            .where = p->fixed.why != NULL
-                                         ? p->fixed.chosen
-                                         : json_string_value(json_object_get(moment, "where")),
-                            .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    struct dr_purge_spec due = {
+        .where = p->fixed.why != NULL ? p->fixed.chosen
+                                      : json_string_value(json_object_get(moment, "where")),
+        .unmasked = json_string_value(json_object_get(r->json, "unmasked"))};
+    if (dr_purge_spec_narrow(&due, r->arena, err) != DR_OK) {
+        return DR_NOMEM;
+    }
+    const struct visit v = {
+        .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
     return p->age.condition == NULL || v.where == NULL || s->collection_count == 0 ||
                    s->collection->rows_matched == 0
                ? DR_OK

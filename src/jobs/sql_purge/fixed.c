@@ -111,6 +111,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->among = text_of(moment, "written_where");
     s->zone = dr_purge_zone(text_of(moment, "timezone"));
     s->list = p->list;
+    s->unmasked = text_of(r->json, "unmasked");
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
@@ -326,7 +327,8 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
     for (size_t i = 0; rc == DR_OK && i < sizeof warnings / sizeof warnings[0]; i++) {
         rc = warnings[i] == NULL ? DR_OK : dr_request_warn(r, err, "%s", warnings[i]);
     }
-    if (rc == DR_OK && p->where == NULL && r->age == NULL && p->fixed.rows < p->fixed.listed) {
+    if (rc == DR_OK && r->mask == NULL && p->where == NULL && r->age == NULL &&
+        p->fixed.rows < p->fixed.listed) {
         rc = dr_request_warn(r, err,
                              "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
                              p->fixed.listed, p->fixed.list_columns, p->fixed.rows);

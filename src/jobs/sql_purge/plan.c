@@ -138,6 +138,12 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (!f->matches_all || p->request->whole_collection) {
         return DR_OK;
     }
+    if (p->request->mask != NULL) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: all %s rows would be masked; set \"whole_collection\": true if that is intended",
+            p->target, dr_plan_count_text(p, c->rows_total));
+    }
     return dr_fail(err, DR_REFUSED,
                    "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": "
                    "\"truncate\" or \"mode\": \"drop\" is one step instead of many, and so is "
@@ -339,7 +345,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
                                : "without a key: rows are deleted one at a time, and each "
                                  "deletion may read the whole table");
     }
-    if (rc == DR_OK && f->advice != NULL) {
+    if (rc == DR_OK && f->advice != NULL && p->request->mask == NULL) {
         dr_plan_warn(p, &w->part, f->advice);
     }
     w->range.is_spec_of_request = true;
@@ -348,7 +354,8 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     tell_references(p, f, &w->part);
     dr_walk_add_steps(p, w, 1);
     if (p->table_count > 0) {
-        p->table[0].rows = w->chunk->rows; /* a dropped partition leaves no free space */
+        /* Neither a dropped partition nor a mask leaves free space. */
+        p->table[0].rows = p->request->mask != NULL ? 0 : w->chunk->rows;
     }
     return rc;
 }
@@ -459,8 +466,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     static const char *const selecting[] = {
-        "where",        "where_timezone", "key",        "last_key",    "mode",
-        "allow_no_key", "list_hash",      "older_than", "keep_newest", NULL};
+        "where",     "where_timezone", "key",         "last_key", "mode", "allow_no_key",
+        "list_hash", "older_than",     "keep_newest", "mask",     NULL};
     struct facts f = {.dialect = "?", .plan = "?"};
     const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {

@@ -183,7 +183,8 @@ enum dr_code mg_take(void *impl, const struct dr_range *range, struct dr_take *t
     struct span p = {.s = impl, .range = range};
     const bson_t *filter = NULL;
     enum dr_code rc = mg_filter_use(p.s, range, &filter, err);
-    if (rc != DR_OK || filter != NULL || !is_worth_trying(p.s, range, take)) {
+    if (rc != DR_OK || filter != NULL || range->mask != NULL ||
+        !is_worth_trying(p.s, range, take)) {
         return rc;
     }
     rc = find_start(&p, take, err);

@@ -19,8 +19,10 @@ enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
 
 static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
 {
-    return dr_sql_guard_delete(c->table->described, c->range->allows_triggers, !c->walk.may_cascade,
-                               err);
+    return c->range->mask != NULL
+               ? DR_OK
+               : dr_sql_guard_delete(c->table->described, c->range->allows_triggers,
+                                     !c->walk.may_cascade, err);
 }
 
 enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err)
@@ -75,7 +77,7 @@ static bool is_span(const struct sa_change *c)
     const struct sa_table *t = c->table;
     uint64_t count = c->batch->count;
     bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
-                    t->is_transactional && !c->walk.checks_references;
+                    t->is_transactional && !c->walk.checks_references && c->range->mask == NULL;
     for (uint64_t i = 0; is_plain && i < count; i++) {
         is_plain = !c->is_double[i];
     }
@@ -270,6 +272,9 @@ static enum dr_code delete_some(struct sa_change *c, const uint64_t *pick, uint6
 static enum dr_code delete_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
                                 struct dr_err *err)
 {
+    if (c->range->mask != NULL) {
+        return sa_mask_same(c, pick, count, err);
+    }
     uint64_t each = sa_keys_each(c->table);
     uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
@@ -471,7 +476,7 @@ static enum dr_code erase_whole(struct sa_change *c, struct dr_err *err)
 static enum dr_code delete_keys(struct sa_change *c, struct dr_err *err)
 {
     const uint64_t count = c->batch->count;
-    bool must_lock = !c->store->is_pg || c->walk.checks_references;
+    bool must_lock = !c->store->is_pg || c->walk.checks_references || c->range->mask != NULL;
     for (uint64_t i = 0; i < count; i++) {
         c->state[i] = SA_SAME;
     }
@@ -522,7 +527,9 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     }
     if (rc == DR_OK) {
         sa_remember_table(impl, r->collection);
-        rc = r->may_commit != NULL     ? erase_whole(&c, err)
+        rc = r->may_commit != NULL ? erase_whole(&c, err)
+             : c.table->key_count == 0 && r->mask != NULL
+                 ? dr_fail(err, DR_STALE, "%s has lost its key; plan again", r->collection)
              : c.table->key_count == 0 ? sa_keyless_erase(&c, err)
                                        : erase_keys(&c, err);
     }

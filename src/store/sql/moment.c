@@ -220,7 +220,8 @@ enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_aren
     if (warning != NULL) {
         dr_json_put(moment_out, "warning", json_string(warning));
     }
-    return *moment_out == NULL
-               ? dr_fail_nomem(err)
-               : dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err);
+    rc = *moment_out == NULL
+             ? dr_fail_nomem(err)
+             : dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err);
+    return rc == DR_OK ? dr_purge_spec_narrow(&w->spec, a, err) : rc;
 }

@@ -73,8 +73,7 @@ static enum dr_code check_erased(struct checking *k, struct dr_err *err)
     if (rc != DR_OK || rows == 0) {
         return rc;
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: the other rows are deleted, but %" PRId64 " stay because %s",
+    return dr_fail(err, DR_REFUSED, "%s: the other rows are done, but %" PRId64 " stay because %s",
                    k->range.collection, rows, reason);
 }
 
@@ -144,6 +143,21 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
     return rc;
 }
 
+/* The survey of the masks has checked the privileges. */
+static enum dr_code check_masks(struct checking *k, struct dr_err *err)
+{
+    struct sa_table *t = NULL;
+    enum dr_code rc = sa_table_get(k->store, k->range.collection, &t, err);
+    if (rc != DR_OK || !k->check->may_rehearse) {
+        return rc;
+    }
+    if (dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE)) {
+        dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, "it would run triggers");
+        return DR_OK;
+    }
+    return sa_rehearse(k->store, &k->range, k->check, err);
+}
+
 enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
                            struct dr_err *err)
 {
@@ -156,7 +170,9 @@ enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_u
                                             : sa_split_name(range->collection, k.table.arena,
                                                             &k.table.schema, &k.table.table, err);
     if (rc == DR_OK) {
-        rc = check->is_erased ? check_erased(&k, err) : check_planned(&k, err);
+        rc = check->is_erased      ? check_erased(&k, err)
+             : range->mask != NULL ? check_masks(&k, err)
+                                   : check_planned(&k, err);
     }
     if (rc == DR_UNKNOWN) { /* nothing here is committed */
         const struct dr_err lost = *err;

@@ -11,7 +11,7 @@
  * must not be repeated level by level. */
 static bool can_check(const struct sa_walk *w, const struct sa_child *child)
 {
-    if (w->table->key_count == 0 || !child->is_readable) {
+    if (w->table->key_count == 0 || !child->is_readable || w->spec.unmasked != NULL) {
         return false;
     }
     if (w->spec.where == NULL) {
@@ -22,7 +22,7 @@ static bool can_check(const struct sa_walk *w, const struct sa_child *child)
 
 void sa_plan_references(struct sa_walk *w)
 {
-    for (uint32_t i = 0; i < w->table->child_count; i++) {
+    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
         const struct sa_child *child = &w->table->child[i];
         bool is_checked = can_check(w, child);
         w->checks_references = w->checks_references || is_checked;
@@ -92,7 +92,7 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
         is_first = true;
         sa_add_selection(&q, w, &is_first);
     }
-    for (uint32_t i = 0; i < w->table->child_count; i++) {
+    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
         const struct sa_child *child = &w->table->child[i];
         warn_of_child(child, warning);
         if (child->is_self || !can_check(w, child)) {

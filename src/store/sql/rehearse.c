@@ -50,7 +50,7 @@ static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
         return rc;
     }
     rc = sa_delete_for_rehearsal(r->store, &r->range, r->batch, err);
-    r->is_deleted = rc == DR_OK;
+    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     return rc == DR_OK ? restore_and_compare(r, err) : rc;
 }
 
@@ -59,7 +59,7 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
 {
     if (rc == DR_OK) {
         return r->check->rehearsed > 0 ? ""
-               : r->batch->count == 0  ? "no row can be deleted now"
+               : r->batch->count == 0  ? "no row can be changed now"
                                        : "its first rows are in use";
     }
     if (rc == DR_BUSY) {
@@ -72,7 +72,7 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
         return NULL;
     }
     return rc == DR_CONFLICT ? "other rows refer to its first rows"
-                             : "its first rows cannot be deleted now";
+                             : "its first rows cannot be changed now";
 }
 
 enum dr_code sa_rehearse(struct sa_store *s, const struct dr_range *range,

@@ -5,6 +5,7 @@
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_mask.h"
 
 enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX, BLOCK_BYTES = 64 * 1024 };
 
@@ -135,7 +136,7 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
     if (rc == DR_OK && mode != DR_RESTORE_COMPARE) {
         rc = dr_sqldb_begin(s->db, err);
     }
-    if (rc == DR_OK && mode != DR_RESTORE_COMPARE) {
+    if (rc == DR_OK && mode != DR_RESTORE_COMPARE && range->mask == NULL) {
         rc = sa_reject_lost_objects(s, &b, err);
     }
     if (rc == DR_OK) {
@@ -145,6 +146,24 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
     dr_sqldb_rollback(s->db);
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
+    }
+    sa_batch_fini(&b);
+    return rc;
+}
+
+enum dr_code sa_mask_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
+                          struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = true;
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        c->batch->item[pick[i]].has_stayed = c->state[pick[i]] != SA_SAME;
+    }
+    enum dr_code rc = sa_batch_init(&b, c->store, c->range, c->batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_mask_apply(&b, err);
     }
     sa_batch_fini(&b);
     return rc;

@@ -371,6 +371,9 @@ enum dr_code sa_batch_init(struct dr_sql_batch *b, struct sa_store *s, const str
 void sa_batch_fini(struct dr_sql_batch *b);
 enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err);
+/* Masks those of the picked items that are locked and unchanged. */
+enum dr_code sa_mask_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
+                          struct dr_err *err);
 /* The probe of items that have values. */
 enum dr_code sa_probe_rows(struct sa_store *s, const struct dr_range *range,
                            const struct dr_batch *batch, struct dr_tally *tally,

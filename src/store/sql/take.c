@@ -239,7 +239,7 @@ enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
         s->takes_skipped--;
         return DR_OK;
     }
-    if (take->from->len == 0 || r->access != DR_BY_SCAN) {
+    if (take->from->len == 0 || r->access != DR_BY_SCAN || r->mask != NULL) {
         return DR_OK;
     }
     dr_str_init(&c->text);

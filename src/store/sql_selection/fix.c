@@ -298,6 +298,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
 {
     add_select(x, x->reads.data, where);
+    if (x->selection->unmasked != NULL) {
+        dr_str_add(&x->sql, " AND ");
+        dr_sql_add_where(&x->sql, x->selection->unmasked);
+    }
     dr_str_addf(&x->sql, " ORDER BY %s", x->order.data);
     enum dr_code rc = query(x, take_row, x, err);
     return rc == DR_OK ? end_slice(x, err) : rc;

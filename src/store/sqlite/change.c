@@ -70,7 +70,9 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
 
 static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
 {
-    return dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
+    return c->range->mask != NULL
+               ? DR_OK
+               : dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
 }
 
 /* Without values to compare, each row is checked against the selection again. The walk's index may
@@ -212,10 +214,11 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     sqlite3_stmt *st = NULL;
     bool *is_free = NULL;
     enum dr_code rc = plan_selection(c, err);
-    if (rc == DR_OK) {
+    const bool is_mask = c->range->mask != NULL;
+    if (rc == DR_OK && !is_mask) {
         rc = find_unreferenced(c, &is_free, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !is_mask) {
         rc = prepare_delete(c, &st, err);
     }
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
@@ -240,12 +243,13 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
             c->tally->changed++;
             break;
         case ROW_SAME:
-            rc = delete_one(c, st, err);
+            c->tally->erased += is_mask;
+            rc = is_mask ? DR_OK : delete_one(c, st, err);
             break;
         }
     }
     sq_done(st);
-    return rc;
+    return rc == DR_OK && is_mask ? sq_mask_rows(c->store, c->node, c->range, c->batch, err) : rc;
 }
 
 static int order_rowids(const void *a, const void *b)
@@ -382,6 +386,10 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
 
 static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
 {
+    if (c->range->mask != NULL) {
+        c->tally->erased = c->batch->count;
+        return sq_mask_rows(c->store, c->node, c->range, c->batch, err);
+    }
     if (dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
         return erase_carefully(c, err); /* a trigger may change the rows that follow */
     }

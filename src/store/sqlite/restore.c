@@ -2,6 +2,7 @@
 /* Restores and probes archived rows with the loader of ../sql_rows.h, and rehearses that for a
  * plan. Each call is one transaction. */
 #include "base/fault.h"
+#include "store/sql_mask.h"
 #include "store/sqlite/sqlite_private.h"
 
 enum { BLOCK_BYTES = 64 * 1024, REHEARSAL_BUSY_MS = 100, REHEARSAL_SCAN_MS = 5000 };
@@ -90,6 +91,18 @@ enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct d
     return rc;
 }
 
+enum dr_code sq_mask_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
+                          const struct dr_batch *batch, struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = init_batch(&b, s, n, r, batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_mask_apply(&b, err);
+    }
+    fini_batch(&b);
+    return rc;
+}
+
 /* ---- the plan's rehearsal ---- */
 
 static enum dr_code read_some(struct sq_store *s, struct dr_range *r, struct dr_batch *batch,
@@ -140,11 +153,12 @@ static enum dr_code rehearse(struct sq_store *s, struct sq_node *n, const struct
     if (rc == DR_OK) {
         rc = sq_delete_for_rehearsal(s, r, batch, err);
     }
-    if (rc != DR_OK && rc != DR_NOMEM) { /* the run will wait for it, or report it */
+    const bool is_misfit = rc == DR_REFUSED && r->mask != NULL;
+    if (rc != DR_OK && rc != DR_NOMEM && !is_misfit) { /* the run will wait for it, or report it */
         dr_copy_text(check->obstacle, sizeof check->obstacle,
                      rc == DR_BUSY       ? "the file is in use"
                      : rc == DR_READONLY ? "the file is read-only"
-                                         : "its first rows cannot be deleted now");
+                                         : "its first rows cannot be changed now");
         dr_err_clear(err);
         rc = DR_OK;
     } else if (rc == DR_OK && (rc = init_batch(&b, s, n, r, batch, err)) == DR_OK) {
@@ -181,7 +195,7 @@ enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_u
         rc = rehearse(impl, n, &r, batch, check, err);
     } else if (rc != DR_NOMEM) {
         dr_copy_text(check->obstacle, sizeof check->obstacle,
-                     rc == DR_OK ? "no row can be deleted now" : "its first rows cannot be read");
+                     rc == DR_OK ? "no row can be changed now" : "its first rows cannot be read");
         dr_err_clear(err);
         rc = DR_OK;
     }

@@ -459,7 +459,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     if (rc == DR_OK) {
         rc = choose_index(e, &r, c, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && e->spec.unmasked == NULL) {
         rc = sq_plan_references(&e->walk, false, e->arena, err);
     }
     if (rc == DR_OK) {

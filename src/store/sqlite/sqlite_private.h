@@ -281,6 +281,9 @@ void sq_twins_forget(struct sq_node *n);
 /* ---- restore.c, format_1*.c ---- */
 enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err);
+/* Masks the items without has_stayed, inside a transaction. */
+enum dr_code sq_mask_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
+                          const struct dr_batch *batch, struct dr_err *err);
 /* The probe of items that have values, inside a transaction. */
 enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
                            const struct dr_batch *batch, struct dr_tally *tally,

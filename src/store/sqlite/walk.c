@@ -719,7 +719,7 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
     if (rc == DR_OK) {
         rc = sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && c->range->mask == NULL) {
         rc = sq_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
     }
     if (rc != DR_OK) {

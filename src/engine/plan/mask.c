@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the masks of a command line or a job, and shows them in the plan. Pure. */
+#include "engine/plan/mask.h"
+
+enum dr_code dr_draft_masks(struct dr_draft *d, struct dr_err *err)
+{
+    const json_t *given = json_object_get(d->given, "mask");
+    json_t *masks = json_object();
+    enum dr_code rc = json_object_set_new(d->job, "mask", masks) == 0 ? DR_OK : dr_fail_nomem(err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
+        rc = dr_masks_add_option(masks, json_string_value(json_array_get(given, i)), err);
+    }
+    return rc;
+}
+
+enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r,
+                                  const char *const *refused, struct dr_masks *out,
+                                  struct dr_err *err)
+{
+    const json_t *masks = NULL;
+    if (!dr_jr_any(jr, "mask", true, &masks)) {
+        return jr->rc;
+    }
+    for (; *refused != NULL; refused++) {
+        const json_t *value = json_object_get(jr->object, *refused);
+        if (value != NULL && !json_is_false(value)) {
+            return dr_fail(err, DR_INPUT, "%s.%s: does not apply to masking; leave it out",
+                           jr->path, *refused);
+        }
+    }
+    const char *path = dr_arena_printf(r->arena, "%s.mask", jr->path);
+    enum dr_code rc =
+        path == NULL ? dr_fail_nomem(err) : dr_masks_parse(masks, path, r->arena, out, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    r->mask = dr_masks_text(out, r->arena);
+    return r->mask == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+void dr_plan_tell_masks(struct dr_plan *p, const struct dr_masks *masks)
+{
+    struct dr_str text = {0};
+    dr_masks_print(masks, &text);
+    dr_plan_add_scope(p, "mask", "%s; null and masked values stay", dr_plan_take_text(p, &text));
+}

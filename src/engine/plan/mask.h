@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the kinds that mask have in common (store/mask.h). Pure. */
+#ifndef DR_ENGINE_PLAN_MASK_H
+#define DR_ENGINE_PLAN_MASK_H
+
+#include "engine/option.h"
+#include "engine/plan/builder.h"
+#include "store/mask.h"
+
+/* clang-format off */
+#define DR_OPTION_MASK \
+    {"mask", "NAME=MASK", "null, text:TEXT, random[:SUFFIX] or hash[:SUFFIX]; may be repeated", \
+     .type = DR_OPT_TEXT, .is_many = true, .is_required = true}
+/* clang-format on */
+
+/* Turns that option into the job's "mask". */
+DR_MUST enum dr_code dr_draft_masks(struct dr_draft *d, struct dr_err *err);
+/* Reads "mask" and sets r->mask. `refused` lists the keys of a purge that do not apply, and ends
+ * with NULL. */
+DR_MUST enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r,
+                                          const char *const *refused, struct dr_masks *out,
+                                          struct dr_err *err);
+/* Adds the masks to the plan's scope. */
+void dr_plan_tell_masks(struct dr_plan *p, const struct dr_masks *masks);
+
+#endif

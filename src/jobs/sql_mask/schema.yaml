@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+sql.mask:
+  required: [table, mask]
+  properties:
+    <<: *ages
+    mask: *mask
+    keys:
+      type: [array, string]
+      description: only the rows with these keys; a list or the text of a CSV file
+      items: {type: [string, integer, array], items: *id}

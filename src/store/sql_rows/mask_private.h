@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files that implement ../sql_mask.h. */
+#ifndef DR_STORE_SQL_ROWS_MASK_PRIVATE_H
+#define DR_STORE_SQL_ROWS_MASK_PRIVATE_H
+
+#include "base/charset.h"
+#include "store/sql_mask.h"
+#include "store/sql_rows/sql_rows_private.h"
+
+/* ---- mask_column.c: pure ---- */
+
+bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_column *c);
+/* The characters that a column of text takes; UINT32_MAX if it names no limit. */
+uint32_t sql_mask_room(const struct dr_sql_column *c);
+uint32_t sql_mask_count_characters(const char *text);
+/* The digits of a token that fit into the column, beside its prefix and suffix. */
+uint32_t sql_mask_digits(const struct dr_sql_column *c, const struct dr_mask *m);
+/* Appends the condition that the column has a value which the mask would replace. */
+void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const struct dr_mask *m, struct dr_str *sql);
+
+/* ---- mask_rows.c: reading and writing the masked columns of a batch ---- */
+
+struct masked_column {
+    const struct dr_mask *mask;
+    uint32_t pair;
+};
+
+struct masked_cell {
+    struct dr_value now, wanted;
+    bool has_no_value; /* by the server: it is NULL, or what the mask writes */
+};
+
+struct masked_row {
+    struct sql_item item; /* first, so that a list of items leads here */
+    struct masked_cell *cell;
+    const char *overwritten; /* the first column that no longer holds its mask, or NULL */
+    bool has_other_changes;  /* in columns without a mask */
+};
+
+struct masking {
+    struct sql_run run;
+    struct sql_target target;
+    struct dr_sql_batch *batch;
+    struct dr_restore options;
+    struct dr_sql_load load;
+    struct dr_sql_part part;
+    uint32_t count;
+    struct masked_column *column;
+    struct masked_row *row; /* one for each item of the batch */
+    bool is_undo, has_same_key;
+    struct dr_charsets charsets;
+    struct dr_str text, key, token;
+};
+
+static inline struct masked_row *sql_mask_row(struct sql_item *item)
+{
+    return (struct masked_row *)item;
+}
+
+/* Sets `found`, `now` and `has_no_value`. `is_for_undo` locks the rows, and compares their other
+ * columns. */
+void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
+/* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
+ * first reject. */
+void sql_mask_write(struct masking *m, struct sql_list items);
+
+#endif
