@@ -13,6 +13,7 @@
     X(dr_sql_mask_kind)                                                                            \
     X(dr_mongodb_drop_kind)                                                                        \
     X(dr_mongodb_purge_kind)                                                                       \
+    X(dr_mongodb_mask_kind)                                                                        \
     X(dr_qdrant_purge_kind)                                                                        \
     X(dr_qdrant_reshard_kind)                                                                      \
     X(dr_qdrant_promote_kind)                                                                      \

@@ -338,11 +338,11 @@ CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refus
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many]
 
 
-def main():
+def run_cases(cases):
     build, *pattern = [word for word in sys.argv[1:] if word != "--long"]
-    chosen = [case for case in CASES if re.search("".join(pattern), case.__name__)]
+    chosen = [case for case in cases if re.search("".join(pattern), case.__name__)]
     if not find_mongod():
-        print(f"SKIP mongodb_purge: MongoDB is not installed\n0 passed, 0 failed, {len(chosen)} skipped")
+        print(f"SKIP {Path(sys.argv[0]).stem}: MongoDB is not installed\n0 passed, 0 failed, {len(chosen)} skipped")
         return 0
     random.seed(1)
     with tempfile.TemporaryDirectory(prefix="drover-mongodb.") as top, ReplicaSet(top, 3 if IS_LONG else 1) as servers:
@@ -353,4 +353,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_cases(CASES))

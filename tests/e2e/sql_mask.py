@@ -13,7 +13,7 @@ from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
 USUAL = ("sqlite", "mariadb", "postgres")
 TOKEN = "masked-[0-9b-df-hj-np-tv-xz]"
-INPUT = 2
+USAGE, INPUT = 2, 4
 PEOPLE = ("email=hash:@example.invalid", "login=random", "name=text:O'Hara \\ é", "phone=null")
 
 
@@ -26,7 +26,7 @@ def people(site, table, rows=300):
     shutil.rmtree(site.data, ignore_errors=True)
     site.fill(table, "id int PRIMARY KEY, email varchar(60) NOT NULL, login varchar(20) NOT NULL UNIQUE,"
               " name varchar(30), phone varchar(20), score int",
-              ", ".join(("n", cat(site, "'u'", "n % 100", "'@x.org'"), cat(site, "'login'", "n"),
+              ", ".join(("n", cat(site, "'u'", "(n % 100)", "'@x.org'"), cat(site, "'login'", "n"),
                          "CASE WHEN n % 7 > 0 THEN " + cat(site, "'Zoë '", "n") + " END", cat(site, "'+49'", "n"), "n")), rows)
     return site.rows(table)
 
@@ -91,10 +91,10 @@ def rollback_keeps_later_changes(site):
     site.sql("UPDATE later SET score = -1 WHERE id = 1; UPDATE later SET name = 'New' WHERE id = 2;"
              " DELETE FROM later WHERE id IN (3, 4); INSERT INTO later VALUES (4, 'other', 'other', 'Other', NULL, 0);"
              " INSERT INTO later VALUES (99, 'e', 'login5', NULL, NULL, 0);")
-    site.drover("rollback", "1", "--yes", "--dry-run", code=BLOCKED)
+    site.drover("rollback", "1", "--yes", "--dry-run")
     assert len(site.rows("later", "email LIKE 'masked-%'")) == 8
     for _ in range(2):
-        site.drover("rollback", "1", "--yes", code=BLOCKED)
+        site.drover("rollback", "1", "--yes")
         assert conflicts(site) == {2: "mask_changed", 3: "gone", 4: "mask_changed", 5: "unique_taken"}
         assert site.rows("later", "email LIKE 'masked-%'", "id") == ["5"] and not site.rows("later", "id = 3")
         assert site.rows("later", "score = -1 AND phone = '+491' OR name = 'New' AND login = 'login2'", "id") == ["1", "2"]
@@ -122,7 +122,7 @@ def kills_and_lost_replies(site):
     key = pathlib.Path(site.data + "-key")
     key.write_text("a secret of the test\n")
     hashes = set()
-    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@2=kill", "erase.after@2=kill", f"{store}.erase.committed@2=unknown"):
+    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@2=kill", "erase.after@2=kill", f"{store}.erase.committed@2=error"):
         shutil.rmtree(site.data, ignore_errors=True)
         with mock.patch.dict(os.environ, DROVER_MASK_KEY_FILE=str(key)):
             mask(site, "killed", "id > 10", PEOPLE, fault=fault, code=KILLED if "kill" in fault else 0)
@@ -154,7 +154,7 @@ def plan_refuses_what_does_not_fit(site):
     assert "strict1" in mask(site, "strict2", "id = 1", ("code=random",), code=REFUSED)
     mask(site, "strict3", "id = 1", ("name=null",), code=REFUSED)
     for wrong in ("absent=null", "needed", "needed=text", "needed=null:x", "needed=scramble"):
-        mask(site, "strict1", "id = 1", (wrong,), code=INPUT)
+        mask(site, "strict1", "id = 1", (wrong,), code=INPUT if "absent" in wrong else USAGE)
     if site.dialect != "mariadb":
         site.sql("CREATE UNIQUE INDEX strict_lower ON strict1 (lower(needed));")
         assert "strict_lower" in mask(site, "strict1", "id = 1", ("needed=text:x",), code=REFUSED)
@@ -201,7 +201,7 @@ def triggers_need_consent_and_cannot_undo_a_mask(site):
     mask(site, "guarded", "id < 5", ("phone=null",), "--allow-triggers")
     site.drover("rollback", "1", "--yes")
     assert "name" in mask(site, "guarded", "id < 5", ("name=null", "phone=null"), "--allow-triggers",
-                          code=REFUSED if site.kind == "sqlite" else 8)
+                          code=REFUSED if site.kind == "sqlite" else BLOCKED)
     assert site.rows("guarded") == whole
 
 
@@ -223,7 +223,7 @@ def archive_and_irreversible(site):
     first = site.rows("shown", "id <= 2")
     mask(site, "shown", "id <= 5", PEOPLE)
     assert "login2" in site.drover("archive", "show", "1", "--key", "2")
-    site.drover("archive", "restore", "1", "--filter", '{"id": {"$lte": 2}}', "--into", "shown_copy", "--yes")
+    site.drover("archive", "restore", "1", "--filter", '{"id": {"le": 2}}', "--into", "shown_copy", "--yes")
     site.drover("archive", "restore", "1", "--key", "2", "--yes")
     assert site.rows("shown_copy") == first and site.rows("shown", "login LIKE 'masked-%'", "id") == ["1", "3", "4", "5"]
     mask(site, "shown", "id > 5", PEOPLE, "--irreversible", "--confirm", "shown")

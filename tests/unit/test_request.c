@@ -169,7 +169,7 @@ static void the_list_of_kinds_is_true(void **state)
     (void)state;
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
-                        "sql.purge-family sql.mask mongodb.drop mongodb.purge "
+                        "sql.purge-family sql.mask mongodb.drop mongodb.purge mongodb.mask "
                         "qdrant.purge qdrant.reshard "
                         "qdrant.promote s3.purge archive.restore "
                         "table.create table.rebalance table.reshard table.distribute "

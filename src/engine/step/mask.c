@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "engine/queue/erasures.h"
 #include "engine/step/step_private.h"
 
 enum { SECRET_BYTES_MIN = 16, SECRET_BYTES_MAX = 4096 };
@@ -36,10 +37,16 @@ static enum dr_code load_key(const struct dr_step_run *run, struct dr_mask_keys 
                              struct dr_err *err)
 {
     const char *path = getenv("DROVER_MASK_KEY_FILE");
+    char secret[DR_HASH_KEY_BYTES];
     if (path != NULL && path[0] != '\0') {
         return read_key_file(path, keys, err);
     }
-    return run->lease->is_undo ? DR_OK : dr_fail(err, DR_REFUSED, "set DROVER_MASK_KEY_FILE");
+    enum dr_code rc = dr_queue_hash_key(run->env->queue, !run->lease->is_undo, secret, err);
+    if (rc == DR_OK) {
+        dr_mask_derive_key(secret, strlen(secret), keys);
+    }
+    explicit_bzero(secret, sizeof secret);
+    return rc;
 }
 
 enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)

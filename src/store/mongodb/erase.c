@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/mongodb/erase_private.h"
+#include "store/mongodb/mask_private.h"
 #include "store/mongodb/number_private.h"
 #include "store/mongodb/reader_private.h"
 
@@ -221,12 +221,11 @@ static void append_many(const struct eraser *e, const uint32_t *pick, uint32_t c
     }
 }
 
-static void append_one(const struct eraser *e, uint32_t at, bson_t *query)
+void mg_append_key_match(const bson_t *key, bson_t *query)
 {
-    bson_t key, value, equal;
+    bson_t equal;
     bson_iter_t it;
-    item_docs(e, at, &key, &value);
-    (void)bson_iter_init(&it, &key);
+    (void)bson_iter_init(&it, key);
     while (bson_iter_next(&it)) {
         if (strcmp(bson_iter_key(&it), "_id") == 0) {
             (void)bson_append_iter(query, NULL, 0, &it);
@@ -286,14 +285,15 @@ static bool append_span(const struct eraser *e, const uint32_t *pick, uint32_t c
 static void append_statement(const struct eraser *e, const uint32_t *pick, uint32_t count,
                              bool is_single, uint32_t n, bson_t *statements)
 {
-    bson_t statement, query;
+    bson_t statement, query, key, value;
     char digits[16];
     const char *name = NULL;
     (void)bson_uint32_to_string(n, &name, digits, sizeof digits);
     (void)bson_append_document_begin(statements, name, -1, &statement);
     (void)bson_append_document_begin(&statement, "q", -1, &query);
     if (is_single) {
-        append_one(e, pick[0], &query);
+        item_docs(e, pick[0], &key, &value);
+        mg_append_key_match(&key, &query);
     } else if (!append_span(e, pick, count, &query)) {
         append_many(e, pick, count, &query);
     }
@@ -507,9 +507,9 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
                        range->collection);
     }
     enum dr_code rc = prepare(&e, err);
-    if (rc != DR_OK) {
+    if (rc != DR_OK || range->mask != NULL) {
         dr_free(e.owner);
-        return rc;
+        return rc == DR_OK ? mongodb_mask_erase(e.s, range, batch, tally, err) : rc;
     }
     mg_reader_prefetch(e.s->live.reader, batch->count);
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {

@@ -81,6 +81,12 @@ enum mg_seen {
  * `query` NULL: everything is selected. */
 DR_MUST enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
                              uint64_t upto, const bson_t *query, uint8_t *seen, struct dr_err *err);
+/* The same for items with values: copies the documents that are at their keys. `out` comes with
+ * NULLs, and the caller destroys its documents in any case. */
+DR_MUST enum dr_code mg_fetch(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
+                              uint64_t upto, bson_t **out, struct dr_err *err);
+/* Appends the conditions for the one document at an item's key. */
+void mg_append_key_match(const bson_t *key, bson_t *query);
 /* The end of the slice that starts at `from`. It holds at least one item. */
 uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max,
                       uint64_t bytes_max);

@@ -148,8 +148,9 @@ enum dr_code mg_follow_erase(void *impl, const struct dr_range *range, const str
     struct dr_range now;
     enum dr_code rc = mg_follow(impl, range, &now, err);
     if (rc == DR_OK) {
-        rc = mg_is_measurement(&batch->item[0]) ? mg_series_erase(impl, &now, batch, tally, err)
-                                                : mg_erase(impl, &now, batch, tally, err);
+        rc = mg_is_measurement(&batch->item[0]) && range->mask == NULL
+                 ? mg_series_erase(impl, &now, batch, tally, err)
+                 : mg_erase(impl, &now, batch, tally, err);
     }
     if (batch->is_end) {
         (void)hold_turn(range->node, 0);

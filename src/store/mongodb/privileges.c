@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/mongodb/survey_private.h"
+#include "store/mongodb/mask_private.h"
 
 enum { SEARCH_MS = 5000 };
 
@@ -223,9 +223,11 @@ static enum dr_code find_missing(struct promise *p, const struct dr_range *range
     if (rc != DR_OK) {
         return rc;
     }
-    p->missing = !may_here(s, p->login, "insert") ? "insert (role readWrite)"
-                 : is_recreated                   ? find_missing_for_drop(p)
-                                                  : NULL;
+    const bool is_mask = range->mask != NULL;
+    p->missing = !may_here(s, p->login, is_mask ? "update" : "insert")
+                     ? (is_mask ? "update (role readWrite)" : "insert (role readWrite)")
+                 : is_recreated ? find_missing_for_drop(p)
+                                : NULL;
     if (p->missing != NULL || !mg_active_validator(p->listed, &validator) ||
         may_here(s, p->login, "bypassDocumentValidation")) {
         return DR_OK;
@@ -248,9 +250,12 @@ enum dr_code mg_check_undo(void *impl, const struct dr_range *range, struct dr_u
                        "give up the rollback with --irreversible",
                        p.missing);
         /* A login that only reads can still show the plan. */
-        if (!p.is_in_doubt && may_here(p.s, p.login, "remove")) {
+        if (!p.is_in_doubt && may_here(p.s, p.login, range->mask != NULL ? "update" : "remove")) {
             rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, check->warning);
         }
+    }
+    if (rc == DR_OK && range->mask != NULL && !check->is_erased) {
+        rc = mongodb_mask_check(p.s, range, err);
     }
     bson_destroy(p.login);
     bson_destroy(p.listed);

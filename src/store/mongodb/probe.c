@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/mongodb/erase_private.h"
+#include "store/mongodb/mask_private.h"
 #include "store/mongodb/series_private.h"
 
 enum { ITEM_OVERHEAD_BYTES = 64 };
@@ -156,6 +156,7 @@ struct look {
     uint32_t count;
     struct named *named;
     uint8_t *seen;
+    bson_t **copy; /* or NULL */
     bool with_values;
 };
 
@@ -171,6 +172,10 @@ static void note_item(struct look *look, const struct named *n, const bson_t *do
         bool is_same =
             item->value_len == doc->len && memcmp(item->value, bson_get_data(doc), doc->len) == 0;
         *seen = is_same ? MG_SEEN_SAME : MG_SEEN_CHANGED;
+        if (look->copy != NULL) {
+            bson_destroy(look->copy[n->at]);
+            look->copy[n->at] = bson_copy(doc);
+        }
     }
 }
 
@@ -272,14 +277,16 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
     return rc;
 }
 
-enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from, uint64_t upto,
-                     const bson_t *query, uint8_t *seen, struct dr_err *err)
+static enum dr_code look_up(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
+                            uint64_t upto, const bson_t *query, uint8_t *seen, bson_t **copy,
+                            struct dr_err *err)
 {
     struct look look = {.s = s,
                         .batch = batch,
                         .from = from,
                         .count = (uint32_t)(upto - from),
                         .seen = seen,
+                        .copy = copy,
                         .with_values = batch->item[from].value != NULL};
     bson_t ids = BSON_INITIALIZER;
     memset(seen, MG_SEEN_NOTHING, look.count);
@@ -296,6 +303,19 @@ enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t 
     bson_destroy(&ids);
     dr_free(look.named);
     return rc;
+}
+
+enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from, uint64_t upto,
+                     const bson_t *query, uint8_t *seen, struct dr_err *err)
+{
+    return look_up(s, batch, from, upto, query, seen, NULL, err);
+}
+
+enum dr_code mg_fetch(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
+                      uint64_t upto, bson_t **out, struct dr_err *err)
+{
+    uint8_t seen[MG_STATEMENT_ITEMS];
+    return look_up(s, batch, from, upto, NULL, seen, out, err);
 }
 
 enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -317,6 +337,9 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
     /* Without an archive the step has waited as long as it can, and must count the batch now. */
     if (rc == DR_OK && batch->count > 0 && batch->item[0].value != NULL) {
         rc = mg_confirm_writes(s, err);
+    }
+    if (rc == DR_OK && range->mask != NULL) {
+        return mongodb_mask_probe(s, range, batch, tally, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
         upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS, MG_STATEMENT_BYTES);

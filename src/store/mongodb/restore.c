@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/mongodb/mask_private.h"
 #include "store/mongodb/series_private.h"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
@@ -308,6 +309,9 @@ static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *
         return rc;
     }
     r->is_dry = mode == DR_RESTORE_DRY_RUN;
+    if (range->mask != NULL) {
+        return mongodb_mask_restore(r, range, err);
+    }
     rc = r->is_dry ? mg_check_may_insert(r->s, err) : mg_confirm_writes(r->s, err);
     if (rc == DR_OK && r->s->coll.kind == MG_TIMESERIES) {
         return mg_series_restore(r, err);

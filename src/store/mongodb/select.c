@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/mongodb/mask_private.h"
 #include "store/mongodb/select_private.h"
 
 struct selector {
@@ -136,7 +137,9 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
         rc = dr_fail_nomem(err);
         goto out;
     }
-    if (mg_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
+    if (json_object_get(w->job, "mask") != NULL) {
+        rc = mongodb_mask_scope(&c, w->arena, err);
+    } else if (mg_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
         json_t *query = NULL;
         rc = mg_gridfs_choose(&c, &query, err);
         if (query != NULL &&
