@@ -334,12 +334,13 @@ static void print_row(const struct widths *w, const struct dr_account_row *r, co
                 has_error ? "  " : "", has_error ? r->error : "");
 }
 
-void dr_account_print(const struct dr_account *a, const char *store_url, uint32_t rows_max,
-                      struct dr_str *out)
+void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
+                      uint32_t rows_max, struct dr_str *out)
 {
     const char *heading = dr_nouns_of(store_url)->heading;
     const bool is_undo = a->total.steps_undone > 0;
-    const char *items = is_undo ? "PUT BACK" : "DELETED";
+    const bool is_mask = strcmp(dr_kinds_words(kind)->verb, "mask") == 0;
+    const char *items = is_undo ? "PUT BACK" : is_mask ? "MASKED" : "DELETED";
     struct widths w = {wider(0, heading), wider(0, "NODE"), wider(0, "CHUNKS"), wider(0, items),
                        is_undo};
     uint32_t left_out = 0;

@@ -64,8 +64,8 @@ DR_MUST enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_accou
 void dr_account_destroy(struct dr_account *a); /* accepts NULL */
 
 /* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
-void dr_account_print(const struct dr_account *a, const char *store_url, uint32_t rows_max,
-                      struct dr_str *out);
+void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
+                      uint32_t rows_max, struct dr_str *out);
 /* {"rows": [...], "totals": {...}}; NULL when memory is short. */
 json_t *dr_account_json(const struct dr_account *a);
 /* The text that dr_store_publish takes; dr_free it, NULL when memory is short. */

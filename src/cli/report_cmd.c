@@ -148,7 +148,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         json_decref(conflicts);
     } else if (!dr_certificate_print(c->queue, op_id, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
-        dr_account_print(a, has_op ? op.store_url : NULL, ROWS_SHOWN, &out);
+        dr_account_print(a, has_op ? op.store_url : NULL, has_op ? op.kind : "", ROWS_SHOWN, &out);
     }
     json_t *summary = NULL;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {

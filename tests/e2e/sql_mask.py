@@ -226,7 +226,7 @@ def archive_and_irreversible(site):
     site.drover("archive", "restore", "1", "--filter", '{"id": {"le": 2}}', "--into", "shown_copy", "--yes")
     site.drover("archive", "restore", "1", "--key", "2", "--yes")
     assert site.rows("shown_copy") == first and site.rows("shown", "login LIKE 'masked-%'", "id") == ["1", "3", "4", "5"]
-    mask(site, "shown", "id > 5", PEOPLE, "--irreversible", "--confirm", "shown")
+    mask(site, "shown", "id > 5", PEOPLE, "--irreversible")
     assert len(site.rows("shown", "login LIKE 'masked-%'")) == 9
     assert not any(b"login7" in path.read_bytes() for path in pathlib.Path(site.data).rglob("*") if path.is_file())
 

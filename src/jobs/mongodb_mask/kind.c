@@ -20,6 +20,24 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     return rc == DR_OK ? dr_mongodb_purge_parse(jr, r, err) : rc;
 }
 
+static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
+    const char *name = NULL;
+    json_t *facts = NULL;
+    enum dr_code rc = dr_mongodb_purge_resolve(r, s, err);
+    json_object_foreach(json_object_get(json_object_get(extra, "selection"), "facts"), name, facts)
+    {
+        const char *field = json_string_value(json_object_get(facts, "absent_field"));
+        if (rc == DR_OK && field != NULL) {
+            rc = dr_request_warn(
+                r, err, "%s: no document with the field %s was found; check its name", name, field);
+        }
+    }
+    json_decref(extra);
+    return rc;
+}
+
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct mongodb_mask *m = p->request->details;
@@ -59,6 +77,6 @@ const struct dr_kind dr_mongodb_mask_kind = {
     .details_bytes = sizeof(struct mongodb_mask),
     .parse = parse,
     .guard = dr_mongodb_purge_guard,
-    .resolve = dr_mongodb_purge_resolve,
+    .resolve = resolve,
     .plan = plan,
 };

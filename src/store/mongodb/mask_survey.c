@@ -114,9 +114,9 @@ static enum dr_code note_absence(struct mg_scope *c, const struct dr_mask *m, st
                  BCON_INT32(1), "singleBatch", BCON_BOOL(true), "maxTimeMS", BCON_INT32(SEARCH_MS));
     enum dr_code rc = mg_run(c->s, coll->database, command, false, true, &reply, coll->ns, err);
     if (rc == DR_OK && !bson_has_field(&reply, "cursor.firstBatch.0")) {
-        rc = mg_scope_note(
-            c, json_sprintf("no document with the field %s was found; check its name", m->name),
-            err);
+        rc = json_object_set_new(c->facts, "absent_field", json_string(m->name)) == 0
+                 ? DR_OK
+                 : dr_fail_nomem(err);
     }
     bson_destroy(&reply);
     bson_destroy(command);
