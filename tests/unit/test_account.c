@@ -135,7 +135,7 @@ static void a_quarantined_step_makes_its_row_failed_and_only_its(void **state)
     assert_int_equal(a->total.status, DR_ROW_FAILED);
     struct dr_str out;
     dr_str_init(&out);
-    dr_account_print(a, NULL, 1, &out);
+    dr_account_print(a, NULL, "", 1, &out);
     assert_has(dr_str_text(&out), "it broke");
     assert_has(dr_str_text(&out), "... and 1 more");
     dr_str_fini(&out);
