@@ -74,7 +74,8 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_bucket", "test_cluster", "test_
                   "test_named_stores", "test_passwords", "test_peers", "test_redis", "test_redis_archive",
                   "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_restore",
                   "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",
-                  "test_sql_indexes", "test_sql_moment", "test_sql_move", "test_sql_night", "test_sql_partitions",
+                  "test_sql_indexes", "test_sql_mask",
+                  "test_sql_moment", "test_sql_move", "test_sql_night", "test_sql_partitions",
                   "test_sql_proxy", "test_sql_rollback", "test_sql_selection", "test_sql_servers", "test_table",
                   "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
                   "test_table_reshard", "test_tokenserver", "test_week"}

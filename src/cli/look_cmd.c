@@ -326,8 +326,10 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_cli_add_visible(json_object_get(hit, "table"), out);
     dr_str_add(out, json_is_string(json_object_get(hit, "key")) ? " " : "");
     dr_cli_add_visible(json_object_get(hit, "key"), out);
-    dr_str_add(out, json_is_true(json_object_get(hit, "uncertain")) ? ": probably deleted "
-                                                                    : ": deleted ");
+    const char *kind = json_string_value(json_object_get(hit, "kind"));
+    const bool is_mask = kind != NULL && strcmp(dr_kinds_words(kind)->verb, "mask") == 0;
+    dr_str_addf(out, ": %s%s ", json_is_true(json_object_get(hit, "uncertain")) ? "probably " : "",
+                is_mask ? "masked" : "deleted");
     if (json_is_string(deleted_at) || json_is_string(ended_at)) {
         dr_str_add(out, json_is_string(deleted_at) ? "at " : "before ");
         dr_cli_add_visible(json_is_string(deleted_at) ? deleted_at : ended_at, out);

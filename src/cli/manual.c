@@ -34,6 +34,7 @@ static const struct {
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
     {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
+    {"DROVER_MASK_KEY_FILE", "a file with the secret of the mask hash, instead of drover's own"},
     {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
     {"DROVER_SERVER", "the daemon that runs commands, unless --server, --data or --state is given"},
     {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},

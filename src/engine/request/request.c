@@ -207,6 +207,12 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     memset(r->details, 0, r->kind->details_bytes);
     read_common(&jr, r);
     enum dr_code rc = jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc;
+    if (rc == DR_OK && r->mask == NULL && json_object_get(job, "mask") != NULL) {
+        rc = dr_fail(err, DR_INPUT,
+                     "%s.mask: the kind %s cannot mask; there are kinds that do for SQL tables and "
+                     "MongoDB collections (docs/masking.md)",
+                     name, r->kind_name);
+    }
     if (rc == DR_OK) {
         rc = dr_jr_finish(&jr);
     }

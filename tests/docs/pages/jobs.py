@@ -11,6 +11,8 @@ from page import code_in
 UNKNOWN = {"????????": 0}
 WITHOUT_EXAMPLE = {"table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"table": "t"},
                    "table.distribute": {"table": "t", "url": "mysql://a/b", "nodes": ["mysql://c/d"], "shards": 2},
+                   "mongodb.mask": {"store": "mongodb://a", "database": "d", "tenant_field": "t", "tenant": 1,
+                                    "mask": {"name": None}},
                    "table.undistribute": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}
 # The purge of a family shares its parser with sql.purge, and then refuses these.
@@ -40,6 +42,8 @@ def check_kind(host, job):
     elsewhere -= {"operation"} & set(rows)  # drover adds it to a table's job, but a restore is given one
     if kind == "redis.expire":
         elsewhere |= set(page.keys("`redis.purge`"))
+    if kind.endswith(".mask"):
+        elsewhere |= set(page.keys(f"`{kind.replace('mask', 'purge')}`"))
     same(set(rows), host.known_keys("plan", job | UNKNOWN) - elsewhere)
     for key, row in rows.items():
         assert len(row) == 4 and all(row), f"{kind}: {key} needs a type, a default and a meaning"
