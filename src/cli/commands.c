@@ -20,7 +20,7 @@ enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
-    {"config", "FILE", "configuration file (default drover.json in the data folder)",
+    {"config", "FILE", "configuration file (default drover.yaml or .json in the data folder)",
      .type = DR_OPT_TEXT},
     {"key-file", "FILE", "secret keys of encrypted archives, or none (default $DROVER_KEY_FILE)",
      .type = DR_OPT_TEXT},
@@ -485,6 +485,19 @@ static const struct dr_command other_commands[] = {
      "Seals every data key for the current key and the configuration's recipients. Other keys keep "
      "their access unless they are revoked.",
      key_reseal_options, .action = dr_cli_key_reseal},
+    {"policy suggest", "", 0, 0, "draft policies for a database's largest tables",
+     "Prints a commented policy file, in which every policy is disabled. It changes nothing "
+     "(docs/drafts.md).",
+     dr_cli_policy_suggest_options, .action = dr_cli_policy_suggest},
+    {"subject map", "", 0, 0, "draft a map of where a person is",
+     "Prints a commented map from foreign keys and the names of columns. It changes nothing "
+     "(docs/drafts.md).",
+     dr_cli_subject_map_options, .action = dr_cli_subject_map},
+    {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
+     "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out, or if "
+     "a "
+     "place's table does not exist. It changes nothing (docs/drafts.md).",
+     dr_cli_subject_check_options, .action = dr_cli_subject_check},
     {"stores", "", 0, 0, "list the databases that the configuration names",
      "A name can stand wherever a database's URL is expected, as in --url shop. Checks that each "
      "password can be found, and never shows one.",

@@ -7,5 +7,12 @@
 #include "cli/cli_private.h"
 
 DR_MUST enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err *err);
+
+extern const struct dr_option dr_cli_policy_suggest_options[];
+extern const struct dr_option dr_cli_subject_map_options[];
+extern const struct dr_option dr_cli_subject_check_options[];
 
 #endif

@@ -25,7 +25,7 @@ static const struct {
     {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
     {"DIR/archive/op-N/", "what operation N erased, a checksummed segment per step"},
     {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},
-    {"DIR/drover.json", "configuration, unless --config names another file"},
+    {"DIR/drover.json", "configuration, unless --config names another file; or drover.yaml"},
 };
 
 static const struct {

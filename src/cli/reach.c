@@ -26,6 +26,7 @@ enum { WHAT_BYTES = 128 };
     }
 
 static const char describes[] = "it describes the program on this machine";
+static const char drafts[] = "it works on files of this machine, and needs no daemon";
 
 static const struct dr_reach of_jobs = {NULL, DR_WAY_JOB, DR_ROLE_OPERATE, true, NULL};
 static const struct dr_reach of_others = LOCAL(NULL, NULL);
@@ -65,6 +66,9 @@ static const struct dr_reach reaches[] = {
     ROUTE("table status"),
     ROUTE("table route"),
     ROUTE("collection "),
+    LOCAL("policy suggest", drafts),
+    LOCAL("subject map", drafts),
+    LOCAL("subject check", drafts),
     LOCAL("serve", "it starts a daemon"),
     LOCAL("work", "it does the work in this process"),
     LOCAL("key ", "secret keys do not travel over the API; run it where the key file is"),

@@ -79,12 +79,12 @@ def run_block(host, fixture, block):
         assert any(marks["file"] in b.text for b in host.page.blocks() if b.line > block.line), "no example uses it"
         host.write(marks["file"], block.text)
     elif "job" in marks:
-        host.write("example.json", block.text)
-        host.output = host.run("drover run example.json --yes --json")
+        host.write(f"example.{block.language}", block.text)
+        host.output = host.run(f"drover run example.{block.language} --yes --json")
         assert not any(o.get("nothing_due") for o in objects_in(host.output)), "the job had nothing to do"
     elif "config" in marks:
-        host.write("example.json", block.text)
-        host.output = host.run("drover --config example.json alerts rules")
+        host.write(f"example.{block.language}", block.text)
+        host.output = host.run(f"drover --config example.{block.language} alerts rules")
     elif block.language == "crontab":
         commands, count = re.subn(r"(?m)^([\d*/,-]+ +){5}", "", block.text)
         assert count == len(block.text.splitlines()) and "%" not in commands, "this is not a valid crontab"

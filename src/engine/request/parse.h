@@ -29,4 +29,7 @@ DR_MUST enum dr_code dr_request_set_collection(struct dr_request *r, const char 
 DR_MUST enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r,
                                            const json_t **query_out, struct dr_err *err);
 
+/* protect.c: whether a built-in or configured pattern protects this table. */
+bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table);
+
 #endif

@@ -86,3 +86,9 @@ enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protec
     }
     return rc == DR_OK && r->kind->guard != NULL ? r->kind->guard(r, err) : rc;
 }
+
+bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table)
+{
+    return guard_name(database, protect, NULL) != DR_OK ||
+           guard_collection(database, table, protect, NULL) != DR_OK;
+}

@@ -225,6 +225,10 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
         return rc;
     }
     *out = build[schema](dr_yaml_root(parts));
+    if (schema == DR_SCHEMA_MAP || schema == DR_SCHEMA_JOB) { /* a job may hold a map */
+        dr_json_put(out, "definitions",
+                    json_pack("{s:O}", "place", json_object_get(dr_yaml_root(parts), "place")));
+    }
     dr_json_put(out, "$schema", json_string("http://json-schema.org/draft-07/schema#"));
     dr_yaml_destroy(parts);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;

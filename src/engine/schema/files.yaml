@@ -17,6 +17,7 @@ config:
           password_file: {<<: *text, description: a file whose first line is the password}
     archive: {<<: *text, description: a bucket for archives}
     state: {<<: *text, description: shared state in PostgreSQL}
+    subject_map: {<<: *text, description: the map for erasing a person}
     protect: {<<: *texts, description: patterns of names that no job may erase}
     defaults: *tuning
     threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process}
@@ -88,58 +89,53 @@ policies:
     defaults: &policy {$ref: '#/definitions/policy'}
     policies: {type: [object, 'null'], description: policies by name, additionalProperties: *policy}
 
+lookup: &lookup
+  additionalProperties:
+    type: [string, object]
+    description: an identity or PLACE.FIELD
+    additionalProperties: false
+    properties:
+      from: {<<: *text, description: an identity or PLACE.FIELD}
+      as: {<<: *text, enum: [any, string, integer, objectid, uuid, hex]}
+      ignore_case: *flag
+
 place:
-  action: &action {<<: *text, enum: [delete, mask, keep], description: what happens to the items}
-  treatment: &treatment
-    action: *action
+  <<: *closed
+  properties:
+    store: {<<: *text, description: a URL or the name of a store}
+    database: {<<: *text, description: the database or schema}
+    table: {<<: *text, description: by default the name of the place}
+    collection: {<<: *text, description: by default the name of the place}
+    find:
+      <<: *lookup
+      type: [object, array]
+      description: fields that must all match or a list of such alternatives
+      items: {<<: [*object, *lookup]}
+    when: {<<: *object, description: values that an item must have as well}
+    keys: {<<: *name_or_names, description: 'such as "user:{users.id}"'}
+    patterns: {<<: *name_or_names, description: 'such as "session:{users.id}:*"'}
+    prefixes: {<<: *name_or_names, description: 'such as "users/{users.id}/"'}
+    action: &action {<<: *text, enum: [delete, mask, keep], description: what happens to the items}
     mask: *mask
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
-  lookup: &lookup
-    additionalProperties:
-      type: [string, object]
-      description: an identity or PLACE.FIELD
-      additionalProperties: false
-      properties:
-        from: {<<: *text, description: an identity or PLACE.FIELD}
-        as: {<<: *text, enum: [string, integer, objectid, uuid, hex]}
-        ignore_case: *flag
+    options:
+      <<: *closed
+      description: further keys for its jobs
+      properties: {allow_triggers: *flag, allow_row_security: *flag, tuning: *tuning}
+    children:
+      <<: *object
+      description: tables that refer to it; those that are not listed share its fate
+      additionalProperties: {anyOf: [*action, &place {$ref: '#/definitions/place'}]}
 
 map: &map
   <<: *closed
   title: drover's map of where a person is
   required: [identities, places]
   properties:
-    identities: {<<: *name_or_names, description: what a request names a person by}
-    stores: {type: object, description: URLs by name, additionalProperties: *text}
-    places:
-      type: object
-      additionalProperties:
-        <<: *closed
-        required: [store]
-        properties:
-          <<: *treatment
-          store: {<<: *text, description: a URL or the name of a store}
-          database: {<<: *text, description: the database or schema}
-          table: {<<: *text, description: by default the name of the place}
-          collection: {<<: *text, description: by default the name of the place}
-          find:
-            <<: *lookup
-            type: [object, array]
-            description: fields that must all match or a list of such alternatives
-            items: {<<: [*object, *lookup]}
-          when: {type: object, description: values that an item must have as well}
-          children:
-            type: object
-            description: tables that refer to it; those that are not listed are deleted
-            additionalProperties:
-              type: [string, object]
-              pattern: '^(delete|mask|keep)$'
-              additionalProperties: false
-              properties: *treatment
-          keys: {<<: *name_or_names, description: 'such as "user:{users.id}"'}
-          patterns: {<<: *name_or_names, description: 'such as "session:{users.id}:*"'}
-          prefixes: {<<: *name_or_names, description: 'such as "users/{users.id}/"'}
+    identities: {<<: *texts, description: what a request names a person by}
+    stores: {<<: *object, description: URLs by name, additionalProperties: *text}
+    places: {<<: *object, additionalProperties: {allOf: [*place, {required: [store]}]}}
     not_personal:
-      type: object
+      <<: *object
       description: for each store the tables that `subject check` accepts; each with a reason
-      additionalProperties: {type: object, additionalProperties: {<<: *text, minLength: 1}}
+      additionalProperties: {<<: *object, additionalProperties: {<<: *text, minLength: 1}}

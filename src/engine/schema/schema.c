@@ -45,7 +45,9 @@ static enum dr_code finish(enum dr_schema schema, struct dr_yaml **d, struct dr_
 enum dr_code dr_schema_load(enum dr_schema schema, const char *path, struct dr_yaml **out,
                             struct dr_err *err)
 {
-    const size_t bytes_max = schema == DR_SCHEMA_POLICIES ? DR_YAML_BYTES_MAX : DR_JSON_BYTES_MAX;
+    const size_t bytes_max = schema == DR_SCHEMA_JOB || schema == DR_SCHEMA_CONFIG
+                                 ? DR_JSON_BYTES_MAX
+                                 : DR_YAML_BYTES_MAX;
     const enum dr_code rc = dr_yaml_load(path, bytes_max, out, err);
     return rc == DR_OK ? finish(schema, out, err) : rc;
 }

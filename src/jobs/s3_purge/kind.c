@@ -3,6 +3,7 @@
 #include "jobs/s3_purge/kind.h"
 
 #include <string.h>
+#include <text/jobs/s3_purge/schema.yaml.h>
 
 #include "base/json_build.h"
 #include "base/text.h"
@@ -79,6 +80,7 @@ static const struct dr_kind_key selecting[] = {
 
 const struct dr_kind dr_s3_purge_kind = {
     .name = "s3.purge",
+    .schema = schema_yaml,
     .summary = "Erase the objects of an S3 bucket by name, prefix or age",
     .say = {"erase", "erases", "erased", "objects"},
     .form = &form,

@@ -310,6 +310,8 @@ DR_MUST enum dr_code mg_survey(void *impl, const char *database, const struct dr
                                struct dr_survey *survey, struct dr_err *err);
 DR_MUST enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                                     struct dr_err *err);
+DR_MUST enum dr_code mg_outline(void *impl, const char *database, json_t *tables,
+                                struct dr_err *err);
 DR_MUST enum dr_code mg_health(void *impl, const char *node, struct dr_health *out,
                                struct dr_err *err);
 DR_MUST enum dr_code mg_count(void *impl, const struct dr_range *range, uint64_t *rows_out,

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Drafts files from what a database holds, and checks maps against it. These calls only read, and
+ * block for the stores. Any thread. */
+#ifndef DR_CARE_DRAFT_DRAFT_H
+#define DR_CARE_DRAFT_DRAFT_H
+
+#include "base/str.h"
+#include "engine/request/request.h"
+#include "engine/subject/map.h"
+
+struct dr_draft_source {
+    const char *url;      /* or a store's name */
+    const char *database; /* may be NULL */
+};
+
+/* Append a commented YAML file. */
+DR_MUST enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
+                                       const struct dr_protect *protect, struct dr_str *out,
+                                       struct dr_err *err);
+/* DR_NOT_FOUND if no table names a person. */
+DR_MUST enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,
+                                  struct dr_err *err);
+
+struct dr_coverage_query {
+    struct dr_subject_map *const *map;
+    size_t map_count;
+    const struct dr_draft_source *source; /* further stores, which no map needs to name */
+    size_t source_count;
+};
+/* {"tables", "covered", "not_personal": counts, "findings": [{"type": "unmapped" | "missing",
+ * "store", "database", "table", "columns", "place"}]}. "missing" is a place whose SQL table does
+ * not exist. `text_out` gets the same for people. */
+DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
+                                         struct dr_str *text_out, struct dr_err *err);
+
+#endif

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Drafts a policy for each of the largest tables that has a time. Any thread. */
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "care/draft/draft_private.h"
+#include "engine/request/parse.h"
+
+enum { NAME_BYTES = 64, NUMBER_BYTES = 32, CHILDREN_SHOWN = 8, FIRST_HOUR = 3, APART_MINUTES = 5 };
+
+static const char heading[] =
+    "# A draft by `drover policy suggest`. The ages are placeholders, so every policy is "
+    "disabled.\n"
+    "# Choose the ages and remove \"enabled: false\". Then look at what would be deleted:\n"
+    "#   drover policy check FILE\n"
+    "#   drover --policies FILE policy plan\n"
+    "policies:\n";
+
+static uint64_t size_of(const json_t *table, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(table, key));
+}
+
+static int compare_sizes(const void *a, const void *b)
+{
+    const json_t *x = *(const json_t *const *)a;
+    const json_t *y = *(const json_t *const *)b;
+    const char *key = size_of(x, "bytes") != size_of(y, "bytes") ? "bytes" : "rows";
+    if (size_of(x, key) != size_of(y, key)) {
+        return size_of(x, key) > size_of(y, key) ? -1 : 1;
+    }
+    const int order = strcmp(database_of(x), database_of(y));
+    return order != 0 ? order : strcmp(name_of(x), name_of(y));
+}
+
+static const char *time_of(const json_t *column)
+{
+    return json_string_value(json_object_get(column, "time"));
+}
+
+static bool is_expiry(const json_t *column)
+{
+    return dr_outline_has_word(name_of(column), "expires expiry expire expiration expired until");
+}
+
+/* 0 for a column that does not say how old its row is. */
+static int rank(const json_t *column)
+{
+    if (time_of(column) == NULL ||
+        dr_outline_has_word(name_of(column), "birth birthday birthdate dob")) {
+        return 0;
+    }
+    const int meaning =
+        is_expiry(column)                                                                   ? 6
+        : dr_outline_has_word(name_of(column), "created inserted occurred logged recorded") ? 3
+        : strcmp(time_of(column), "objectid") == 0                                          ? 1
+                                                                                            : 2;
+    return meaning + (is_marked(column, "is_indexed") ? 3 : 0);
+}
+
+/* Lists the time columns in comments, and returns the best or NULL. */
+static const json_t *describe_times(struct dr_str *out, const json_t *table)
+{
+    const json_t *columns = json_object_get(table, "columns");
+    const json_t *best = NULL;
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const json_t *column = json_array_get(columns, i);
+        if (rank(column) > 0) {
+            dr_str_add(out, "  #   time: ");
+            draft_add_name(out, name_of(column));
+            dr_str_addf(out, " (%s, %s)\n", time_of(column),
+                        is_marked(column, "is_indexed") ? "indexed" : "no index");
+            best = best == NULL || rank(column) > rank(best) ? column : best;
+        }
+    }
+    return best;
+}
+
+static void describe_table(struct dr_str *out, const json_t *outline, const json_t *table)
+{
+    char rows[NUMBER_BYTES], bytes[NUMBER_BYTES];
+    const json_t *children = json_object_get(table, "children");
+    dr_str_add(out, "\n  # ");
+    draft_add_table(out, outline, table);
+    dr_str_addf(out, ": %s", dr_human_bytes(size_of(table, "bytes"), bytes, sizeof bytes));
+    if (size_of(table, "rows") > 0) { /* 0 may also mean that there are no statistics */
+        dr_str_addf(out, ", about %s %s%s",
+                    dr_human_count(size_of(table, "rows"), rows, sizeof rows),
+                    draft_is_engine(outline, "mongodb") ? "document" : "row",
+                    size_of(table, "rows") == 1 ? "" : "s");
+    }
+    for (size_t i = 0; i < json_array_size(children) && i < CHILDREN_SHOWN; i++) {
+        dr_str_add(out, i == 0 ? "\n  #   children: " : ", ");
+        draft_add_table(out, outline, draft_child(outline, json_array_get(children, i)));
+    }
+    dr_str_add(out, json_array_size(children) > CHILDREN_SHOWN ? " and more\n" : "\n");
+}
+
+/* `used` holds the names that are taken. */
+static void add_policy_name(struct dr_str *out, const json_t *table, json_t **used)
+{
+    char name[NAME_BYTES + NUMBER_BYTES] = "old-";
+    size_t length = strlen(name);
+    for (const char *at = name_of(table); *at != '\0' && length < NAME_BYTES; at++) {
+        if (isalnum((unsigned char)*at) || name[length - 1] != '-') {
+            name[length++] = isalnum((unsigned char)*at) ? (char)tolower((unsigned char)*at) : '-';
+        }
+    }
+    length -= name[length - 1] == '-';
+    name[length] = '\0';
+    for (unsigned n = 2; json_object_get(*used, name) != NULL; n++) {
+        (void)snprintf(name + length, NUMBER_BYTES, "-%u", n);
+    }
+    dr_json_put(used, name, json_true());
+    dr_str_addf(out, "  %s:\n", name);
+}
+
+static void add_policy(struct dr_str *out, const char *url, const json_t *outline,
+                       const json_t *table, const json_t *column, size_t number)
+{
+    const bool is_documents = draft_is_engine(outline, "mongodb");
+    const size_t minutes = number * APART_MINUTES;
+    dr_str_add(out, "    enabled: false\n");
+    draft_add_store(out, "    ", "store", url);
+    draft_add_address(out, "    ", outline, table, NULL);
+    dr_str_addf(out, "    older_than: {%s: ", is_documents ? "field" : "column");
+    draft_add_name(out, name_of(column));
+    dr_str_addf(out, ", age: %s", is_expiry(column) ? "30d" : "2y");
+    if (dr_glob_match("*seconds", time_of(column))) {
+        dr_str_addf(out, ", type: %s", time_of(column));
+    }
+    dr_str_addf(out, "}\n    schedule: \"%zu %zu * * *\"\n    run_time: 2h\n", minutes % 60,
+                (FIRST_HOUR + minutes / 60) % 24);
+    if (!is_marked(column, "is_indexed")) {
+        dr_str_add(out,
+                   "    allow_scan: true  # each run reads everything; an index avoids that\n");
+    }
+    if (json_array_size(json_object_get(table, "children")) > 0) {
+        dr_str_add(out, "    skip_referenced: true  # to delete the children too, write "
+                        "with_children instead\n");
+    } else if (!is_documents && json_array_size(json_object_get(table, "key")) == 0 &&
+               !draft_is_engine(outline, "sqlite")) {
+        dr_str_add(out, "    allow_no_key: true  # the table has no key, so this is slow\n");
+    }
+}
+
+static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
+                       const json_t *const *table, size_t count, const struct dr_protect *protect)
+{
+    json_t *used = json_object();
+    for (size_t i = 0; i < count; i++) {
+        describe_table(out, outline, table[i]);
+        const json_t *column = describe_times(out, table[i]);
+        if (dr_protect_covers(protect, database_of(table[i]), name_of(table[i]))) {
+            dr_str_add(out, "  #   Its name is protected, so it gets no policy.\n");
+        } else if (column == NULL) {
+            dr_str_add(out, "  #   No column with a time was found.\n");
+        } else {
+            const size_t number = json_object_size(used);
+            add_policy_name(out, table[i], &used);
+            add_policy(out, url, outline, table[i], column, number);
+        }
+    }
+    out->is_short = out->is_short || used == NULL;
+    json_decref(used);
+}
+
+enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
+                               const struct dr_protect *protect, struct dr_str *out,
+                               struct dr_err *err)
+{
+    json_t *outline = NULL;
+    const json_t **table = NULL;
+    enum dr_code rc = draft_read(source, true, &outline, err);
+    const json_t *tables = json_object_get(outline, "tables");
+    size_t count = 0;
+    if (rc != DR_OK) {
+        goto out;
+    }
+    table = dr_calloc(json_array_size(tables) + 1, sizeof(const json_t *));
+    if (table == NULL) {
+        rc = dr_fail_nomem(err);
+        goto out;
+    }
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        table[count] = json_array_get(tables, i);
+        count += !draft_is_ours(table[count]);
+    }
+    qsort(table, count, sizeof(const json_t *), compare_sizes);
+    dr_str_add(out, heading);
+    add_tables(out, source->url, outline, table, count < tables_max ? count : tables_max, protect);
+    if (count > tables_max) {
+        dr_str_addf(out, "\n# Smaller tables that are left out: %zu. --limit shows more.\n",
+                    count - (size_t)tables_max);
+    }
+out:
+    dr_free(table);
+    json_decref(outline);
+    return rc;
+}

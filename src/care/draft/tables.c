@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds tables and their children in an outline, and judges by names what looks personal. Any
+ * thread. */
+#include <ctype.h>
+
+#include "care/draft/draft_private.h"
+
+#define PERSONS                                                                                    \
+    "user customer member person employee patient client contact subscriber student guest "        \
+    "applicant candidate buyer"
+
+/* Their columns hold text, or a type such as inet. */
+static const char personal_texts[] =
+    "email emails e_mail mail first_name firstname last_name lastname full_name fullname "
+    "given_name family_name middle_name maiden_name surname nickname username user_name "
+    "display_name customer_name contact_name billing_name shipping_name recipient address street "
+    "postcode postal_code zip zipcode ip ipaddress remote_addr user_agent avatar gender iban "
+    "cardholder";
+/* Their columns may also hold a number or a date. */
+static const char personal_values[] =
+    "phone telephone mobile msisdn fax birth birthday birthdate dob ssn social_security passport "
+    "tax_id national_id card_number salary";
+
+bool draft_is_engine(const json_t *outline, const char *engine)
+{
+    return strcmp(json_string_value(json_object_get(outline, "engine")), engine) == 0;
+}
+
+static json_t *find_exactly(const json_t *outline, const char *database, size_t database_bytes,
+                            const char *name)
+{
+    const json_t *tables = json_object_get(outline, "tables");
+    const bool ignores_case = draft_is_engine(outline, "sqlite");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *t = json_array_get(tables, i);
+        if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&
+            strlen(database_of(t)) == database_bytes &&
+            memcmp(database_of(t), database, database_bytes) == 0) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+json_t *draft_find_table(const json_t *outline, const char *database, const char *name)
+{
+    const char *where = database != NULL ? database : database_of(outline);
+    const char *dot = strchr(name, '.');
+    json_t *table = find_exactly(outline, where, strlen(where), name);
+    return table != NULL || database != NULL || dot == NULL
+               ? table
+               : find_exactly(outline, name, (size_t)(dot - name), dot + 1);
+}
+
+json_t *draft_child(const json_t *outline, const json_t *entry)
+{
+    return json_array_get(json_object_get(outline, "tables"),
+                          (size_t)json_integer_value(json_object_get(entry, "child")));
+}
+
+static bool add_child(const json_t *outline, size_t index, json_t *link)
+{
+    json_t *parent = draft_find_table(outline, database_of(link),
+                                      json_string_value(json_object_get(link, "table")));
+    if (parent != NULL && json_object_get(parent, "children") == NULL &&
+        json_object_set_new(parent, "children", json_array()) != 0) {
+        return false;
+    }
+    return parent == NULL || json_array_append_new(json_object_get(parent, "children"),
+                                                   json_pack("{s:I, s:O}", "child",
+                                                             (json_int_t)index, "link", link)) == 0;
+}
+
+enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
+                        json_t **outline_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_outline_read(source->url, source->database, is_measured, outline_out, err);
+    const json_t *tables = json_object_get(*outline_out, "tables");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+        const json_t *links = json_object_get(json_array_get(tables, i), "parents");
+        for (size_t k = 0; rc == DR_OK && k < json_array_size(links); k++) {
+            rc = add_child(*outline_out, i, json_array_get(links, k)) ? DR_OK : dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
+bool draft_is_ours(const json_t *table)
+{
+    return dr_glob_match("drover_*", name_of(table));
+}
+
+const char *draft_singular(const char *table, char *buf)
+{
+    const char *word = table;
+    for (const char *at = table; *at != '\0' && at[1] != '\0'; at++) {
+        if (!isalnum((unsigned char)*at) ||
+            (islower((unsigned char)*at) && isupper((unsigned char)at[1]))) {
+            word = at + 1;
+        }
+    }
+    size_t length = 0;
+    for (; isalnum((unsigned char)word[length]) && length + 1 < DRAFT_WORD_BYTES; length++) {
+        buf[length] = (char)tolower((unsigned char)word[length]);
+    }
+    buf[length - (length > 1 && buf[length - 1] == 's' && buf[length - 2] != 's')] = '\0';
+    return strcmp(buf, "people") == 0 ? "person" : buf;
+}
+
+bool draft_is_person_table(const json_t *table)
+{
+    char word[DRAFT_WORD_BYTES];
+    return dr_outline_has_word(draft_singular(name_of(table), word), PERSONS);
+}
+
+static bool is_class(const json_t *column, const char *classes)
+{
+    return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
+}
+
+static bool is_about_something_else(const char *name)
+{
+    return dr_outline_has_word(name, "type kind status template subject format provider mac token "
+                                     "contract count enabled verified confirmed at id");
+}
+
+bool draft_is_email(const json_t *column)
+{
+    return is_class(column, "text other") && !is_about_something_else(name_of(column)) &&
+           dr_outline_has_word(name_of(column), "email emails e_mail");
+}
+
+static bool is_id_of(const char *name, const char *word)
+{
+    char forms[8 * DRAFT_WORD_BYTES];
+    (void)snprintf(forms, sizeof forms, "%s_id %sid %s_ids %s_uuid %ss_id", word, word, word, word,
+                   word);
+    return word[0] != '\0' && dr_outline_has_word(name, forms);
+}
+
+bool draft_refers_by_name(const json_t *column, const char *table)
+{
+    char buf[DRAFT_WORD_BYTES];
+    const char *word = draft_singular(table, buf);
+    return is_id_of(name_of(column), word) ||
+           (is_class(column, "id number") && strcasecmp(name_of(column), word) == 0);
+}
+
+bool draft_is_reset(const json_t *table, const char *column)
+{
+    const json_t *links = json_object_get(table, "parents");
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const json_t *link = json_array_get(links, i);
+        const char *first = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
+        if (is_marked(link, "is_reset") && first != NULL && strcmp(first, column) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool names_a_person(const json_t *column)
+{
+    char word[DRAFT_WORD_BYTES];
+    for (const char *at = PERSONS; *at != '\0'; at += strspn(at, " ")) {
+        const size_t length = strcspn(at, " ");
+        dr_copy_text(word, length + 1, at);
+        if (draft_refers_by_name(column, word)) {
+            return true;
+        }
+        at += length;
+    }
+    return false;
+}
+
+static bool looks_personal(const json_t *table, const json_t *column)
+{
+    const char *name = name_of(column);
+    if (is_class(column, "flag")) {
+        return false;
+    }
+    if (names_a_person(column)) {
+        return !draft_is_reset(table, name);
+    }
+    return (is_class(column, "text other") && dr_outline_has_word(name, personal_texts) &&
+            !is_about_something_else(name)) ||
+           (dr_outline_has_word(name, personal_values) &&
+            !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
+           (strcasecmp(name, "name") == 0 && draft_is_person_table(table));
+}
+
+json_t *draft_personal_columns(const json_t *table)
+{
+    const json_t *columns = json_object_get(table, "columns");
+    json_t *names = json_array();
+    for (size_t i = 0; i < json_array_size(columns) && !draft_is_ours(table); i++) {
+        const json_t *column = json_array_get(columns, i);
+        if (looks_personal(table, column)) {
+            dr_json_push(&names, json_string(name_of(column)));
+        }
+    }
+    return names;
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands schema, policy suggest, subject map and subject check. Main thread. */
+#include "cli/draft_cmd.h"
+
+#include <string.h>
+
+#include "base/text.h"
+#include "care/draft/draft.h"
+#include "care/policy/policy.h"
+#include "engine/schema/schema.h"
+
+enum { TABLES_DEFAULT = 20, FILES_MAX = 256 };
+
+/* clang-format off */
+#define OPT_SOURCE \
+    {"url", "URL", "an SQL database or MongoDB, or a store's name", DR_OPT_TEXT, \
+     .is_required = true, .is_url = true}, \
+    {"database", "NAME", "only this database or schema (default: the URL's; PostgreSQL: all)", \
+     .type = DR_OPT_TEXT}
+/* clang-format on */
+
+const struct dr_option dr_cli_policy_suggest_options[] = {
+    OPT_SOURCE,
+    {"limit", "N", "look at the N largest tables (default 20)", .type = DR_OPT_U64},
+    {0},
+};
+
+const struct dr_option dr_cli_subject_map_options[] = {OPT_SOURCE, {0}};
+
+const struct dr_option dr_cli_subject_check_options[] = {
+    {"map", "FILE", "a map (default: the data folder's); may be repeated", DR_OPT_TEXT,
+     .is_many = true},
+    {"url", "URL", "also check this store; may be repeated", DR_OPT_TEXT, .is_many = true,
+     .is_url = true},
+    {"database", "NAME", "the database or schema of --url (default: the URL's; PostgreSQL: all)",
+     .type = DR_OPT_TEXT},
+    {0},
+};
+
+enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    static const char *const names[] = {
+        [DR_SCHEMA_JOB] = "job",
+        [DR_SCHEMA_CONFIG] = "config",
+        [DR_SCHEMA_POLICIES] = "policies",
+        [DR_SCHEMA_MAP] = "map",
+    };
+    (void)exit_out;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(c->word[0], names[i]) == 0) {
+            json_t *schema = NULL;
+            const enum dr_code rc = dr_schema_create((enum dr_schema)i, &schema, err);
+            return rc == DR_OK ? dr_cli_put_json(schema, err) : rc;
+        }
+    }
+    return dr_fail(err, DR_USAGE, "the schemas are policies, job, config and map, not \"%.40s\"",
+                   c->word[0]);
+}
+
+/* With --json, the draft is there both as text and as the values that it holds. */
+static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
+{
+    if (!c->is_json || text->is_short) {
+        return dr_cli_put_text(text, err);
+    }
+    struct dr_yaml *file = NULL;
+    enum dr_code rc = dr_yaml_parse("draft.yaml", dr_str_text(text), &file, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_put_json(
+            json_pack("{s:s, s:O}", "text", dr_str_text(text), "file", dr_yaml_root(file)), err);
+    }
+    dr_yaml_destroy(file);
+    return rc;
+}
+
+static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    const uint64_t limit = dr_args_u64(c->args, "limit", TABLES_DEFAULT);
+    if (!dr_args_has(c->args, "url")) {
+        return dr_fail(err, DR_USAGE, "drover %s needs --url", c->command->name);
+    }
+    if (limit == 0 || limit > DR_POLICIES_MAX) {
+        return dr_fail(err, DR_USAGE, "--limit must be 1 to %d", DR_POLICIES_MAX);
+    }
+    char *url = dr_strdup(dr_args_text(c->args, "url", ""));
+    const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
+    dr_cli_hide_urls(c->args);
+    c->place = DR_AT_STORE;
+    enum dr_code rc = url == NULL ? dr_fail_nomem(err)
+                      : is_map
+                          ? dr_draft_map(&source, &text, err)
+                          : dr_draft_policies(&source, limit, &c->config.rules.protect, &text, err);
+    if (rc == DR_OK) {
+        rc = put_draft(c, &text, err);
+    }
+    dr_str_fini(&text);
+    dr_text_wipe(url);
+    return rc;
+}
+
+enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    (void)exit_out;
+    return draft(c, false, err);
+}
+
+enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    (void)exit_out;
+    return draft(c, true, err);
+}
+
+static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_query *query,
+                                 int *exit_out, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    json_t *result = NULL;
+    dr_cli_hide_urls(c->args);
+    c->place = DR_AT_STORE;
+    enum dr_code rc = dr_draft_check_maps(query, &result, &text, err);
+    if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_incref(result), err) : dr_cli_put_text(&text, err);
+    }
+    if (json_array_size(json_object_get(result, "findings")) > 0) {
+        *exit_out = DR_EXIT_UNHEALTHY;
+        (void)fflush(stdout);
+        dr_cli_say(c, "correct the map, or say why a table stays out: not_personal: {STORE: "
+                      "{TABLE: REASON}}");
+    }
+    json_decref(result);
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_subject_map *map[FILES_MAX] = {0};
+    struct dr_draft_source source[FILES_MAX] = {0};
+    struct dr_coverage_query query = {.map = map, .source = source};
+    if (dr_args_nth(c->args, "map", FILES_MAX) != NULL ||
+        dr_args_nth(c->args, "url", FILES_MAX) != NULL) {
+        return dr_fail(err, DR_USAGE, "--map and --url may each be given %d times", FILES_MAX);
+    }
+    enum dr_code rc = DR_OK;
+    c->place = DR_AT_NOTHING;
+    for (uint32_t i = 0; rc == DR_OK && (i == 0 || dr_args_nth(c->args, "map", i) != NULL); i++) {
+        rc = dr_subject_map_load(dr_args_nth(c->args, "map", i), &map[query.map_count++], err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && dr_args_nth(c->args, "url", i) != NULL; i++) {
+        source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
+        source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
+        rc = source[i].url == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = put_findings(c, &query, exit_out, err);
+    }
+    for (size_t i = 0; i < FILES_MAX; i++) {
+        dr_subject_map_destroy(map[i]);
+        dr_text_wipe((char *)source[i].url);
+    }
+    return rc;
+}

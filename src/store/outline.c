@@ -1,0 +1,332 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the outline of an SQL database, and asks other stores for theirs. Any thread. */
+#include "store/outline.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/named.h"
+#include "base/url.h"
+#include "store/sql_table.h"
+#include "store/store_private.h"
+
+enum { WORDS_BYTES = 1024, DAY_BYTES = sizeof "2026-01-31" - 1 };
+
+bool dr_outline_has_word(const char *name, const char *words)
+{
+    char spaced[WORDS_BYTES] = "_";
+    size_t used = 1;
+    for (const char *at = name; *at != '\0' && used + 3 < sizeof spaced; at++) {
+        const unsigned char c = (unsigned char)*at;
+        if (at > name && isupper(c) && islower((unsigned char)at[-1])) {
+            spaced[used++] = '_';
+        }
+        spaced[used++] = isalpha(c) ? (char)tolower(c) : '_';
+    }
+    spaced[used++] = '_';
+    for (const char *word = words; *word != '\0'; word += strspn(word, " ")) {
+        const size_t length = strcspn(word, " ");
+        for (size_t i = 1; i + length < used; i++) {
+            if (spaced[i - 1] == '_' && spaced[i + length] == '_' &&
+                memcmp(spaced + i, word, length) == 0) {
+                return true;
+            }
+        }
+        word += length;
+    }
+    return false;
+}
+
+bool dr_outline_sounds_like_time(const char *name)
+{
+    return dr_outline_has_word(name, "at on ts time timestamp date datetime day epoch created "
+                                     "updated modified expires expiry expire expiration expired "
+                                     "until seen ctime mtime when last started ended sent") &&
+           !dr_outline_has_word(name, "id by");
+}
+
+enum dr_time_type dr_outline_time_of_text(const char *text, size_t bytes)
+{
+    bool is_day = bytes >= DAY_BYTES;
+    for (size_t i = 0; is_day && i < DAY_BYTES; i++) {
+        is_day = i == 4 || i == 7 ? text[i] == '-' : isdigit((unsigned char)text[i]) != 0;
+    }
+    return is_day ? DR_TIME_TEXT : DR_TIME_UNKNOWN;
+}
+
+json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
+                          bool is_indexed, unsigned seen)
+{
+    const char *time = NULL;
+    for (unsigned type = DR_TIME_DATE; type < DR_TIME_TYPES; type++) {
+        time = seen == 1U << type ? dr_time_type_name((enum dr_time_type)type) : time;
+    }
+    return json_pack("{s:s, s:s, s:b, s:b, s:s?}", "name", name, "class", class_name, "is_nullable",
+                     is_nullable, "is_indexed", is_indexed, "time", time);
+}
+
+enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err)
+{
+    if (json_array_append_new(tables, table) != 0) {
+        return dr_fail(err, DR_INPUT,
+                       "a name in the database is not valid UTF-8, or memory is short");
+    }
+    return json_array_size(tables) <= DR_OUTLINE_TABLES_MAX
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED, "there are more than %d tables; choose with --database",
+                         DR_OUTLINE_TABLES_MAX);
+}
+
+/* ---- SQL ---- */
+
+/* The parameter is a schema, or '' for the default. */
+static const char *const table_lists[] = {
+    [DR_SQL_MARIADB] = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE "
+                       "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
+                       "('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2",
+    [DR_SQL_POSTGRES] =
+        "SELECT nspname::text, relname::text FROM pg_catalog.pg_class c JOIN "
+        "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND NOT "
+        "relispartition AND nspname !~ '^(pg_|information_schema$)' AND ?::text IN ('', nspname) "
+        "ORDER BY 1, 2",
+    [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
+                      "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",
+};
+
+static enum dr_code take_name(void *names, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              struct dr_err *err)
+{
+    return dr_outline_add_table(names,
+                                json_pack("[s%s%]", v[0].data, v[0].len, v[1].data, v[1].len), err);
+}
+
+static enum dr_code take_time(void *seen, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    const double number = v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : 0;
+    if (v->type == DR_V_TEXT && v->len > 0) {
+        *(unsigned *)seen |= 1U << dr_outline_time_of_text(v->data, v->len);
+    } else if (number > 0) {
+        *(unsigned *)seen |= 1U << dr_time_guess(number);
+    }
+    return DR_OK;
+}
+
+static enum dr_code take_count(void *rows, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    *(uint64_t *)rows = (uint64_t)v->i;
+    return DR_OK;
+}
+
+/* A table that the login may not read is still listed. */
+static enum dr_code read_rows(struct dr_sqldb *db, const struct dr_sql_table *t, const char *what,
+                              dr_sqldb_row_fn take, void *arg, struct dr_err *err)
+{
+    char *sql = dr_asprintf("SELECT %s FROM %s LIMIT %d", what, t->quoted, DR_OUTLINE_SAMPLE_ROWS);
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
+    dr_free(sql);
+    if (rc == DR_DENIED) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static const char *class_of(const struct dr_sql_column *c)
+{
+    static const char *const classes[DR_LOGICAL_UUID + 1] = {
+        [DR_LOGICAL_INTEGER] = "number",   [DR_LOGICAL_DECIMAL] = "number",
+        [DR_LOGICAL_FLOAT] = "number",     [DR_LOGICAL_TEXT] = "text",
+        [DR_LOGICAL_DATE] = "time",        [DR_LOGICAL_TIMESTAMP] = "time",
+        [DR_LOGICAL_TIMESTAMPTZ] = "time", [DR_LOGICAL_UUID] = "id",
+        [DR_LOGICAL_BOOLEAN] = "flag",
+    };
+    if (dr_outline_has_word(c->type, "date datetime timestamp timestamptz") &&
+        strchr(c->type, '[') == NULL && strchr(c->type, '\'') == NULL) { /* for SQLite */
+        return "time";
+    }
+    return classes[c->logical] != NULL ? classes[c->logical] : "other";
+}
+
+static bool leads_an_index(const struct dr_sql_table *t, uint32_t column)
+{
+    for (uint32_t i = 0; i < t->index_count; i++) {
+        const struct dr_sql_index *index = &t->index[i];
+        if (index->part_count > 0 && index->part[0].column == (int)column && index->is_valid &&
+            index->predicate == NULL && !index->is_hidden) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                 bool is_measured, json_t **columns, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < t->column_count && !t->column[i].is_rowid; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        const bool is_time = strcmp(class_of(c), "time") == 0;
+        const bool is_typed = t->dialect != DR_SQL_SQLITE; /* SQLite stores anything anywhere */
+        unsigned seen = 0;
+        if (is_measured && (is_time ? !is_typed : dr_outline_sounds_like_time(c->name))) {
+            rc = read_rows(db, t, c->quoted, take_time, &seen, err);
+        }
+        dr_json_push(columns,
+                     dr_outline_column(c->name, class_of(c), c->is_nullable, leads_an_index(t, i),
+                                       is_time && seen == 0 ? 1U << DR_TIME_DATE : seen));
+    }
+    return rc;
+}
+
+static json_t *names_of(const struct dr_sql_table *t, struct dr_sql_columns columns)
+{
+    json_t *names = json_array();
+    for (uint32_t i = 0; i < columns.count; i++) {
+        dr_json_push(&names, json_string(t->column[columns.at[i]].name));
+    }
+    return names;
+}
+
+static json_t *parents_of(const struct dr_sql_table *t)
+{
+    json_t *parents = json_array();
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        dr_json_push(
+            &parents,
+            json_pack("{s:o, s:s, s:s, s:b}", "columns", names_of(t, k->columns), "database",
+                      k->parent_schema, "table", k->parent_table, "is_reset",
+                      k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT));
+    }
+    return parents;
+}
+
+static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
+                            struct dr_table_size *size, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_table_measure(db, size, err);
+    if (rc == DR_DENIED) { /* a schema that the login may not use */
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_OK && size->is_sample) {
+        const uint64_t sampled = size->rows;
+        rc = read_rows(db, t, "count(*)", take_count, &size->rows, err);
+        size->bytes = sampled == 0 ? 0 : size->bytes * size->rows / sampled;
+    }
+    return rc;
+}
+
+static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool is_measured,
+                                  json_t *tables, struct dr_err *err)
+{
+    struct dr_sql_table *t = NULL;
+    struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
+                                 .table = json_string_value(json_array_get(name, 1))};
+    json_t *columns = json_array();
+    enum dr_code rc = dr_sql_table_read(db, size.schema, size.table, 0, &t, err);
+    if (rc == DR_OK && is_measured) {
+        rc = measure(db, t, &size, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_columns(db, t, is_measured, &columns, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_outline_add_table(
+            tables,
+            json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:o}", "database", size.schema, "name",
+                      size.table, "rows", (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
+                      "key", names_of(t, t->key), "columns", columns, "parents", parents_of(t)),
+            err);
+    }
+    json_decref(columns);
+    dr_sql_table_destroy(t);
+    return rc;
+}
+
+static enum dr_code read_sql(const char *url, const char *database, bool is_measured,
+                             json_t *outline, struct dr_err *err)
+{
+    static const char file[] = "sqlite:";
+    const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
+    struct dr_sqldb *db = NULL;
+    json_t *names = json_array();
+    enum dr_code rc = strncmp(url, file, strlen(file)) == 0
+                          ? dr_sqldb_open_file(url + strlen(file), &db, err)
+                          : dr_sqldb_open(url, &db, err);
+    if (rc == DR_OK) {
+        const struct dr_sqldb_info *info = dr_sqldb_info(db);
+        rc =
+            json_object_set_new(outline, "database", json_string(info->schema)) != 0
+                ? dr_fail_nomem(err)
+                : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+        rc = add_sql_table(db, json_array_get(names, i), is_measured,
+                           json_object_get(outline, "tables"), err);
+    }
+    json_decref(names);
+    dr_sqldb_close(db);
+    return rc;
+}
+
+/* ---- all stores ---- */
+
+static enum dr_code ask_adapter(const char *url, const char *database, json_t *outline,
+                                struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    struct dr_url_part path = dr_url_split(url, true).path;
+    char *own = NULL;
+    enum dr_code rc = dr_url_decode(path, &own, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    const char *usual = own == NULL ? "" : own + (own[0] == '/');
+    database = database[0] != '\0' ? database : usual;
+    rc = database[0] == '\0'
+             ? dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database")
+             : dr_store_open(url, &store, err);
+    if (rc == DR_OK) {
+        rc = json_object_set_new(outline, "database", json_string(usual)) != 0
+                 ? dr_fail_nomem(err)
+                 : store->ops->outline(store->impl, database, json_object_get(outline, "tables"),
+                                       err);
+    }
+out:
+    dr_store_close(store);
+    dr_free(own);
+    return rc;
+}
+
+enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured, json_t **out,
+                             struct dr_err *err)
+{
+    char *record = NULL;
+    enum dr_code rc = dr_named_record(url, &record, err);
+    url = record != NULL ? record : url;
+    database = database != NULL ? database : "";
+    const char *engine = dr_url_engine(url) != NULL ? dr_url_engine(url) : "unknown";
+    *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database", "", "tables");
+    if (*out == NULL) {
+        rc = dr_fail_nomem(err);
+    } else if (rc == DR_OK && dr_sql_is_listed(engine, "sqlite mysql postgres")) {
+        rc = read_sql(url, database, is_measured, *out, err);
+    } else if (rc == DR_OK && strcmp(engine, "mongodb") == 0) {
+        rc = ask_adapter(url, database, *out, err);
+    } else if (rc == DR_OK) {
+        rc = dr_fail(err, DR_INPUT,
+                     "this works on PostgreSQL, MySQL, MariaDB, SQLite and MongoDB; give the URL "
+                     "or the name of such a store");
+    }
+    dr_free(record);
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc;
+}
