@@ -9,7 +9,8 @@ def prepare(host):
 
 
 def block(host):
-    host.write("job.yaml", "{kind: sql.purge, store: 'postgres://app@db/shop', table: sessions, where: expires < now()}")
+    host.write("job.yaml",
+               "{kind: sql.purge, store: 'postgres://app@db/shop', table: sessions, where: expires < now()}")
     host.run("drover plan job.yaml --save")
     host.db.sql("REVOKE DELETE ON sessions FROM app;")
     host.run("drover run 1 --yes", code=9)
