@@ -11,7 +11,7 @@
 #include "collections/peer/machine.h"
 #include "collections/points/points.h"
 
-enum { ALONE_MS = 5000, DISCOVERY_MS = 1500, CATCH_UP_PAUSE_MS = 10 };
+enum { ALONE_MS = 5000, DISCOVERY_MS = 1500 };
 
 static void note_change(void *arg, const struct dr_catalog *cat)
 {
@@ -246,58 +246,6 @@ void dr_cluster_stop(struct dr_cluster *c)
     dr_free(c);
 }
 
-bool dr_cluster_is_distributed(const struct dr_cluster *c)
-{
-    return c->is_distributed;
-}
-
-struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c)
-{
-    return dr_catalog_fsm_state(&c->machine);
-}
-
-bool dr_cluster_is_stopping(void *cluster)
-{
-    struct dr_cluster *c = cluster;
-    (void)pthread_mutex_lock(&c->lock);
-    bool is_stopping = c->is_stopping;
-    (void)pthread_mutex_unlock(&c->lock);
-    return is_stopping;
-}
-
-/* --- versions of points: milliseconds and a counter, never backwards --- */
-
-enum { COUNTER_BITS = 20, SKEW_MS = 1000 };
-
-uint64_t dr_cluster_next_version(struct dr_cluster *c)
-{
-    uint64_t now = (uint64_t)dr_wall_now() << COUNTER_BITS;
-    uint_fast64_t last = atomic_load(&c->clock);
-    uint64_t next = 0;
-    do {
-        next = last >= now ? last + 1 : now;
-        /* Two peers never give the same one: the low bits carry who gave it. */
-        next = (next & ~UINT64_C(0xff)) + (c->id & 0xff);
-        next = next <= last ? next + 0x100 : next;
-    } while (!atomic_compare_exchange_weak(&c->clock, &last, next));
-    return next;
-}
-
-void dr_cluster_see_version(struct dr_cluster *c, uint64_t version)
-{
-    uint_fast64_t last = atomic_load(&c->clock);
-    while (last < version && !atomic_compare_exchange_weak(&c->clock, &last, version)) {
-    }
-}
-
-/* A much later version that is in the past by now is taken as later. It may be a client's next
- * write after it gave up waiting for `own`. */
-bool dr_version_may_precede(uint64_t higher, uint64_t own)
-{
-    uint64_t ms = higher >> COUNTER_BITS;
-    return ms <= (own >> COUNTER_BITS) + SKEW_MS || ms > (uint64_t)dr_wall_now();
-}
-
 /* --- what it says about itself --- */
 
 static json_t *shape_peers(const struct dr_catalog *cat)
@@ -362,27 +310,6 @@ json_t *dr_cluster_info(struct dr_cluster *c)
 
 /* --- readiness --- */
 
-bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out)
-{
-    if (s->leader_id == c->id) {
-        *out = s->commit_index;
-        return true;
-    }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
-    struct peer_call call = {.name = "commit", .body = json_pack("{s:i}", "index", 0)};
-    dr_peers_address(cat, s->leader_id, &call);
-    dr_catalog_unref(cat);
-    bool is_there = false;
-    if (call.body != NULL && call.uri[0] != '\0') {
-        dr_peers_ask(c, &call, 1, PEER_LOOK_MS);
-        is_there = dr_peers_judge(&call, NULL) == DR_OK;
-        *out = (uint64_t)json_integer_value(json_object_get(call.reply.result, "commit"));
-    }
-    dr_peers_call_fini(&call, 1);
-    json_decref(call.body);
-    return is_there;
-}
-
 static bool are_shards_well(struct dr_cluster *c, char *why, size_t why_bytes)
 {
     struct dr_catalog *cat = dr_cluster_catalog(c);
@@ -404,16 +331,6 @@ static bool are_shards_well(struct dr_cluster *c, char *why, size_t why_bytes)
     }
     dr_catalog_unref(cat);
     return is_well;
-}
-
-/* A peer that has just started sees an old state: it may not know yet that its replica is dead. */
-bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms)
-{
-    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)timeout_ms;
-    while (!atomic_load(&c->is_caught_up) && dr_mono_now() < until &&
-           !dr_wait_ms(CATCH_UP_PAUSE_MS, dr_cluster_is_stopping, c)) {
-    }
-    return atomic_load(&c->is_caught_up) && !atomic_load(&c->is_foreign);
 }
 
 /* A node that has stopped falls behind, so it must not be ready. */

@@ -3,25 +3,7 @@
  * make at their start and read back. Each is one key of the collection's metadata. Any thread. */
 #include <string.h>
 
-#include "base/json_build.h"
 #include "collections/peer/peer.h"
-
-static const char prefix[] = "payload_index:";
-
-/* A schema is the name of a type, or an object with "type" and parameters. NULL: neither. */
-static const char *type_of(const json_t *schema)
-{
-    static const char *const types[] = {"keyword", "integer", "float",    "geo",
-                                        "text",    "bool",    "datetime", "uuid"};
-    const char *type =
-        json_string_value(json_is_object(schema) ? json_object_get(schema, "type") : schema);
-    for (size_t i = 0; type != NULL && i < sizeof types / sizeof types[0]; i++) {
-        if (strcmp(type, types[i]) == 0) {
-            return type;
-        }
-    }
-    return NULL;
-}
 
 static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, const json_t *schema,
@@ -32,7 +14,7 @@ static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "field_name: expected the name of a field");
         return;
     }
-    json_t *update = json_pack("{s+:O}", prefix, field, schema);
+    json_t *update = json_pack("{s+:O}", PEER_INDEX_PREFIX, field, schema);
     if (update == NULL) {
         dr_reply_give(reply, NULL);
         return;
@@ -50,7 +32,7 @@ void dr_cluster_create_index(struct dr_cluster *c, const struct dr_cluster_calle
 {
     const json_t *schema = json_object_get(body, "field_schema");
     memset(reply, 0, sizeof *reply);
-    if (type_of(schema) == NULL) {
+    if (dr_shape_index_type(schema) == NULL) {
         dr_reply_fail(
             reply, DR_CLASS_BAD_INPUT,
             "field_schema: expected keyword, integer, float, geo, text, bool, datetime or uuid");
@@ -65,20 +47,4 @@ void dr_cluster_delete_index(struct dr_cluster *c, const struct dr_cluster_calle
 {
     memset(reply, 0, sizeof *reply);
     set_index(c, who, collection, body, json_null(), reply);
-}
-
-json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
-{
-    json_t *all = json_object();
-    const char *key = NULL;
-    json_t *schema = NULL;
-    json_object_foreach((json_t *)info->metadata, key, schema)
-    {
-        if (strncmp(key, prefix, strlen(prefix)) == 0 && type_of(schema) != NULL) {
-            dr_json_put(&all, key + strlen(prefix),
-                        json_pack("{s:s, s:O*, s:i}", "data_type", type_of(schema), "params",
-                                  json_is_object(schema) ? schema : NULL, "points", 0));
-        }
-    }
-    return all;
 }

@@ -17,11 +17,6 @@ enum {
     HEAL_TICKS = 2
 };
 
-void dr_keeper_wake(struct dr_cluster *c)
-{
-    dr_bell_ring(&c->wake);
-}
-
 static uint32_t tick_ms(const struct dr_cluster *c)
 {
     return c->tuning.tick_ms == 0 ? TICK_MS : c->tuning.tick_ms;

@@ -154,18 +154,17 @@ struct dr_cluster {
     uint64_t registered_stamp;
 };
 
+/* --- state.c --- */
 bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
+/* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
+bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
+void dr_keeper_wake(struct dr_cluster *c);
+uint64_t dr_caller_timeout(const struct dr_cluster_caller *who);
 uint64_t dr_cluster_next_version(struct dr_cluster *c);
 /* Versions seen elsewhere push the clock forward. */
 void dr_cluster_see_version(struct dr_cluster *c, uint64_t version);
 /* Could `higher` have been given before this peer gave `own`, by a clock that is ahead? */
 bool dr_version_may_precede(uint64_t higher, uint64_t own);
-
-/* The leader's commit index, as of now. */
-bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out);
-
-/* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
-bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
 
 /* --- bootstrap.c --- */
 /* Before the node starts: sets join_uri if this peer has a cluster and must not begin another.
@@ -192,7 +191,6 @@ void dr_gauges_update(struct dr_cluster *c);
 
 /* --- keeper.c --- */
 void *dr_keeper_main(void *cluster);
-void dr_keeper_wake(struct dr_cluster *c);
 
 /* --- members.c --- */
 enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err);
@@ -217,6 +215,8 @@ struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_
 void dr_peers_free(struct peer_call *call, uint32_t count);
 /* Wait until all peers that answer have applied `index`; how many have not. Best effort. */
 uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_ms);
+/* The leader's commit index, as of now. */
+bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out);
 void dr_peers_fini(struct dr_cluster *c);
 
 /* --- propose.c --- */
@@ -236,7 +236,6 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
                     enum dr_code made, const struct dr_err *made_err, struct proposal *out,
                     struct dr_cluster_reply *reply);
 void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
-uint64_t dr_caller_timeout(const struct dr_cluster_caller *who);
 /* Something that only the leader does: run here when this is it, else asked of it. */
 typedef enum dr_code leader_fn(struct dr_cluster *c, const json_t *body, uint64_t timeout_ms,
                                struct dr_node_answer *answer, struct dr_err *err);
@@ -270,13 +269,18 @@ bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *
 /* The collection, or 404 in the reply. */
 const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, const char *name,
                                                struct dr_cluster_reply *r);
+/* Set j[name], taking the reference; false when memory is short. */
+bool dr_shape_set(json_t *j, const char *name, json_t *value);
 
 /* --- shapes.c: Qdrant's JSON --- */
 json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
                             const struct dr_collection_info *info);
 json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collection_info *info);
-json_t *dr_shape_payload_schema(const struct dr_collection_info *info); /* index.c */
-/* Set j[name], taking the reference; false when memory is short. */
-bool dr_shape_set(json_t *j, const char *name, json_t *value);
+
+/* --- index_shape.c --- */
+#define PEER_INDEX_PREFIX "payload_index:"
+/* A schema is the name of a type, or an object with "type" and parameters. NULL: neither. */
+const char *dr_shape_index_type(const json_t *schema);
+json_t *dr_shape_payload_schema(const struct dr_collection_info *info);
 
 #endif

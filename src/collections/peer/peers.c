@@ -255,3 +255,24 @@ uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_
     json_decref(body);
     return behind;
 }
+
+bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out)
+{
+    if (s->leader_id == c->id) {
+        *out = s->commit_index;
+        return true;
+    }
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    struct peer_call call = {.name = "commit", .body = json_pack("{s:i}", "index", 0)};
+    dr_peers_address(cat, s->leader_id, &call);
+    dr_catalog_unref(cat);
+    bool is_there = false;
+    if (call.body != NULL && call.uri[0] != '\0') {
+        dr_peers_ask(c, &call, 1, PEER_LOOK_MS);
+        is_there = dr_peers_judge(&call, NULL) == DR_OK;
+        *out = (uint64_t)json_integer_value(json_object_get(call.reply.result, "commit"));
+    }
+    dr_peers_call_fini(&call, 1);
+    json_decref(call.body);
+    return is_there;
+}

@@ -10,11 +10,6 @@
 
 enum { RETRY_MS = 30, RETRY_MS_MAX = 200, ANSWER_GRACE_MS = 500 };
 
-uint64_t dr_caller_timeout(const struct dr_cluster_caller *who)
-{
-    return who == NULL || who->timeout_ms == 0 ? DR_CLUSTER_TIMEOUT_MS : who->timeout_ms;
-}
-
 static uint32_t time_left(dr_mono_ms until)
 {
     dr_mono_ms left = until - dr_mono_now();

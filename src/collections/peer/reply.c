@@ -160,3 +160,8 @@ const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, con
     }
     return info;
 }
+
+bool dr_shape_set(json_t *j, const char *name, json_t *value)
+{
+    return value != NULL && json_object_set_new(j, name, value) == 0;
+}

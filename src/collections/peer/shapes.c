@@ -6,11 +6,6 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-bool dr_shape_set(json_t *j, const char *name, json_t *value)
-{
-    return value != NULL && json_object_set_new(j, name, value) == 0;
-}
-
 static json_t *shape_params(const struct dr_collection_info *info)
 {
     const json_t *on_disk = json_object_get(info->metadata, "on_disk_payload");
