@@ -42,10 +42,11 @@ static enum dr_code say_stopped(const struct dr_node *n, struct dr_err *err)
     if (n->status.state == DR_NODE_FAILED) {
         return dr_fail(err, DR_STOPPED, "this raft peer has failed: %s", n->status.failure.msg);
     }
-    return dr_fail(err, DR_STOPPED, "this raft peer does not run");
+    return dr_fail(err, DR_STOPPED, "this raft peer is not running");
 }
 
-/* Hand the request over and wait for its end. Consumes the caller's hold on it. */
+/* Hands the request to the node's thread and waits for the outcome. Takes the caller's reference.
+ */
 static enum dr_code run_request(struct dr_node *n, struct node_request *r, uint32_t timeout_ms,
                                 struct dr_node_answer *answer, struct dr_err *err)
 {
@@ -73,14 +74,15 @@ static enum dr_code run_request(struct dr_node *n, struct node_request *r, uint3
         answer->leader_id = n->status.leader_id;
         dr_copy_text(answer->leader_address, sizeof answer->leader_address,
                      n->status.leader_address);
-        rc = dr_fail(err, DR_UNKNOWN,
-                     "no outcome within %u ms; it may still be committed, so look before repeating",
-                     timeout_ms);
+        rc =
+            dr_fail(err, DR_UNKNOWN,
+                    "no outcome within %u ms; it may still be committed, so check before repeating",
+                    timeout_ms);
         goto out;
     }
     rc = r->code;
     *answer = r->answer;
-    r->answer.result.value = NULL; /* the caller's now */
+    r->answer.result.value = NULL; /* the caller owns it now */
     if (rc != DR_OK && err != NULL) {
         *err = r->err;
     }
@@ -99,7 +101,7 @@ enum dr_code dr_node_propose(struct dr_node *n, const char *entry, size_t bytes,
 {
     memset(answer, 0, sizeof *answer);
     if (bytes == 0 || bytes > DR_ENTRY_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT, "an entry of %zu bytes; 1 to %d are possible", bytes,
+        return dr_fail(err, DR_INPUT, "the entry has %zu bytes; the size must be 1 to %d", bytes,
                        DR_ENTRY_BYTES_MAX);
     }
     struct node_request *r = create_request(ASK_PROPOSE);
@@ -202,7 +204,7 @@ void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
     }
 }
 
-/* End with a message of libraft's. */
+/* Ends the request with libraft's message. */
 static void finish_with(struct dr_node *n, struct node_request *r, int raft_code, const char *what)
 {
     enum dr_code code = dr_loop_code(raft_code);
@@ -259,10 +261,8 @@ void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header
 
 static void end_unknown(struct dr_node *n, struct node_request *r, const char *why)
 {
-    enum dr_code code = dr_fail(&r->err, DR_UNKNOWN,
-                                "%s; it may be committed, so look before "
-                                "repeating",
-                                why);
+    enum dr_code code =
+        dr_fail(&r->err, DR_UNKNOWN, "%s; it may be committed, so check before repeating", why);
     dr_ask_finish(n, r, code);
 }
 
@@ -273,7 +273,7 @@ void dr_ask_skipped(struct dr_node *n, uint64_t index)
     }
 }
 
-/* All that callers have handed over since the last look. */
+/* Takes all requests that have arrived since the last call. */
 static struct node_request *take_incoming(struct dr_node *n)
 {
     (void)pthread_mutex_lock(&n->lock);
@@ -300,7 +300,7 @@ void dr_ask_end_all(struct dr_node *n)
 static void on_batch(struct raft_apply *req, int status, void *result)
 {
     struct node_batch *batch = req->data;
-    (void)status; /* losing leadership decides nothing: the tokens do */
+    (void)status; /* the outcome is known from the token, not from losing leadership */
     (void)result;
     dr_free(batch);
 }
@@ -330,7 +330,7 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
         return;
     }
     dr_free(batch);
-    if (n->last_waiting == r[count - 1]) { /* take back what was pushed: it is the tail */
+    if (n->last_waiting == r[count - 1]) { /* remove the proposals that were just appended */
         struct node_request *kept = NULL;
         for (struct node_request *at = n->first_waiting; at != r[0]; at = at->next) {
             kept = at;
@@ -410,7 +410,7 @@ static int raft_role(enum dr_node_role role)
     return RAFT_SPARE;
 }
 
-/* Done already, or impossible: then the request is finished and true is returned. */
+/* Finishes the request and returns true if the change is already made or is impossible. */
 static bool is_change_needless(struct dr_node *n, struct node_request *r)
 {
     const struct raft_server *member = find_member(n, r->id);

@@ -22,7 +22,7 @@ static int compare_piece(const char *piece, size_t bytes, void *arg)
     return 0;
 }
 
-/* Is the text exactly what dr_json_text makes of `j`? */
+/* Whether the text is exactly what dr_json_text makes of `j`. */
 static bool is_text_of(const json_t *j, const char *text, size_t bytes)
 {
     struct rest rest = {.at = text, .left = bytes};
@@ -37,7 +37,7 @@ static bool is_short_of_memory(const json_error_t *error)
            error->text[0] == '\0';
 }
 
-/* jansson's scanner does not always notice that memory was short: it may call a sound text
+/* jansson's scanner does not always notice that memory was short: it may call a valid text
  * malformed, or drop letters from a name. That peer's state would then differ from the others'. So
  * the value is written again and compared with the text, and parsed a second time if it differs. */
 enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct dr_err *err)
@@ -54,7 +54,7 @@ enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct
     json_t *again = json_loadb(text, bytes, flags, &error);
     bool is_same = (*out == NULL && again == NULL && !is_short_of_memory(&error)) ||
                    (*out != NULL && again != NULL && json_equal(*out, again));
-    if (is_same && *out != NULL) { /* sound, only written in another way */
+    if (is_same && *out != NULL) { /* valid, but not canonical */
         json_decref(again);
         return DR_OK;
     }

@@ -20,9 +20,9 @@ enum {
     DR_EXTRA_DEPTH_MAX = 24,         /* so that an entry around it stays within DR_JSON_DEPTH_MAX */
 };
 
-/* What came of an entry. `code` DR_OK: done (`changed` false: it was so already). Otherwise a
- * reason for people: DR_INPUT, DR_EXISTS, DR_NOT_FOUND, DR_CONFLICT (state in the way), DR_REFUSED,
- * DR_UNSUPPORTED (unknown operation or newer format). */
+/* The outcome of an entry. With DR_OK, `changed` says whether it had an effect. Otherwise there is
+ * a message and one of: DR_INPUT, DR_EXISTS, DR_NOT_FOUND, DR_CONFLICT (state in the way),
+ * DR_REFUSED, DR_UNSUPPORTED (unknown operation or newer format). */
 struct dr_apply_result {
     enum dr_code code;
     bool changed;

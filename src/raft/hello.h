@@ -7,9 +7,10 @@
  *                                      from address, to address, MAC over label, challenge, answer
  *   listener -> connector   welcome    "DRRW" version, MAC over another label, challenge, answer
  *
- * The connector proves itself first: who merely reaches a listener gets no MAC to guess secrets
- * with. Ids, addresses, both nonces and the label of the direction are in what is authenticated, so
- * a recording, a reflection and an answer meant for another peer fail. Numbers are little-endian.
+ * The connector authenticates first, so merely reaching a listener yields no MAC for guessing the
+ * secret. Ids, addresses, both nonces and the label of the direction are in what is authenticated,
+ * so a recording, a reflection and an answer meant for another peer fail. Numbers are
+ * little-endian.
  */
 #ifndef DR_RAFT_HELLO_H
 #define DR_RAFT_HELLO_H
@@ -37,7 +38,7 @@ struct hello_secret {
     size_t count;
 };
 
-/* Who connects to whom, as the connector says it. */
+/* Both ends of a connection, as the connector states them. */
 struct hello_ends {
     uint64_t from_id, to_id;
     char from_address[DR_NODE_ADDRESS_BYTES_MAX], to_address[DR_NODE_ADDRESS_BYTES_MAX];
@@ -52,8 +53,8 @@ DR_MUST enum dr_code dr_hello_put_answer(const struct hello_secret *s,
                                          const unsigned char *challenge,
                                          const struct hello_ends *ends, const unsigned char *nonce,
                                          unsigned char *answer_out, struct dr_err *err);
-/* Is what came so far the beginning of an answer? Says after 8 bytes whether a peer without a
- * secret, one of another version, or no drover at all is talking. */
+/* Checks the start of an answer. Eight bytes are enough to recognise a peer without a secret,
+ * another version, or another protocol. */
 DR_MUST enum dr_code dr_hello_check_head(const unsigned char *head, struct dr_err *err);
 /* The ends are filled in only with DR_OK. DR_DENIED: another secret, or not made for this
  * challenge; DR_CORRUPT: no answer at all; DR_UNSUPPORTED: another version; DR_CONFLICT: it was

@@ -241,7 +241,7 @@ static bool has_other_voter(const struct dr_node *n)
     return false;
 }
 
-/* Hand leadership over before going, so that the others need not wait for an election. */
+/* Hands leadership over before stopping, so that the others need not wait for an election. */
 static void leave(struct dr_node *n)
 {
     if (n->is_leaving) {
@@ -329,7 +329,7 @@ static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
         goto out;
     }
     assert(n->io.async_work != NULL);
-    n->io.version = 2; /* raft_uv_init fills in async_work, and says 1 all the same */
+    n->io.version = 2; /* raft_uv_init fills in async_work, although it reports version 1 */
     raft_uv_set_connect_retry_delay(&n->io, CONNECT_RETRY_MS);
     dr_machine_init(n);
     failure = raft_init(&n->raft, &n->io, &n->raft_fsm, n->config.id, n->address);
@@ -448,7 +448,7 @@ static enum dr_code bring_up_once(struct dr_node *n, bool is_recovery, struct dr
     return rc;
 }
 
-/* Is this peer the only member its log knows? Reads the log and applies nothing. */
+/* Whether this peer is the only member in its log. Reads the log and applies nothing. */
 static enum dr_code find_alone(struct dr_node *n, struct dr_err *err)
 {
     n->is_peeking = true;
@@ -484,7 +484,7 @@ static enum dr_code bring_up(struct dr_node *n, struct dr_err *err)
     }
     enum dr_code rc = bring_up_once(n, n->is_moved, err);
     if (rc == DR_OK && n->is_moved) {
-        rc = dr_node_note_address(n, err); /* until it is noted, every start moves anew */
+        rc = dr_node_note_address(n, err); /* until it is recorded, every start repeats the move */
         if (rc != DR_OK) {
             bring_down(n);
         }
@@ -496,7 +496,7 @@ void *dr_loop_main(void *arg)
 {
     struct dr_node *n = arg;
     struct dr_err err = {0};
-    sigset_t all; /* signals are the program's main thread's; a broken pipe is a code here */
+    sigset_t all; /* the main thread handles signals; a broken pipe is an error code here */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
     enum dr_code rc = dr_rejoin_prepare(n, &err);

@@ -31,7 +31,7 @@ static bool is_failed(const struct dr_node *n)
 }
 
 /* libraft advances its index after each entry that was applied, so the one at hand is the next.
- * A code other than 0 leaves it where it is: the entry is not applied, now or ever by this life. */
+ * A code other than 0 leaves it where it is: the entry is not applied until the next start. */
 static int apply_entry(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result_out)
 {
     struct dr_node *n = fsm->data;
@@ -91,7 +91,7 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
     return 0;
 }
 
-/* On a worker thread: touches the held state only. A failure here is a snapshot not made; libraft
+/* On a worker thread: touches the held state only. After a failure here, libraft
  * tries again after the next entry. */
 static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {

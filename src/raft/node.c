@@ -19,7 +19,7 @@
 #include "raft/raft_private.h"
 
 enum { PEER_FORMAT = 1 };
-#define ID_MAX ((uint64_t)1 << 53) /* what every JSON client can hold */
+#define ID_MAX ((uint64_t)1 << 53) /* the largest integer that every JSON client can hold */
 
 const char *dr_node_state_name(enum dr_node_state s)
 {
@@ -129,7 +129,7 @@ static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
     }
     rc = access(path, F_OK) == 0 ? compare_peer(path, n->config.id, n->address, &n->is_moved, err)
                                  : write_peer(path, n->config.id, n->address, err);
-    if (rc == DR_OK && n->is_moved && n->is_fresh) { /* nobody has heard of the old address */
+    if (rc == DR_OK && n->is_moved && n->is_fresh) { /* no other peer knows the old address */
         n->is_moved = false;
         rc = write_peer(path, n->config.id, n->address, err);
     }
@@ -158,7 +158,7 @@ static enum dr_code take_folder(struct dr_node *n, struct dr_err *err)
 
 /* --- create and destroy --- */
 
-/* IPv4 and a port: that is what libraft takes, and a name could be answered by somebody else. */
+/* libraft takes only an IPv4 address and a port, and a host name could be spoofed. */
 static enum dr_code check_address(const struct dr_node_config *c, const char *at,
                                   struct dr_err *err)
 {
@@ -173,12 +173,11 @@ static enum dr_code check_address(const struct dr_node_config *c, const char *at
         return dr_fail(err, DR_INPUT, "raft address \"%s\": expected IPv4:PORT", at);
     }
     if (c->secret == NULL && !c->is_open && strncmp(at, "127.", 4) != 0) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "raft address %s is not loopback, and whoever reaches it could change the "
-            "catalog: give every peer the same --raft-secret-file, or say --raft-open if "
-            "that network is yours alone",
-            at);
+        return dr_fail(err, DR_REFUSED,
+                       "raft address %s is not loopback, and whoever reaches it could change the "
+                       "catalog: give every peer the same --raft-secret-file, or pass --raft-open "
+                       "if the network is private",
+                       at);
     }
     return DR_OK;
 }
@@ -207,7 +206,7 @@ static enum dr_code check_config(const struct dr_node_config *c, struct dr_err *
                        DR_RAFT_SECRET_BYTES_MIN, DR_RAFT_SECRET_BYTES_MAX);
     }
     if (c->listen == NULL && !c->is_bootstrap) {
-        return dr_fail(err, DR_INPUT, "a raft peer without a listener can only be on its own");
+        return dr_fail(err, DR_INPUT, "a raft peer without a listener cannot be part of a cluster");
     }
     return DR_OK;
 }
@@ -296,7 +295,8 @@ void dr_node_destroy(struct dr_node *n)
 
 enum dr_code dr_node_start(struct dr_node *n, struct dr_err *err)
 {
-    assert(!n->has_thread); /* a stopped node is made anew: its machine has seen the log already */
+    assert(!n->has_thread); /* a stopped node cannot restart, because its state machine has already
+                               applied the log */
     (void)pthread_mutex_lock(&n->lock);
     n->is_over = false;
     (void)pthread_mutex_unlock(&n->lock);
@@ -371,7 +371,7 @@ static enum dr_code wait_until(struct dr_node *n, bool (*is_true)(const struct d
         return dr_fail(err, DR_STOPPED, "this raft peer has failed: %s", n->status.failure.msg);
     }
     if (n->is_over) {
-        return dr_fail(err, DR_STOPPED, "this raft peer does not run");
+        return dr_fail(err, DR_STOPPED, "this raft peer is not running");
     }
     return dr_fail(err, DR_BUSY, "%s within %u ms", what, timeout_ms);
 }

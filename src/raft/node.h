@@ -9,8 +9,8 @@
  *
  * Start-up: an empty folder with is_bootstrap becomes a cluster of one voter; an empty folder
  * without it waits to be added by the leader of a cluster (dr_node_add there); a folder with a log
- * goes on where it stopped. When the state machine fails (a full disk), the peer stops for good,
- * loudly, with the entry not applied: a restart applies it again. */
+ * goes on where it stopped. When the state machine fails (a full disk), the peer logs an error and
+ * stops without applying the entry. A restart tries it again. */
 #ifndef DR_RAFT_NODE_H
 #define DR_RAFT_NODE_H
 
@@ -44,8 +44,8 @@ struct dr_fsm {
      * NUL-terminated. */
     enum dr_code (*apply)(void *arg, uint64_t index, const char *entry, size_t bytes,
                           struct dr_apply_result *result, struct dr_err *err);
-    /* Three steps of a snapshot: take hold of the state (quick), write it as text (dr_free; on a
-     * worker thread while entries go on being applied), let go. */
+    /* Three steps of a snapshot: reference the state (quick), encode it as text (dr_free; on a
+     * worker thread while further entries are applied), and release it. */
     enum dr_code (*snapshot_begin)(void *arg, void **held_out, struct dr_err *err);
     enum dr_code (*snapshot_encode)(void *arg, void *held, char **text_out, size_t *bytes_out,
                                     struct dr_err *err);
@@ -57,7 +57,7 @@ struct dr_fsm {
 };
 
 struct dr_node_config {
-    uint64_t id;        /* 1 .. 2^53, the same for ever */
+    uint64_t id;        /* 1 .. 2^53; it cannot be changed later */
     const char *listen; /* "127.0.0.1:7010", as the others reach it; NULL: no listener, a
                            cluster of one that nobody can join */
     const char *bind;   /* where to listen if that differs; NULL: `listen` */
@@ -74,7 +74,7 @@ struct dr_node_config {
     uint32_t election_ms; /* 0: 1000 */
     uint32_t heartbeat_ms;       /* 0: a tenth of it */
     uint32_t snapshot_threshold; /* entries; 0: 1024 */
-    uint32_t snapshot_trailing;  /* entries kept behind a snapshot; 0: 128 */
+    uint32_t snapshot_trailing;  /* entries kept after a snapshot; 0: 128 */
     struct dr_log *log;          /* borrowed; may be NULL */
     const struct dr_fsm *fsm;    /* copied; the node destroys it, also when create fails */
     void (*on_failed)(void *arg, const struct dr_err *why); /* the peer has stopped for good */
@@ -113,7 +113,7 @@ struct dr_node_status {
     struct dr_err failure; /* DR_NODE_FAILED: why */
 };
 
-/* What came of a call that only a leader can answer. */
+/* The outcome of a call that only a leader can answer. */
 struct dr_node_answer {
     struct dr_apply_result result; /* proposals; result.value is the caller's (json_decref) */
     uint64_t index;                /* of the entry; 0 when it never got one */
@@ -136,7 +136,7 @@ DR_MUST enum dr_code dr_node_start(struct dr_node *n, struct dr_err *err);
 /* Stop; a leader of several hands leadership over first, for at most one election time-out. Waiting
  * callers get DR_UNKNOWN. Blocks until the thread has ended. Harmless when stopped. */
 void dr_node_stop(struct dr_node *n);
-/* Stops if need be; nobody may be inside a call. Accepts NULL. */
+/* Stops the node if necessary. No other call may be in progress. Accepts NULL. */
 void dr_node_destroy(struct dr_node *n);
 
 /* Propose an entry and wait until this peer has applied it.
@@ -144,7 +144,7 @@ void dr_node_destroy(struct dr_node *n);
  * DR_INPUT: larger than DR_ENTRY_BYTES_MAX, or empty.
  * DR_BUSY: not proposed, or certainly not committed: this peer is not the leader
  *   (answer->leader_id is, 0 when nobody is), too many wait, or a new leader dropped it.
- * DR_UNKNOWN: time ran out, or the peer stops: it may still be committed. Look before repeating.
+ * DR_UNKNOWN: time ran out, or the peer stops: it may still be committed. Check before repeating.
  * DR_STOPPED: the peer does not run (failed ones say why). */
 DR_MUST enum dr_code dr_node_propose(struct dr_node *n, const char *entry, size_t bytes,
                                      uint32_t timeout_ms, struct dr_node_answer *answer,

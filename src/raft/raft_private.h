@@ -2,7 +2,7 @@
 /* What the files of a Raft peer share. The thread rules:
  *   - everything of libraft and libuv is touched by the node's thread only;
  *   - `lock` guards what is below it; requests travel through `inbox` and uv_async_send();
- *   - a request is held by its caller and by the node's thread; the last one to let go frees it. */
+ *   - a request is held by its caller and by the node's thread; the last to release it frees it. */
 #ifndef DR_RAFT_RAFT_PRIVATE_H
 #define DR_RAFT_RAFT_PRIVATE_H
 
@@ -85,7 +85,7 @@ struct dr_node {
     struct candidacy candidacy;
     struct rejoin rejoin;
     struct raft_transfer farewell; /* of a graceful stop */
-    uint64_t nonce;                /* set once: tells our tokens from those of an earlier life */
+    uint64_t nonce;                /* set once: tells our tokens from those of an earlier run */
     struct node_request *first_waiting, *last_waiting; /* proposals by index */
     uint32_t waiting_count;
     void *held; /* state of the snapshot being written */
@@ -125,14 +125,15 @@ enum dr_code dr_wire_get_snapshot(const struct raft_buffer *buf, uint64_t *index
                                   const char **text_out, size_t *bytes_out, struct dr_err *err);
 
 /* --- ask.c: requests and their answers --- */
-/* On the node's thread: take what came in and hand it to libraft. */
+/* On the node's thread: passes new requests to libraft. */
 void dr_ask_serve(struct dr_node *n);
 /* End `r` with this outcome; the message is r->err's. */
 void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code);
 /* An entry was applied: answer its proposer if it is ours, and those whose place it took. */
 void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header *h,
                     struct dr_apply_result *result);
-/* A snapshot jumped over `index`: what became of entries up to it cannot be known here. */
+/* A snapshot has replaced the log up to `index`, so the outcome of those entries is unknown here.
+ */
 void dr_ask_skipped(struct dr_node *n, uint64_t index);
 /* Fails all waiting requests when the peer stops. */
 void dr_ask_end_all(struct dr_node *n);

@@ -59,7 +59,7 @@ struct transport {
     unsigned handles_open; /* of these two */
     bool is_closing, is_tls;
     struct tls_relay *relays;
-    bool is_stalled; /* a connection could not be accepted for want of memory */
+    bool is_stalled; /* memory was too short to accept a connection */
     struct link *first, *last;
     unsigned incoming_count, dropped_count;
     raft_uv_accept_cb on_accept;
@@ -159,7 +159,7 @@ static void free_handle(uv_handle_t *handle)
     raft_free(handle);
 }
 
-/* Both ends are proved and everything is written: the stream is libraft's from here on. */
+/* Both ends are authenticated and everything is written, so libraft takes over the stream. */
 static void hand_over_if_ready(struct link *l)
 {
     if (!l->is_proved || l->is_dropped || l->writes_open > 0) {
@@ -279,7 +279,7 @@ static enum dr_code take_message(struct link *l, struct dr_err *err)
     return rc;
 }
 
-/* What a silence or an end of the connection means depends on how far both had come. */
+/* The meaning of a timeout or a closed connection depends on the stage of the handshake. */
 static const char *explain_end(const struct link *l, bool is_timeout)
 {
     if (l->is_incoming) {
@@ -367,7 +367,7 @@ static void push_out_oldest(struct transport *t)
 {
     for (struct link *l = t->first; l != NULL; l = l->after) {
         if (l->is_incoming) {
-            refuse_link(l, "crowded", "too many connections without a proof at the same time");
+            refuse_link(l, "crowded", "too many unauthenticated connections at the same time");
             return;
         }
     }
@@ -378,7 +378,8 @@ static void accept_one(struct transport *t)
     unsigned char nonce[HELLO_NONCE_BYTES];
     struct dr_err err = {0};
     struct link *l = make_link(t, true);
-    t->is_stalled = l == NULL; /* libuv calls again only when it was accepted: the sweep does */
+    t->is_stalled =
+        l == NULL; /* libuv reports no further connection until the sweep accepts this one */
     if (l == NULL) {
         (void)uv_timer_start(&t->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
         return;

@@ -27,7 +27,7 @@ static const char answer_mark[4] = {'D', 'R', 'R', 'H'};
 static const char welcome_mark[4] = {'D', 'R', 'R', 'W'};
 /* What libraft's own transport says first: its protocol version, 1, in 8 bytes. */
 static const unsigned char bare_head[HELLO_HEAD_BYTES] = {1, 0, 0, 0, 0, 0, 0, 0};
-/* One per direction: a MAC of one side is worth nothing on the other. Padded with zeros. */
+/* One for each direction, so that a MAC cannot be reflected. Padded with zeros. */
 static const char connector_label[LABEL_BYTES] = "drover raft connector";
 static const char listener_label[LABEL_BYTES] = "drover raft listener";
 
@@ -41,7 +41,7 @@ static enum dr_code check_head(const unsigned char *at, const char *mark, const 
                                struct dr_err *err)
 {
     if (memcmp(at, mark, 4) != 0) {
-        return dr_fail(err, DR_CORRUPT, "what came is no %s of a drover peer", what);
+        return dr_fail(err, DR_CORRUPT, "the message is not a drover peer's %s", what);
     }
     uint64_t version = dr_get_le(at + 4, 4);
     if (version != HELLO_VERSION) {
@@ -149,7 +149,7 @@ static enum dr_code check_ends(const unsigned char *answer, uint64_t id, const c
     }
     if (e.from_id == id) {
         return dr_fail(err, DR_CONFLICT,
-                       "a peer at %s has the id of this one, %llu; ids are given once",
+                       "a peer at %s has the id of this one, %llu; each peer needs its own",
                        e.from_address, (unsigned long long)id);
     }
     *ends_out = e;

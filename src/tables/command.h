@@ -62,7 +62,7 @@ struct dr_table_command {
     struct dr_table_names dead; /* of `from`: known to be gone when the step was planned */
     const char *uncapture;      /* NULL: none */
     const char *url;       /* clean: of a node that the catalog may not know any more, or NULL */
-    const char *command;   /* clean: what cleans up in the words of the node's store, or NULL */
+    const char *command;   /* clean: a command for the node's own store, or NULL */
     const char *statement; /* exec, unexec */
     uint64_t number, fence_ms, left_max;
     int64_t until;   /* hold-until: the earliest end */

@@ -45,7 +45,7 @@ struct stage {
     char *request; /* stored text of the operation */
     struct done_step *step;
     uint32_t count, room;
-    json_t *after_all; /* fingerprint behind the last forward step */
+    json_t *after_all; /* fingerprint after the last forward step */
     struct dr_rehearsal *out;
 };
 
@@ -70,7 +70,7 @@ static enum dr_code add_text(json_t *lines, const char *node, const char *what, 
     return rc;
 }
 
-/* The record without what only counts changes: going there and back is two of them. */
+/* The record without its version counters, which a step and its undo both raise. */
 static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **record_out,
                                   struct dr_err *err)
 {
@@ -98,8 +98,8 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
     return add_text(lines, "catalog", "record", record, err);
 }
 
-/* Without the times, and without counts of rows, which those who write change meanwhile. A copy
- * that nobody is sent to may stay fenced: that is what a step back leaves it as, on purpose. */
+/* Leaves out times, and row counts, which writers change meanwhile. An unused copy may stay fenced,
+ * because an undo leaves it so on purpose. */
 static json_t *shard_json(const struct dr_shard_record *r, const struct dr_shard_facts *f,
                           bool is_in_use)
 {
@@ -213,7 +213,7 @@ static enum dr_code print_collection(const struct dr_collection *c, json_t *line
     return rc;
 }
 
-/* Any other store: what its survey tells of the database. */
+/* For any other store, its survey of the database. */
 static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
@@ -248,7 +248,7 @@ static enum dr_code take_print(struct stage *t, json_t **out, struct dr_err *err
     return rc;
 }
 
-/* Lines of `a` that `b` has not. */
+/* The lines of `a` that `b` lacks. */
 static json_t *lines_without(const json_t *a, const json_t *b)
 {
     const char *line;
@@ -278,7 +278,7 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
     return rc;
 }
 
-/* Nobody else works on it: the lease is as long as any step. */
+/* No other worker runs it, so the lease outlasts any step. */
 static enum dr_code still_mine(void *arg, struct dr_err *err)
 {
     (void)arg;
@@ -322,7 +322,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
     return rc;
 }
 
-/* With a few tries: a rehearsal shall not fail because a lock was held for a moment. */
+/* Retries a few times, so that a brief lock does not fail the rehearsal. */
 static enum dr_code work_on(struct stage *t, struct dr_lease *l, struct dr_err *err)
 {
     const struct dr_backoff backoff = {FIRST_WAIT_MS, MAX_WAIT_MS};
@@ -361,7 +361,7 @@ static enum dr_code lease_one(struct stage *t, struct dr_lease *l, bool *has_out
     return rc;
 }
 
-/* Ends the lease by what came out; *why keeps its message. */
+/* Ends the lease with the step's result. *why keeps its message. */
 static enum dr_code finish(struct stage *t, struct dr_lease *l, enum dr_code did,
                            const struct dr_err *why, uint64_t us, struct dr_err *err)
 {
@@ -416,7 +416,7 @@ static enum dr_code remember(struct stage *t, int64_t step_id, json_t *before, s
     return DR_OK;
 }
 
-/* *go_on false: the end, the point of no return, or a failure, which *why tells. */
+/* *go_on is false at the end, at the point of no return, and after the failure in *why. */
 static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_on,
                                 struct dr_err *why, struct dr_err *err)
 {
@@ -441,7 +441,7 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     t->out->forward_us += us;
     rc = finish(t, &l, did, why, us, err);
     *go_on = rc == DR_OK && did == DR_OK;
-    if (did == DR_BRAKED) { /* it waits for a date: as far as can be gone */
+    if (did == DR_BRAKED) { /* it waits for a date, so the rehearsal ends here */
         dr_err_clear(why);
     }
     if (!*go_on) {
@@ -470,8 +470,8 @@ static enum dr_code go_forward(struct stage *t, struct dr_err *why, struct dr_er
 /* --- back --------------------------------------------------------------------------------------
  */
 
-/* The fingerprint that must be there now: the one from before the oldest undone step, when nothing
- * newer stands. NULL: another order of steps leaves nothing to compare with yet. */
+/* The expected fingerprint: that from before the oldest undone step. NULL while a newer step has
+ * not been undone. */
 static json_t *expected_now(const struct stage *t)
 {
     uint32_t standing = 0;
@@ -545,7 +545,8 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
     bool go_on = true;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(t->queue, t->op_id, op, err);
-    if (rc == DR_OK && op->wish != DR_WISH_ROLLBACK) { /* a failed atomic one has turned already */
+    if (rc == DR_OK &&
+        op->wish != DR_WISH_ROLLBACK) { /* a failed atomic operation is already rolling back */
         rc = dr_queue_wish(t->queue, t->op_id, DR_WISH_ROLLBACK, t->by, reason, err);
     }
     while (rc == DR_OK && go_on) {
@@ -602,7 +603,7 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
     if (rc == DR_OK) {
         rc = go_forward(&t, &forward, err);
         struct dr_err undo = {0};
-        enum dr_code did = go_back(&t, &back, &undo); /* whatever happened before */
+        enum dr_code did = go_back(&t, &back, &undo); /* also after a failure */
         if (rc == DR_OK && did != DR_OK) {
             rc = did;
             *err = undo;

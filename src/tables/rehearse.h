@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rollback test mode: does every step's rollback command take back what the step did?
+/* Tests that each step's rollback command undoes what the step did.
  *
  * Runs the plan step by step on the real nodes, taking a fingerprint (dr_rehearsal_print: tables,
  * columns, triggers, records, clusters of the nodes, and the catalog's record) before the first and
  * after each; then undoes step by step, newest first, comparing the fingerprint after each undo
  * with the one from before that step. Stops before the point of no return. What it made is gone at
  * the end; a difference names the step and both fingerprints' differing lines, and what could not
- * be undone stays on record for recovery. The operation stands in the queue with note "rehearsal".
+ * be undone stays on record for recovery. The operation is stored with the note "rehearsal".
  */
 #ifndef DR_TABLES_REHEARSE_H
 #define DR_TABLES_REHEARSE_H
@@ -19,7 +19,7 @@
 
 struct dr_rehearsal {
     uint64_t steps, undone;
-    uint64_t differing; /* undos after which something was not as before */
+    uint64_t differing; /* undos that left a difference */
     uint64_t forward_us, undo_us;
     json_t *differences; /* [{"step","title","missing":[lines],"left":[lines]}]; owned */
 };

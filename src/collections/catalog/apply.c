@@ -97,8 +97,7 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
     if (apply != NULL) {
         return apply_to_section(a, apply);
     }
-    return dr_apply_refuse(a, DR_UNSUPPORTED,
-                           "no operation is called \"%.64s\" here: update this peer", op);
+    return dr_apply_refuse(a, DR_UNSUPPORTED, "unknown operation \"%.64s\": update this peer", op);
 }
 
 static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t bytes)

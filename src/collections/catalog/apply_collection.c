@@ -80,7 +80,7 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_draft *d, boo
         return false;
     }
     if (dr_apply_before(a)->count >= DR_COLLECTIONS_PER_CATALOG_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "there are %d collections, the most that fit",
+        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d collections is reached",
                               DR_COLLECTIONS_PER_CATALOG_MAX);
         return false;
     }
@@ -149,7 +149,7 @@ static enum dr_code set_value(struct dr_apply *a, json_t *value)
     return value == NULL ? dr_fail_nomem(a->err) : DR_OK;
 }
 
-/* Without a uuid the proposer saw no such collection: then none may have come meanwhile. */
+/* Without a uuid the proposer saw no such collection, so one that was created since must stay. */
 enum dr_code dr_apply_delete_collection(struct dr_apply *a)
 {
     const char *name = "";
@@ -166,8 +166,8 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     }
     if (uuid == NULL || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
         return dr_apply_refuse(a, DR_CONFLICT,
-                               "Collection `%s` was created since its deletion was asked for: look "
-                               "at it and ask again",
+                               "Collection `%s` was created after its deletion was requested; "
+                               "check it, then repeat the request",
                                name);
     }
     enum dr_code rc = keep_aliases(a, name, &aliases);
@@ -184,7 +184,7 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     return set_value(a, json_true());
 }
 
-/* Old parameters with the given ones over them; null takes one away. The old object is shared with
+/* Merges the given parameters into the old ones; null removes one. The old object is shared with
  * frozen states, so it is copied. */
 static enum dr_code merge_metadata(struct dr_apply *a, const json_t *old, const json_t *given,
                                    json_t **out)
@@ -213,7 +213,7 @@ static bool read_method(struct dr_apply *a, const struct dr_collection *c, const
 {
     enum dr_sharding_method asked = c->info.method;
     if (method != NULL && !dr_sharding_method_parse(method, &asked)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "sharding_method is auto or custom");
+        (void)dr_apply_refuse(a, DR_INPUT, "sharding_method must be auto or custom");
         return false;
     }
     if (dr_catalog_check_method(c->info.name, c->info.method, asked, &a->input_err) != DR_OK) {
@@ -303,8 +303,7 @@ static bool put_alias(struct dr_apply *a, struct alias_list *l, struct dr_alias 
     }
     (void)take_alias(l, alias.name, &before);
     if (l->count >= DR_ALIASES_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "there are %d aliases, the most that fit",
-                              DR_ALIASES_MAX);
+        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d aliases is reached", DR_ALIASES_MAX);
         return false;
     }
     l->alias[l->count++] = alias;
@@ -374,7 +373,7 @@ static bool is_same_table(const struct dr_alias_table *a, const struct dr_alias_
     return is_same;
 }
 
-/* All actions or none, in their order. */
+/* Applies all actions in order, or none. */
 enum dr_code dr_apply_aliases(struct dr_apply *a)
 {
     const json_t *actions = NULL;

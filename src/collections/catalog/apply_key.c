@@ -128,10 +128,11 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a, const struct
     }
     if (c->info.has_default_key && dr_shard_key_compare(&c->info.default_key, key) == 0 &&
         !is_confirmed) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "%s is the key collection %s was promoted with: dropping it deletes "
-                              "all points from before; say \"confirm\": true if you want that",
-                              print, c->info.name);
+        (void)dr_apply_refuse(
+            a, DR_REFUSED,
+            "%s is the key collection %s was promoted with: dropping it deletes all points that "
+            "were there before; pass \"confirm\": true if you want that",
+            print, c->info.name);
         return NULL;
     }
     const struct dr_resharding *r = c->info.resharding;
@@ -247,8 +248,8 @@ static bool check_may_promote(struct dr_apply *a, const struct dr_collection_inf
     }
     if (!are_the_shards(c, shard_ids)) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` has other shards than when its promotion was asked "
-                              "for: look at it and ask again",
+                              "Collection `%s` has changed its shards since the promotion was "
+                              "requested; repeat the request",
                               c->name);
         return false;
     }

@@ -7,7 +7,7 @@
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
 
-/* Text of a peer that fits its field; false: refused. */
+/* Reads a text of the peer that must fit its field. False if the entry is refused. */
 static bool read_text(struct dr_apply *a, const char *field, bool is_required, char *buf,
                       size_t buf_bytes)
 {
@@ -114,8 +114,7 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
         return DR_OK;
     }
     if (before == NULL && dr_apply_before(a)->peers->count >= DR_PEERS_MAX) {
-        return dr_apply_refuse(a, DR_REFUSED, "there are %d peers, the most that fit",
-                               DR_PEERS_MAX);
+        return dr_apply_refuse(a, DR_REFUSED, "the limit of %d peers is reached", DR_PEERS_MAX);
     }
     struct dr_peer *peer = copy_others(a, p.id, &count);
     if (peer == NULL) {
@@ -138,7 +137,7 @@ static bool is_on_peer(const struct dr_collection_info *c, uint64_t id)
     return false;
 }
 
-/* Transfers with the peer at one end will not end by themselves: what was being filled is dead.
+/* Transfers with the peer at one end cannot finish, so their destinations become Dead.
  * Those of a resharding stay, because one that is gone looks complete. A log from before folders
  * were registered must replay as it was first applied. */
 static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64_t id)

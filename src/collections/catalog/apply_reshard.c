@@ -107,8 +107,8 @@ static bool check_start(struct dr_apply *a, const struct dr_collection *c,
     }
     if (r->shard_id != expected) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "the shard of this resharding would be %u, not %u: look at the "
-                              "collection and ask again",
+                              "the shard of this resharding would be %u, not %u: check the "
+                              "collection and repeat the request",
                               expected, r->shard_id);
         return false;
     }
@@ -163,7 +163,7 @@ static enum dr_code begin_step(struct dr_apply *a, const struct dr_collection **
     return dr_draft_begin(d, a->arena, c, 0, a->err);
 }
 
-/* Ids of auto shards have no gaps, so the one that goes was the last: its id is how many stay. */
+/* Ids of auto shards have no gaps and the last one is removed, so its id is the new count. */
 static void drop_last_shard(struct dr_draft *d, uint32_t shard_id)
 {
     dr_draft_drop_shard(d, shard_id);
@@ -283,7 +283,8 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
     return dr_apply_finish(a, &d, c);
 }
 
-/* Once reads see the new ring, points may be in their new place only: no way back. */
+/* Once reads see the new ring, points may exist only in their new place, so it cannot be aborted.
+ */
 enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
 {
     struct dr_draft d;
@@ -300,7 +301,7 @@ enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
     if (d.resharding.is_up) {
         drop_last_shard(&d, shard_id);
     } else {
-        uint32_t kept = 0; /* what it moved away from the shard that stays after all */
+        uint32_t kept = 0; /* points that it moved off the shard, which now stays */
         for (uint32_t i = 0; i < d.transfer_count; i++) {
             if (!d.transfer[i].has_to_shard) {
                 d.transfer[kept++] = d.transfer[i];

@@ -24,8 +24,8 @@ const struct dr_collection *dr_apply_collection(struct dr_apply *a)
     const struct dr_collection *c = dr_catalog_collection(a->before, at);
     if (strcmp(c->info.uuid, uuid) != 0) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` was deleted and created again since this was asked "
-                              "for: look at it and ask again",
+                              "Collection `%s` was deleted and created again after this request; "
+                              "check it, then repeat the request",
                               name);
         return NULL;
     }
@@ -103,7 +103,7 @@ static enum dr_code read_replicas(struct dr_apply *a, const json_t *peers, const
         const json_t *place = json_array_get(places, i);
         json_int_t at = json_integer_value(place);
         if (!json_is_integer(place) || at < 0 || (uint64_t)at >= json_array_size(peers)) {
-            return dr_apply_refuse(a, DR_INPUT, "entry.placement: no such place among the peers");
+            return dr_apply_refuse(a, DR_INPUT, "entry.placement: invalid index into the peers");
         }
         uint64_t id = (uint64_t)json_integer_value(json_array_get(peers, (size_t)at));
         size_t to = i;

@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
 
-/* The fields that name a transfer, all operations have them. False: refused. */
+/* Reads the fields that identify a transfer. False if the entry is refused. */
 static const struct dr_collection *read_transfer(struct dr_apply *a, struct dr_transfer *t)
 {
     uint64_t shard_id = 0;
@@ -36,7 +36,7 @@ static bool read_method(struct dr_apply *a, struct dr_transfer *t)
     }
     if (!dr_transfer_method_is_known(method)) {
         (void)dr_apply_refuse(a, DR_INPUT,
-                              "no transfer method is called \"%.32s\"; there are stream_records, "
+                              "unknown transfer method \"%.32s\"; use one of stream_records, "
                               "snapshot, wal_delta and resharding_stream_records",
                               method);
         return false;
@@ -91,7 +91,7 @@ static bool check_no_conflict(struct dr_apply *a, const struct dr_collection_inf
         }
     }
     if (c->transfer_count >= DR_TRANSFERS_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "%d transfers are going on, the most that may",
+        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d concurrent transfers is reached",
                               DR_TRANSFERS_MAX);
         return false;
     }
@@ -135,8 +135,8 @@ static bool check_same_shard(struct dr_apply *a, const struct dr_shard *s,
         return false;
     }
     if (target == NULL && s->replica_count >= DR_REPLICAS_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "Shard %u has %d replicas, the most it may", s->id,
-                              DR_REPLICAS_MAX);
+        (void)dr_apply_refuse(a, DR_REFUSED, "Shard %u already has the maximum of %d replicas",
+                              s->id, DR_REPLICAS_MAX);
         return false;
     }
     return true;
@@ -248,7 +248,7 @@ static enum dr_code begin_ending(struct dr_apply *a, const struct dr_collection 
     return DR_OK;
 }
 
-/* The copy is whole: it counts from now on, and a move gives up the old one. */
+/* The copy is complete, so it becomes active. A move also removes the old one. */
 enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
@@ -336,7 +336,7 @@ static const struct dr_transfer *find_use(const struct dr_collection_info *c, ui
     return NULL;
 }
 
-/* Does the shard have another replica that `is_good`? */
+/* Whether the shard has another replica for which `is_good` holds. */
 static bool has_other(const struct dr_shard *s, uint64_t peer_id,
                       bool (*is_good)(enum dr_replica_state))
 {
@@ -425,7 +425,7 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
         return DR_OK;
     }
     if (!dr_replica_state_parse(name, &state)) {
-        return dr_apply_refuse(a, DR_INPUT, "no replica state is called \"%.32s\"", name);
+        return dr_apply_refuse(a, DR_INPUT, "unknown replica state \"%.32s\"", name);
     }
     const struct dr_replica *r = find_replica(a, &c->info, shard_id, peer_id, &s);
     if (r == NULL) {

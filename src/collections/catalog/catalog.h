@@ -2,10 +2,10 @@
 /* The catalog: collections, shards, shard keys, replicas, transfers, resharding, peers, nodes - and
  * the one pure function that changes it, (state, entry) -> (state, result), equal on every peer.
  *
- * A state is immutable and counted by reference: readers keep the one they took for as long as they
- * like and never wait for a change; a change makes a new state that shares all collections it did
- * not touch. Entries and snapshots are JSON with a format version; unknown operations and newer
- * versions are no-ops with a reason, so that one old peer never stops the log.
+ * A state is immutable and counted by reference: readers may keep theirs for any time and never
+ * wait for a change; a change makes a new state that shares all collections it did not touch.
+ * Entries and snapshots are JSON with a format version; unknown operations and newer versions are
+ * no-ops with a reason, so that one old peer never stops the log.
  *
  * Where an entry is refused (wrong input, state changed since it was proposed), apply leaves the
  * state as it is and says why: validation here looks at replicated state only. */
@@ -137,7 +137,8 @@ struct dr_peer {
     char raft[DR_URI_BYTES_MAX]; /* host:port of its raft listener */
     uint32_t format;             /* newest entry format it understands; 0: not announced */
     char version[32];
-    char store[DR_URI_BYTES_MAX]; /* where its points are, without user and password; "": unsaid */
+    char store[DR_URI_BYTES_MAX]; /* where its points are, without user and password; "": not
+                                     announced */
     struct dr_folder folder;
 };
 struct dr_alias {
@@ -164,7 +165,7 @@ uint32_t dr_catalog_peer_count(const struct dr_catalog *c);
 const struct dr_peer *dr_catalog_peer_at(const struct dr_catalog *c, uint32_t i);
 const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id); /* NULL */
 uint64_t dr_catalog_cluster_id(const struct dr_catalog *c); /* 0 until a folder is registered */
-/* Has every peer announced at least this format? False when one has announced none. */
+/* Whether every peer has announced at least this format. False when one has announced none. */
 bool dr_catalog_all_understand(const struct dr_catalog *c, uint32_t format);
 const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, uint32_t id);
 const struct dr_key_ring *dr_collection_ring(const struct dr_collection_info *c,
@@ -178,8 +179,8 @@ DR_MUST enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_o
 DR_MUST enum dr_code dr_catalog_decode(const struct dr_section *section, const char *text,
                                        size_t bytes, struct dr_catalog **out, struct dr_err *err);
 
-/* Before a snapshot takes the place of a state: is each collection of the same uuid reachable from
- * what is here? DR_REFUSED names one that is not; then the peer must stop, not delete. */
+/* Checks that each collection of a snapshot can follow from the current one with its uuid.
+ * DR_REFUSED names one that cannot; the peer must then stop rather than delete data. */
 DR_MUST enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
                                                  const struct dr_catalog *after,
                                                  struct dr_err *err);

@@ -64,14 +64,14 @@ struct dr_catalog {
     void *section_state;
 };
 
-/* Position of this very name (no alias), or where it would stand. */
+/* The index of this name (not an alias), or where it would be inserted. */
 bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t *at_out);
 /* Adds a collection or replaces the one of the same name. Takes the reference; needs room. */
 void dr_catalog_put(struct dr_catalog *c, struct dr_collection *collection);
 void dr_catalog_take_out(struct dr_catalog *c, uint32_t at);
 const struct dr_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i);
 
-/* A table of these aliases (copied, sorted); DR_INPUT when a name stands twice. */
+/* A table of these aliases (copied, sorted); DR_INPUT when a name is repeated. */
 DR_MUST enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
                                            struct dr_alias_table **out, struct dr_err *err);
 void dr_alias_table_unref(struct dr_alias_table *t);
@@ -127,8 +127,8 @@ bool dr_transfer_method_is_known(const char *name);
 DR_MUST enum dr_code dr_collection_name_check(const char *name, struct dr_err *err);
 /* {"default", 7}: the keys of a custom collection for messages, cut where buf ends. */
 char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, size_t buf_bytes);
-/* May a collection go from one method to the other? Auto to custom: yes (a promotion, or a snapshot
- * with one in it). Custom to auto: never, DR_REFUSED. */
+/* Checks a change of the sharding method. Auto may become custom, by a promotion or a snapshot that
+ * contains one. The reverse is DR_REFUSED. */
 DR_MUST enum dr_code dr_catalog_check_method(const char *name, enum dr_sharding_method from,
                                              enum dr_sharding_method to, struct dr_err *err);
 /* Checks the rules that every collection must follow. DR_INPUT names the broken one. */
@@ -146,7 +146,7 @@ static inline struct dr_catalog *dr_apply_after(struct dr_apply *a)
 /* Makes a->after, unless it exists: a state that shares all parts of a->before, with room for one
  * more collection. The operation may change it. */
 DR_MUST enum dr_code dr_apply_clone(struct dr_apply *a);
-/* Name and uuid of the entry -> the collection, which is still the one meant; NULL: refused. */
+/* Finds the collection with the entry's name and uuid. NULL if the entry is refused. */
 const struct dr_collection *dr_apply_collection(struct dr_apply *a);
 /* A shard key of the entry; false: absent (when not required) or wrong. */
 bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required,

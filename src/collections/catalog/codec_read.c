@@ -144,7 +144,7 @@ static enum dr_code read_resharding(struct reading *r, const json_t *object)
     out->is_up = strcmp(direction, "up") == 0;
     if ((!out->is_up && strcmp(direction, "down") != 0) || !dr_uuid_text_is_good(uuid) ||
         !dr_reshard_stage_parse(stage, &out->stage)) {
-        return dr_fail(r->err, DR_INPUT, "resharding: a direction, stage or uuid that is none");
+        return dr_fail(r->err, DR_INPUT, "resharding: invalid direction, stage or uuid");
     }
     out->shard_id = (uint32_t)shard_id;
     dr_copy_text(out->uuid, sizeof out->uuid, uuid);
@@ -159,7 +159,7 @@ static enum dr_code check_head(struct reading *r, const char *name, const char *
     enum dr_code rc = dr_collection_name_check(name, r->err);
     if (rc == DR_OK &&
         (!dr_uuid_text_is_good(uuid) || !dr_sharding_method_parse(method, &info->method))) {
-        rc = dr_fail(r->err, DR_INPUT, "a uuid or method that is none");
+        rc = dr_fail(r->err, DR_INPUT, "invalid uuid or method");
     }
     if (rc == DR_OK && info->vectors != NULL) {
         rc = dr_extra_check(info->vectors, "vectors", r->err);
@@ -295,8 +295,8 @@ static enum dr_code read_aliases(struct dr_catalog *c, const json_t *list, struc
             dr_catalog_position(c, alias[i].name, &at) ||
             !dr_catalog_position(c, alias[i].collection, &at)) {
             rc = dr_fail(err, DR_INPUT,
-                         "alias %zu: expected [name, collection], the name free and "
-                         "the collection there",
+                         "alias %zu: expected [name, collection], with a free name and an existing "
+                         "collection",
                          i);
         }
     }
@@ -389,8 +389,8 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     return rc == DR_OK ? read_peers(c, peers, err) : rc;
 }
 
-/* base/json's reader ends at 4 MiB, a snapshot does not; the library's own bound of depth holds
- * here, and what is kept as JSON is measured again. */
+/* base/json's reader ends at 4 MiB, a snapshot does not; jansson's limit on depth applies here, and
+ * embedded JSON is checked again. */
 static enum dr_code parse_text(const char *text, size_t bytes, json_t **out, struct dr_err *err)
 {
     if (bytes > DR_SNAPSHOT_BYTES_MAX) {

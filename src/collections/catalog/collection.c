@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frozen collections: a draft goes in, and one block with everything in its order and the rings of
- * its keys comes out. A ring whose ids stayed the same is not built again but shared with the
- * collection the draft came from: that is why a promotion cannot move an id, and why it is fast. */
+/* Freezes a draft into an immutable collection: one sorted block, and the rings of its keys. A ring
+ * whose ids stayed the same is not built again but shared with the collection the draft came from:
+ * that is why a promotion cannot move an id, and why it is fast. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,7 +78,7 @@ static const struct dr_collection *collection_of(const struct dr_collection_info
                                           offsetof(struct dr_collection, info));
 }
 
-/* Where this key stands among the rings, or UINT32_MAX. */
+/* The index of this key among the rings, or UINT32_MAX. */
 static uint32_t find_ring(const struct dr_collection_info *info, const struct dr_shard_key *key)
 {
     if (info->method == DR_SHARDING_AUTO) {

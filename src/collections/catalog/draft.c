@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Drafts: the collection as an operation, or the reader of a snapshot, builds it, and the one list
- * of what a collection must keep to. Everything lives in the arena of the operation. */
+/* Drafts of collections, as operations and the snapshot's reader build them, and the rules that
+ * each must satisfy. Everything lives in the arena of the operation. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -38,7 +38,7 @@ enum dr_code dr_draft_begin(struct dr_draft *d, struct dr_arena *arena,
     return DR_OK;
 }
 
-/* Where this shard stands, or would. */
+/* The index at which this shard is, or would be inserted. */
 static uint32_t find_place(const struct dr_draft *d, uint32_t id)
 {
     uint32_t from = 0;
@@ -146,7 +146,7 @@ static enum dr_code check_shard(const struct dr_draft *d, uint32_t at, struct dr
 {
     const struct dr_shard *s = &d->shard[at];
     if (at > 0 && d->shard[at - 1].id >= s->id) {
-        return dr_fail(err, DR_INPUT, "shard %u stands twice or out of order", s->id);
+        return dr_fail(err, DR_INPUT, "shard %u is repeated or out of order", s->id);
     }
     if (s->has_key != (d->info.method == DR_SHARDING_CUSTOM)) {
         return dr_fail(err, DR_INPUT, "shard %u %s", s->id,
@@ -154,7 +154,7 @@ static enum dr_code check_shard(const struct dr_draft *d, uint32_t at, struct dr
                                   : "has no shard key, but the collection is custom");
     }
     if (d->info.method == DR_SHARDING_AUTO && s->id != at) {
-        return dr_fail(err, DR_INPUT, "shard %u of an auto collection stands at place %u", s->id,
+        return dr_fail(err, DR_INPUT, "shard %u of an auto collection is at position %u", s->id,
                        at);
     }
     if (s->replica_count == 0 || s->replica_count > DR_REPLICAS_MAX) {
@@ -165,7 +165,7 @@ static enum dr_code check_shard(const struct dr_draft *d, uint32_t at, struct dr
         if (s->replica[i].peer_id == 0 ||
             (i > 0 && s->replica[i - 1].peer_id >= s->replica[i].peer_id)) {
             return dr_fail(err, DR_INPUT,
-                           "shard %u has two replicas on peer %" PRIu64 ", or them out of order",
+                           "shard %u has two replicas on peer %" PRIu64 ", or unsorted replicas",
                            s->id, s->replica[i].peer_id);
         }
     }
@@ -177,11 +177,11 @@ static enum dr_code check_resharding(struct dr_draft *d, struct dr_err *err)
     const struct dr_resharding *r = &d->resharding;
     const struct dr_shard *s = dr_draft_shard(d, r->shard_id);
     if (s == NULL) {
-        return dr_fail(err, DR_INPUT, "the resharding is of shard %u, which is not there",
+        return dr_fail(err, DR_INPUT, "the resharding is of shard %u, which does not exist",
                        r->shard_id);
     }
     if (s->has_key != r->has_key || (r->has_key && dr_shard_key_compare(&s->key, &r->key) != 0)) {
-        return dr_fail(err, DR_INPUT, "the resharding of shard %u has another shard key than it",
+        return dr_fail(err, DR_INPUT, "the resharding of shard %u names a different shard key",
                        r->shard_id);
     }
     for (uint32_t i = 0; i < d->shard_count; i++) {
@@ -219,7 +219,7 @@ static enum dr_code check_transfers(struct dr_draft *d, struct dr_err *err)
 
 enum dr_code dr_draft_check(const struct dr_draft *draft, struct dr_err *err)
 {
-    struct dr_draft view = *draft; /* looking up wants a pointer to non-const */
+    struct dr_draft view = *draft; /* the lookup takes a non-const pointer */
     struct dr_draft *d = &view;
     if (d->shard_count > DR_SHARDS_MAX) {
         return dr_fail(err, DR_INPUT, "%u shards; at most %d are possible", d->shard_count,

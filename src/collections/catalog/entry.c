@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Making entries: from a request and the state the proposer sees to the text that every peer will
- * apply. Whatever could differ between peers - ids, places, uuids - is decided here and written
- * down. Each text is tried on the proposer's state first, so that most mistakes are answered
- * without troubling the log; the answer that counts is that of apply. */
+/* Builds the entry that every peer will apply, from a request and the proposer's state. Whatever
+ * could differ between peers - ids, places, uuids - is decided here and written down. Each text is
+ * tried on the proposer's state first, so that most mistakes never reach the log. Only the result
+ * of applying it is binding. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -60,7 +60,7 @@ enum dr_code dr_entry_end(const struct dr_catalog *c, json_t *entry, enum dr_cod
         goto out;
     }
     if (strlen(text) > DR_ENTRY_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "this takes an entry of %zu bytes; at most %d are possible",
+        rc = dr_fail(err, DR_INPUT, "this needs an entry of %zu bytes; the limit is %d",
                      strlen(text), DR_ENTRY_BYTES_MAX);
         goto out;
     }

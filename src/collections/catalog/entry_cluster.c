@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Making the entries about shard keys, replicas, transfers, reshardings and peers, from the bodies
+/* Builds the entries about shard keys, replicas, transfers, reshardings and peers, from the bodies
  * that clients of Qdrant send. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -281,7 +281,7 @@ static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
     return dr_entry_set(k->entry, "resharding_uuid", json_string(text), err);
 }
 
-/* The shard that a resharding adds or removes, as apply will reckon too. */
+/* The shard that a resharding adds or removes, computed as it is when the entry is applied. */
 static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_up,
                                          struct dr_err *err)
 {
@@ -389,7 +389,7 @@ enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, cons
             return dr_entry_end(c, k.entry, rc, out, err);
         }
     }
-    return dr_fail(err, DR_UNSUPPORTED, "no operation is called \"%.64s\" here", wanted);
+    return dr_fail(err, DR_UNSUPPORTED, "unknown operation \"%.64s\"", wanted);
 }
 
 enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name, uint32_t shard_id,

@@ -31,8 +31,8 @@ struct folder_facts {
 
 /* --- paths --- */
 
-/* The folder's own name. Most names are their own folder; those that a file system would take
- * otherwise ("..", a control character) live under their uuid, behind a % that no other has. */
+/* The folder's own name. Most names are their own folder; one that a file system would misread
+ * ("..", a control character) becomes % and its uuid. */
 char *dr_files_name_folder(const char *name, const char *uuid)
 {
     bool is_odd = name[0] == '%' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
@@ -147,8 +147,8 @@ enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *e
     }
     rc = dr_json_parse(path, text, bytes, out, err);
     if (rc == DR_INPUT) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: not JSON; the log writes it anew when this peer starts",
-                     path);
+        rc = dr_fail(err, DR_CORRUPT,
+                     "%s: not JSON; it is rebuilt from the log when this peer starts", path);
     }
     dr_free(text);
     return rc;
@@ -211,7 +211,7 @@ static enum dr_code put_json(const char *folder, const char *name, const json_t 
     return rc;
 }
 
-/* A file that is gone already is what we want. */
+/* A file that is already missing counts as removed. */
 static enum dr_code drop_file(const char *folder, const char *name, struct dr_err *err)
 {
     char *path = join_path(folder, name);

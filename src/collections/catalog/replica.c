@@ -125,7 +125,8 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
                        "any of < > : \" / \\ | ? *");
     }
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
-        return dr_fail(err, DR_INPUT, "a collection cannot be named \"%s\": its name is a folder's",
+        return dr_fail(err, DR_INPUT,
+                       "a collection cannot be named \"%s\": it is also the name of a folder",
                        name);
     }
     return DR_OK;

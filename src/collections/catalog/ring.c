@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ring: all virtual nodes in order of their keys, and buckets by the top bits of a hash.
  *
- * A bucket is one cache line with sixteen short keys (the bits behind the bucket's own) and the
+ * A bucket is one cache line with sixteen short keys (the bits after the bucket's own) and the
  * places of their shards. A lookup counts the short keys below the hash's, without a branch: the
- * processor goes on to the next lookup while this one's line comes from memory, which is what large
- * rings live on. Only where sixteen bits do not tell two keys apart, or where a bucket has more
- * nodes than a line, are the nodes themselves read.
+ * processor goes on to the next lookup while this one's line comes from memory, which makes large
+ * rings fast. Only where sixteen bits do not tell two keys apart, or where a bucket has more nodes
+ * than a line, are the nodes themselves read.
  *
  * A ring of one shard needs no nodes: every id is that shard's. This matters because a tenant with
  * a key of its own has just that, a hundred thousand times over. */
@@ -34,7 +34,7 @@ struct node {
     uint32_t shard_id;
 };
 
-/* Unused slots hold the greatest short key. The first of them has the owner of what is behind the
+/* Unused slots hold the greatest short key. The first of them has the owner of what follows the
  * bucket's last node. */
 struct line {
     _Alignas(64) uint16_t key[LINE_NODES];
@@ -48,7 +48,7 @@ struct dr_ring {
     uint32_t node_count;    /* 0 for rings of no or one shard */
     uint32_t only_shard_id; /* of a ring of one */
     unsigned shift;         /* a hash's bucket is hash >> shift */
-    struct node *node;      /* by key, and a sentinel behind: see find_owner */
+    struct node *node;      /* by key, and then a sentinel: see find_owner */
     uint32_t *first;        /* each bucket's first node; the last has the count of all */
     struct line *line;      /* in line_memory, at the next whole line */
     void *line_memory;
@@ -128,7 +128,7 @@ static void fill_nodes(struct dr_ring *r, size_t buckets)
     node[r->node_count] = (struct node){.key = UINT64_MAX, .shard_id = node[0].shard_id};
 }
 
-/* The bits of a hash behind those of its bucket. */
+/* The bits of a hash after those of its bucket. */
 static uint16_t short_key(const struct dr_ring *r, uint64_t hash)
 {
     return (uint16_t)(hash >> (r->shift - 16));
@@ -145,7 +145,7 @@ static void fill_line(const struct dr_ring *r, size_t bucket, struct line *line)
     }
     for (uint32_t i = 0; is_known && i <= count; i++) {
         line->key[i] = i < count ? short_key(r, node[i].key) : UINT16_MAX;
-        line->place[i] = (uint16_t)node[i].shard_id; /* the sentinel is behind the last */
+        line->place[i] = (uint16_t)node[i].shard_id; /* the sentinel follows the last */
     }
 }
 
@@ -178,7 +178,7 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
 {
     *out = NULL;
     if (count > UINT32_MAX / DR_RING_NODES_PER_SHARD - 1) {
-        return dr_fail(err, DR_INPUT, "a ring of %u shards; at most %u are possible", count,
+        return dr_fail(err, DR_INPUT, "the ring has %u shards; the limit is %u", count,
                        UINT32_MAX / DR_RING_NODES_PER_SHARD - 1);
     }
     enum dr_code rc = DR_OK;
@@ -201,8 +201,7 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
     qsort(r->shard_id, count, sizeof *r->shard_id, compare_ids);
     for (uint32_t i = 1; i < count; i++) {
         if (r->shard_id[i] == r->shard_id[i - 1]) {
-            rc = dr_fail(err, DR_INPUT, "shard %u stands twice in the list of a ring",
-                         r->shard_id[i]);
+            rc = dr_fail(err, DR_INPUT, "shard %u is listed twice for a ring", r->shard_id[i]);
             goto out;
         }
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From a request to shards. Reads and writes look at an immutable collection: a promotion or a
+/* Routes a request to shards. Reads and writes use an immutable collection: a promotion or a
  * resharding in between is seen as a whole or not at all.
  *
  * During a resharding a write goes to the owner in both rings until its write commit; a read goes
@@ -10,8 +10,8 @@
 
 #include "collections/catalog/catalog_private.h"
 
-/* A shard belongs to one key and each ring is looked at once, so none can come twice but the two
- * owners of one id. */
+/* A shard belongs to one key and each ring is looked at once, so only the two owners of one id can
+ * repeat. */
 struct target {
     uint32_t *shard;
     uint32_t max;
@@ -96,7 +96,7 @@ static enum dr_code add_key(const json_t *j, struct dr_selector *s, struct dr_er
     }
     for (uint32_t i = 0; i < s->key_count; i++) {
         if (dr_shard_key_compare(&s->key[i], key) == 0) {
-            return DR_OK; /* the same again: once is enough */
+            return DR_OK; /* a repeated key */
         }
     }
     s->key_count++;
@@ -192,8 +192,8 @@ static enum dr_code fail_unknown_key(const struct dr_shard_key *key, struct dr_e
 
 enum readiness { READY, NOT_READY, READ_ONLY };
 
-/* Can the key serve this? A write wants all shards wholly active; a key whose shards are filled by
- * reads still going on (ActiveRead) gets the write as well as the fallback. */
+/* Whether the key can serve this request. A write wants all shards wholly active; a key whose
+ * shards are filled by reads still going on (ActiveRead) gets the write as well as the fallback. */
 static enum readiness judge_key(const struct dr_collection_info *c, const struct dr_key_ring *ring,
                                 bool is_write)
 {

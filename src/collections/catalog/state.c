@@ -49,7 +49,7 @@ enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
     qsort(t->alias, count, sizeof *t->alias, compare_aliases);
     for (uint32_t i = 1; i < count; i++) {
         if (strcmp(t->alias[i].name, t->alias[i - 1].name) == 0) {
-            rc = dr_fail(err, DR_INPUT, "the alias `%s` stands there twice", t->alias[i].name);
+            rc = dr_fail(err, DR_INPUT, "the alias `%s` is listed twice", t->alias[i].name);
             goto out;
         }
     }
@@ -324,7 +324,7 @@ enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
         uint32_t at = 0;
         if (!dr_catalog_position(after, old->name, &at) ||
             strcmp(after->collection[at]->info.uuid, old->uuid) != 0) {
-            continue; /* deleted, or another one of that name: nothing to go on with */
+            continue; /* deleted or replaced, so there is nothing to compare */
         }
         enum dr_code rc = dr_catalog_check_method(old->name, old->method,
                                                   after->collection[at]->info.method, err);

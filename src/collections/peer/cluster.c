@@ -339,7 +339,7 @@ static bool does_run(const struct dr_node_status *s, char *why, size_t why_bytes
     if (s->state != DR_NODE_FAILED && s->state != DR_NODE_STOPPED) {
         return true;
     }
-    (void)snprintf(why, why_bytes, "the raft peer does not run: %.300s", s->failure.msg);
+    (void)snprintf(why, why_bytes, "the raft peer is not running: %.300s", s->failure.msg);
     return false;
 }
 

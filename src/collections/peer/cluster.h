@@ -41,7 +41,7 @@ struct dr_cluster_config {
 
 struct dr_cluster;
 /* Starts the node, announces this peer (URI, format, version) and joins. Returns when the peer
- * runs; joining goes on behind it with back-off. */
+ * runs; joining continues in the background. */
 DR_MUST enum dr_code dr_cluster_start(const struct dr_cluster_config *config,
                                       struct dr_cluster **out, struct dr_err *err);
 void dr_cluster_stop(struct dr_cluster *c);                 /* accepts NULL */

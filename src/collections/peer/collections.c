@@ -233,8 +233,8 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
         dr_shard_key_compare(&info->default_key, &key) == 0) {
         (void)dr_fail(
             err, DR_REFUSED,
-            "%s is the key collection %s was promoted with: dropping it deletes all points "
-            "from before; say \"confirm_drop_promoted\": true if you want that",
+            "%s is the key collection %s was promoted with: dropping it deletes all points that "
+            "were there before; pass \"confirm_drop_promoted\": true if you want that",
             dr_shard_key_print(&key, print, sizeof print), info->name);
         json_decref(copy);
         return NULL;

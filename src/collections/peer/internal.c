@@ -7,7 +7,7 @@
 
 #include "collections/points/points.h"
 
-/* "hello": who is here, and how far. */
+/* "hello": this peer's id and applied index. */
 static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     (void)body;
@@ -127,5 +127,5 @@ void dr_cluster_internal(struct dr_cluster *c, const char *name, const json_t *b
             return;
         }
     }
-    dr_reply_fail(reply, DR_CLASS_NOT_FOUND, "no call between peers is named %.64s", name);
+    dr_reply_fail(reply, DR_CLASS_NOT_FOUND, "unknown call between peers: %.64s", name);
 }

@@ -108,7 +108,7 @@ static void do_round(struct dr_cluster *c)
         bool has_backlog = dr_transfer_heal(c, now);
         c->heal_at = has_backlog ? 0 : dr_mono_now() + (dr_mono_ms)tick_ms(c) * HEAL_TICKS;
     }
-    /* What could not be cleared away yet is looked at again, from the same state. */
+    /* Retries the removals that failed, from the same state. */
     dr_catalog_unref(is_tidy ? c->seen : now);
     c->seen = is_tidy ? now : c->seen;
 }

@@ -23,13 +23,13 @@ static void describe_self(const struct dr_cluster *c, struct dr_peer *p)
     dr_copy_text(p->uri, sizeof p->uri, c->api_uri);
     dr_copy_text(p->raft, sizeof p->raft, c->raft_listen == NULL ? "" : c->raft_listen);
     dr_copy_text(p->version, sizeof p->version, DROVER_VERSION);
-    if (strlen(c->shards.store) < sizeof p->store) { /* a cut address would be a wrong one */
+    if (strlen(c->shards.store) < sizeof p->store) { /* a truncated address would be wrong */
         dr_copy_text(p->store, sizeof p->store, c->shards.store);
     }
 }
 
-/* A peer that was removed, or not taken in yet, has nothing to announce: the leader lists it when
- * it takes it in. */
+/* A peer that was removed or is not yet admitted announces nothing. The leader lists it on
+ * admission. */
 enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
 {
     struct dr_peer self;
@@ -58,7 +58,7 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
     if (!is_known_leader || (!is_listed && !is_voter)) {
         return dr_fail(err, DR_BUSY, "not a member yet");
     }
-    /* One that was taken in is listed by then; if it is not, it was removed. */
+    /* An admitted peer is listed by then; if it is not, it was removed. */
     enum dr_code rc = is_listed || c->join_uri != NULL ? dr_entry_peer_news(&self, &entry, err)
                                                        : dr_entry_peer(&self, &entry, err);
     if (rc == DR_OK) {
@@ -188,7 +188,8 @@ static enum dr_code lead_join(struct dr_cluster *c, const json_t *body, uint64_t
     uint32_t wait_ms = (uint32_t)timeout_ms;
     enum dr_code rc = read_peer(body, &p, err);
     if (rc == DR_OK) {
-        rc = dr_lead_barrier(c, NULL, timeout_ms, answer, err); /* only a real leader judges */
+        rc = dr_lead_barrier(c, NULL, timeout_ms, answer,
+                             err); /* only a confirmed leader may decide */
     }
     if (rc == DR_OK) {
         rc = check_newcomer(c, &p, err);
@@ -264,7 +265,8 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
     bool is_last = is_listed && dr_catalog_peer_count(cat) == 1;
     enum dr_code rc = DR_OK;
     if (is_last) {
-        rc = dr_fail(&err, DR_REFUSED, "peer %" PRIu64 " is the only one and stays", id);
+        rc =
+            dr_fail(&err, DR_REFUSED, "peer %" PRIu64 " is the only one and cannot be removed", id);
     } else if (is_listed || !is_raft_member(c, id)) {
         rc = dr_entry_remove_peer(cat, id, is_forced, &entry, &err);
     }

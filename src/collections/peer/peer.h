@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inside of a peer, shared by peer/ and points/. Other folders use cluster.h.
+/* The internals of a peer, shared by peer/ and points/. Other folders use cluster.h.
  *
  * Threads: any caller's thread, the node's thread (only in on_change, which wakes the keeper and
  * does nothing else), the keeper, which announces, joins, copies shards and clears away files,
@@ -21,7 +21,7 @@
 
 enum {
     PEER_ANSWER_BYTES_MAX = 64 * 1024 * 1024,
-    PEER_LOOK_MS = 3000,           /* is a peer there? */
+    PEER_LOOK_MS = 3000,           /* for checking that a peer answers */
     PEER_SETTLE_MS_MAX = 5000,     /* how long a change waits for the slowest peer */
     PEER_WRITE_MS = 5000,          /* a replica that has not answered by then counts as failed */
     POINT_BYTES_MAX = 1024 * 1024, /* of one point's vector and payload as JSON */
@@ -43,12 +43,12 @@ struct peer_call {
     json_t *body;               /* the caller's */
     bool is_once;               /* must not be sent twice */
     void *tag;                  /* the caller's */
-    /* What came of it. */
+    /* The outcome. */
     enum dr_http_failure failure; /* DR_HTTP_NONE: an answer came, in reply */
     struct dr_cluster_reply reply;
     char detail[256];
 };
-/* How questions travel; tests put their own in. Fills failure, reply, detail of every call. */
+/* Sends calls to peers; tests replace it. Fills failure, reply, detail of every call. */
 typedef void peer_ask_fn(void *arg, struct dr_cluster *from, struct peer_call *call, uint32_t count,
                          uint64_t timeout_ms);
 /* What only tests change. */
@@ -156,14 +156,14 @@ struct dr_cluster {
 
 /* --- state.c --- */
 bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
-/* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
+/* Waits until this peer has caught up with the cluster once since its start. */
 bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
 void dr_keeper_wake(struct dr_cluster *c);
 uint64_t dr_caller_timeout(const struct dr_cluster_caller *who);
 uint64_t dr_cluster_next_version(struct dr_cluster *c);
 /* Versions seen elsewhere push the clock forward. */
 void dr_cluster_see_version(struct dr_cluster *c, uint64_t version);
-/* Could `higher` have been given before this peer gave `own`, by a clock that is ahead? */
+/* Whether a clock that is ahead may have issued `higher` before this peer issued `own`. */
 bool dr_version_may_precede(uint64_t higher, uint64_t own);
 
 /* --- bootstrap.c --- */
@@ -206,7 +206,7 @@ void dr_peers_ask(struct dr_cluster *c, struct peer_call *call, uint32_t count,
                   uint64_t timeout_ms);
 /* Prepare a call to a peer of the catalog. */
 void dr_peers_address(const struct dr_catalog *cat, uint64_t peer_id, struct peer_call *call);
-/* Did it answer, and with success? Otherwise *err says what came. */
+/* DR_OK if the peer answered with success. */
 enum dr_code dr_peers_judge(const struct peer_call *call, struct dr_err *err);
 void dr_peers_call_fini(struct peer_call *call, uint32_t count);
 /* Ask all other peers of the catalog the same; *count_out calls to be freed with dr_peers_free. */
@@ -236,7 +236,7 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
                     enum dr_code made, const struct dr_err *made_err, struct proposal *out,
                     struct dr_cluster_reply *reply);
 void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
-/* Something that only the leader does: run here when this is it, else asked of it. */
+/* Something that only the leader does. It runs here on the leader, and is sent there otherwise. */
 typedef enum dr_code leader_fn(struct dr_cluster *c, const json_t *body, uint64_t timeout_ms,
                                struct dr_node_answer *answer, struct dr_err *err);
 enum dr_code dr_lead_or_ask(struct dr_cluster *c, const char *name, const json_t *body,
@@ -264,7 +264,7 @@ void dr_reply_completed(struct dr_cluster *c, struct dr_cluster_reply *r); /* of
 const char *dr_class_name(enum dr_cluster_class cls);
 bool dr_class_parse(const char *name, enum dr_cluster_class *out);
 bool dr_code_parse(const char *name, enum dr_code *out);
-/* 405 unless this peer can have others. True: it can. */
+/* True if this peer is part of a cluster. Otherwise the reply is 405. */
 bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *r);
 /* The collection, or 404 in the reply. */
 const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, const char *name,

@@ -17,7 +17,7 @@ static const struct dr_metric_family promotions_total = {
     .label = {"outcome"}};
 static const struct dr_metric_family promotion_seconds = {
     .name = "drover_promotion_seconds",
-    .help = "From the question to the answer, of promotions that succeeded",
+    .help = "Duration of successful promotions",
     .type = DR_METRIC_HISTOGRAM,
     .bucket_count = 10,
     .bucket = {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5, 10}};
@@ -234,7 +234,7 @@ void dr_cluster_promote(struct dr_cluster *c, const struct dr_cluster_caller *wh
     }
     uint64_t number = dr_promotions_open(c, collection, name);
     if (number == 0) {
-        dr_reply_fail(reply, DR_CLASS_SERVICE, "%d promotions are going on here: ask again later",
+        dr_reply_fail(reply, DR_CLASS_SERVICE, "%d promotions are running here; try again later",
                       PROMOTIONS_KEPT);
         count_outcome(c, "refused");
         return;

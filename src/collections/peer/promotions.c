@@ -124,7 +124,7 @@ static char *render_all(struct dr_cluster *c)
     return text;
 }
 
-/* What is rendered later is written later. */
+/* The lock keeps an older text from overwriting a newer one. */
 static void save(struct dr_cluster *c)
 {
     struct dr_err err = {0};
@@ -350,8 +350,8 @@ static json_t *shape_known(const struct dr_collection_info *info)
                                    "started", "ended", "error");
 }
 
-/* Is this record about that collection, whatever it was called? One without an uuid is about a name
- * that was not there. */
+/* Whether the record is about that collection, under any name. A record without a uuid is about a
+ * name that did not exist. */
 static bool is_about(const struct promotion *p, const struct dr_collection_info *info)
 {
     return strcmp(p->uuid, info->uuid) == 0;

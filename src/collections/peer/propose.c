@@ -16,8 +16,8 @@ static uint32_t time_left(dr_mono_ms until)
     return left <= 0 ? 0 : left > INT32_MAX ? INT32_MAX : (uint32_t)left;
 }
 
-/* "propose" of the leader: its result is {"code", "leader_id"} or, with code "OK", what came of the
- * entry. */
+/* "propose" of the leader: its result is {"code", "leader_id"} or, with code "OK", the entry's
+ * outcome. */
 static enum dr_code read_forwarded(const json_t *j, struct proposal *out, uint64_t *leader_out,
                                    struct dr_err *err)
 {
@@ -120,7 +120,7 @@ enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeou
         }
         uint32_t left = time_left(until);
         uint64_t pause = dr_backoff_ms(&backoff, tries, dr_random());
-        if (pause >= left) { /* an attempt without time could only end as unknown */
+        if (pause >= left) { /* with no time left, the outcome could only be unknown */
             return dr_fail(err, DR_BUSY,
                            "Failed to propose operation: leader is not established within %" PRIu64
                            " seconds",

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replies: how codes become the classes that clients of Qdrant know, with
- * the text each class begins with. */
+/* Converts codes to the error classes that Qdrant's clients know, each with its prefix. */
 #include <stdio.h>
 #include <string.h>
 
@@ -145,8 +144,7 @@ bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *
 {
     if (!c->is_distributed) {
         dr_reply_fail(r, DR_CLASS_STANDALONE,
-                      "Qdrant is running in standalone mode: this needs a "
-                      "peer that was started with --raft-listen");
+                      "this daemon is running in standalone mode; start it with --raft-listen");
     }
     return c->is_distributed;
 }

@@ -56,7 +56,7 @@ uint64_t dr_cluster_next_version(struct dr_cluster *c)
     uint64_t next = 0;
     do {
         next = last >= now ? last + 1 : now;
-        /* Two peers never give the same one: the low bits carry who gave it. */
+        /* The low bits hold the peer's id, so two peers never issue the same version. */
         next = (next & ~UINT64_C(0xff)) + (c->id & 0xff);
         next = next <= last ? next + 0x100 : next;
     } while (!atomic_compare_exchange_weak(&c->clock, &last, next));

@@ -46,8 +46,8 @@ enum dr_code dr_change_make_doc(const json_t *vector, const json_t *payload, str
     if (op->doc == NULL) {
         rc = dr_fail_nomem(err);
     } else if (strlen(op->doc) > POINT_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "a point of %zu bytes; at most %d are possible",
-                     strlen(op->doc), POINT_BYTES_MAX);
+        rc = dr_fail(err, DR_INPUT, "the point has %zu bytes; the limit is %d", strlen(op->doc),
+                     POINT_BYTES_MAX);
     }
 out:
     json_decref(doc);

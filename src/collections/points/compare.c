@@ -69,7 +69,7 @@ static bool take_version(void *arg, const struct point_row *row)
     return true;
 }
 
-/* Reads the range behind m->after; `upto` is lowered when it has more than seen_max rows. */
+/* Reads the range after m->after; `upto` is lowered when it has more than seen_max rows. */
 static enum dr_code open_range(struct dr_cluster *c, const struct comparison *m, struct range *r,
                                struct dr_err *err)
 {

@@ -99,7 +99,8 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
     struct dr_err why = {0};
     if (call->failure == DR_HTTP_NONE &&
         (call->reply.class == DR_CLASS_BAD_REQUEST || call->reply.class == DR_CLASS_BAD_INPUT)) {
-        return dr_fail(err, DR_REFUSED, "%s", call->reply.message); /* any peer would say so */
+        return dr_fail(err, DR_REFUSED, "%s",
+                       call->reply.message); /* every peer would give this error */
     }
     bool is_good = dr_peers_judge(call, &why) == DR_OK;
     const json_t *parts = json_object_get(call->reply.result, "shards");

@@ -116,11 +116,12 @@ static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
         dr_free(entry);
     }
     if (rc != DR_OK) {
-        dr_log_err(c->log, DR_LOG_WARN, "a dead replica could not ask to be filled", &err);
+        dr_log_err(c->log, DR_LOG_WARN, "the refill of a dead replica could not be requested",
+                   &err);
         return false;
     }
     json_decref(p.result.value);
-    dr_log(c->log, DR_LOG_INFO, "a dead replica asks to be filled",
+    dr_log(c->log, DR_LOG_INFO, "requested the refill of a dead replica",
            "collection=%s shard=%u from=%llu said=%s", info->name, s->id, (unsigned long long)from,
            p.result.code == DR_OK ? "yes" : p.result.message);
     return true;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading what is on this peer: the points of one shard at a time, for this peer's own requests and
+/* Reads this peer's points, one shard at a time, for this peer's own requests and
  * for those of others. */
 #include <string.h>
 
@@ -178,7 +178,7 @@ static enum dr_code read_shard(struct read_here *h, json_t **out, struct dr_err 
     } else if (strcmp(h->op, "count") == 0) {
         rc = count_here(h, out, err);
     } else {
-        rc = dr_fail(err, DR_UNSUPPORTED, "points/read: no operation is named %.32s", h->op);
+        rc = dr_fail(err, DR_UNSUPPORTED, "points/read: unknown operation %.32s", h->op);
     }
     dr_shards_give(&h->c->shards, h->file);
     h->file = NULL;
@@ -232,7 +232,7 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     struct dr_catalog *cat = dr_cluster_catalog(c);
     if (is_caught_up && dr_catalog_index(cat) < index) {
         dr_catalog_unref(cat);
-        /* Should it take longer, the look below says so. */
+        /* If it takes longer, the check below fails. */
         enum dr_code waited = dr_node_wait_applied(c->node, index, CATCH_UP_MS, NULL);
         (void)waited;
         cat = dr_cluster_catalog(c);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The verbs that read points. A shard that nobody can read is an error: an answer is whole or none.
+/* The verbs that read points. An answer is never partial: an unreadable shard is an error.
  *
  * An id counts for the shard that the ring gives it to; what a resharding left behind elsewhere is
  * not seen. */
@@ -215,8 +215,8 @@ static void reset_verb(struct read_verb *v)
     v->count = 0;
 }
 
-/* Route, read, and again when the catalog changed below. True: *v has what was read and `r` is
- * open, for the shape of the answer; the caller ends it. */
+/* Routes and reads, and repeats that if the catalog changes meanwhile. True: *v has what was read
+ * and `r` is open, for the shape of the answer; the caller ends it. */
 static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_caller *who,
                              const char *collection, struct read_plan *p, struct read_verb *v,
                              struct point_route *r, struct dr_cluster_reply *reply)
@@ -294,7 +294,7 @@ static void end_verb(struct read_verb *v, struct point_route *r)
     }
 }
 
-/* In the order of the question; what is not there is left out. */
+/* Returns the points in the order of the request, without the missing ones. */
 void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
                    const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
@@ -391,7 +391,7 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* The first `limit` known ids, in order; *next_out the one behind them, if there is any. */
+/* The first `limit` known ids, in order; *next_out is the one after them, if there is any. */
 static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
 {
     size_t count = json_object_size(v->found);

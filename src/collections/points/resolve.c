@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes one answer of those that several replicas gave to the same read. Pure. */
+/* Merges the answers of several replicas to one read. Pure. */
 #include "base/json_build.h"
 #include "collections/points/points.h"
 

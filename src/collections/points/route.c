@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From ids and a selector to shards, and from shards to replicas. One request looks at one state of
- * the catalog, from beginning to end. */
+/* Routes ids and selectors to shards, and shards to replicas. A request uses one state of the
+ * catalog throughout. */
 #include <string.h>
 
 #include "base/array.h"

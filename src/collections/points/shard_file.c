@@ -306,7 +306,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
 
 /* --- reading --- */
 
-/* Rows of a bound statement to the callback, until it says enough. */
+/* Passes the rows of a bound statement to the callback, until that returns false. */
 static enum dr_code walk_rows(struct file *f, sqlite3_stmt *st, point_row_fn *fn, void *arg,
                               struct dr_err *err)
 {

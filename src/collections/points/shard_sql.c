@@ -499,7 +499,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     return DR_OK;
 }
 
-/* One page, behind what the last one ended with. */
+/* Reads the page that follows the last one. */
 static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struct shard_query *q,
                               bool is_first, uint32_t limit, struct page *p, struct dr_err *err)
 {

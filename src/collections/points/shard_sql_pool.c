@@ -144,7 +144,7 @@ static enum dr_code read_owner(struct dr_sqldb *db, struct owner *o, struct dr_e
     enum dr_code rc =
         dr_sqldb_query(db, "SELECT peer_id, data_id FROM drover_points_owner WHERE one = 1", NULL,
                        0, take_owner, o, err);
-    return rc == DR_NOT_FOUND ? DR_OK : rc; /* no such table: nobody's yet */
+    return rc == DR_NOT_FOUND ? DR_OK : rc; /* no such table, so the database has no owner yet */
 }
 
 static enum dr_code claim(struct sql_pool *p, struct dr_sqldb *db, struct dr_err *err)

@@ -67,7 +67,7 @@ bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, ch
     return *store_out != NULL && *table_out != NULL;
 }
 
-/* Has a shard's file ever been made there, and not been removed? */
+/* Whether the folder holds the file of any shard. */
 static bool has_files(const char *dir)
 {
     bool is_found = false;
@@ -190,7 +190,7 @@ void dr_shards_fini(struct shard_set *s)
     *s = (struct shard_set){0};
 }
 
-/* Too many open: close the one that nobody has used for longest. Called with the lock. */
+/* Closes the least recently used shard if too many are open. Called with the lock. */
 static void close_idle(struct shard_set *s)
 {
     struct shard_rows **oldest = NULL;
@@ -476,8 +476,8 @@ static int64_t sign_ring(const struct dr_key_ring *ring)
     return (int64_t)(dr_siphash(ring->shard_id, bytes) >> 1);
 }
 
-/* A row that is written again between the look and the deletion belongs elsewhere as before: where
- * an id belongs does not depend on its row. */
+/* A row that is rewritten before its deletion is still misplaced, because only its id decides its
+ * shard. */
 static enum dr_code clean_rows(struct shard_rows *r, const struct dr_key_ring *ring,
                                struct dr_err *err)
 {

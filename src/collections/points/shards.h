@@ -106,8 +106,8 @@ bool dr_shards_are_files(const char *store); /* as a peer has announced it */
  * in it. Both dr_free; false when memory is short. */
 bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
                       char **table_out);
-/* May the write still be done? Asked under the shard's lock, so that nothing comes between the
- * answer and the write. Anything but DR_OK is the outcome. */
+/* Checks that the write is still valid. It runs under the shard's lock, so nothing changes before
+ * the write. Anything but DR_OK is the outcome. */
 typedef enum dr_code shard_guard_fn(void *arg, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                                     shard_guard_fn *guard, void *arg, struct dr_err *err);
@@ -132,14 +132,14 @@ DR_MUST enum dr_code dr_shard_walk_after(struct shard_rows *r, int64_t seq, poin
                                          void *arg, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_get(struct shard_rows *r, const struct point_key *key,
                                   point_row_fn *fn, void *arg, struct dr_err *err);
-/* At most `limit` rows behind `after` in the order of ids, deletions too, without documents. */
+/* At most `limit` rows after `after` in the order of ids, deletions too, without documents. */
 DR_MUST enum dr_code dr_shard_versions(struct shard_rows *r, const struct point_key *after,
                                        uint32_t limit, point_row_fn *fn, void *arg,
                                        struct dr_err *err);
-/* How many live points does this ring give to the shard? */
+/* Counts the live points that this ring assigns to the shard. */
 DR_MUST enum dr_code dr_shard_count(struct shard_rows *r, const struct dr_ring *ring, uint64_t *out,
                                     struct dr_err *err);
-/* Drop rows that this ring gives to another shard, and deletions older than they need be. A no-op
+/* Drop rows that this ring gives to another shard, and expired tombstones. A no-op
  * when the table is clean for the ring already. */
 DR_MUST enum dr_code dr_shard_clean(struct shard_rows *r, const struct dr_key_ring *ring,
                                     struct dr_err *err);
@@ -149,7 +149,7 @@ enum shard_ask {
     SHARD_ONE,      /* the row with this key */
     SHARD_LIVE,     /* live rows from this key on, by key */
     SHARD_AFTER,    /* rows written after `seq`, by seq */
-    SHARD_HASHES,   /* live rows behind this key, by key, at most `limit`; their doc may be NULL */
+    SHARD_HASHES,   /* live rows after this key, by key, at most `limit`; their doc may be NULL */
     SHARD_VERSIONS, /* the same, with deletions */
 };
 struct shard_query {

@@ -318,8 +318,8 @@ static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
         dr_log_err(c->log, DR_LOG_WARN, "the last rows of a copy were not sent", err);
         rc = propose_state(c, info, t, NULL, DR_REPLICA_DEAD, &why);
         if (rc != DR_OK) {
-            dr_log_err(c->log, DR_LOG_ERROR, "a replica without its last rows counts as whole",
-                       &why);
+            dr_log_err(c->log, DR_LOG_ERROR,
+                       "a replica that lacks its last rows is still marked active", &why);
         }
     }
     return DR_OK;
@@ -370,7 +370,7 @@ static enum dr_code empty_destination(struct dr_cluster *c, const struct dr_cata
     return rc;
 }
 
-/* Is this peer's replica of that very shard in Recovery? Then nobody reads or writes it. */
+/* Whether this peer's replica of that shard is in Recovery, so that nobody reads or writes it. */
 static bool may_be_emptied(struct dr_cluster *c, const char *collection, const char *uuid,
                            uint32_t shard_id)
 {
@@ -391,7 +391,7 @@ static void give_up_emptied(struct dr_cluster *c, const char *collection, uint32
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     const struct dr_transfer t = {.shard_id = shard_id, .to = c->id};
     if (info != NULL && propose_state(c, info, &t, NULL, DR_REPLICA_DEAD, &err) != DR_OK) {
-        dr_log_err(c->log, DR_LOG_ERROR, "a replica that was emptied counts as filled", &err);
+        dr_log_err(c->log, DR_LOG_ERROR, "an emptied replica is still marked as filled", &err);
     }
     dr_catalog_unref(cat);
 }

@@ -88,7 +88,7 @@ static uint64_t find_leader(const struct batch *b, uint64_t below)
     return leader;
 }
 
-/* A harmless question first: a write that got no answer cannot be given to the next leader. */
+/* Probes the peer first, because an unanswered write cannot be sent to the next leader. */
 static bool does_answer(const struct batch *b, uint64_t peer_id)
 {
     struct peer_call call = {.name = "hello", .body = json_object()};

@@ -10,8 +10,9 @@
 
 enum {
     STALE_PAUSE_MS = 5,
-    OP_BYTES = 32,        /* of an op in a message, without its document */
-    ANSWER_MS_MIN = 1000, /* a replica must not die because the caller's time is nearly over */
+    OP_BYTES = 32, /* of an op in a message, without its document */
+    ANSWER_MS_MIN =
+        1000, /* a replica must not be marked Dead because the caller's time is nearly over */
 };
 
 struct write_request {

@@ -14,7 +14,7 @@ void ta_read_head(struct dr_apply *a, struct ta_head *h)
     (void)dr_jr_string(&a->fields, "operation", true, &h->operation);
 }
 
-/* Ends the reading and checks that both UUIDs are valid. False: refused. */
+/* Finishes reading the entry and checks that both UUIDs are valid. False if it is refused. */
 bool ta_end_head(struct dr_apply *a, const struct ta_head *h)
 {
     if (!dr_apply_fields_end(a)) {
@@ -62,8 +62,8 @@ const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h
     }
     if (strcmp(t->info.uuid, h->uuid) != 0) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "table `%s` was dropped and made again since this was asked for: "
-                              "look at it and ask again",
+                              "table `%s` was dropped and created again after this request; check "
+                              "it, then repeat the request",
                               t->info.name);
         return NULL;
     }
@@ -106,7 +106,7 @@ enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d)
 
 /* --- making --- */
 
-/* [{"name","url"}] behind the draft's nodes. False: refused. */
+/* Appends [{"name","url"}] to the draft's nodes. False if the entry is refused. */
 static bool read_nodes(struct dr_apply *a, const json_t *list, bool is_coming,
                        struct dr_table_draft *d)
 {
@@ -157,10 +157,10 @@ static enum dr_code judge_namesake(struct dr_apply *a, const struct ta_head *h,
     if (info->state == DR_TABLE_MAKING || info->state == DR_TABLE_DROPPING) {
         return refuse_held(a, info);
     }
-    return dr_apply_refuse(a, DR_EXISTS, "there is a sharded table `%s` already", info->name);
+    return dr_apply_refuse(a, DR_EXISTS, "the sharded table `%s` already exists", info->name);
 }
 
-/* Texts and numbers of a new table; false: refused, or *rc says that memory was short. */
+/* Reads the settings of a new table. False if they are refused or, by *rc, memory is short. */
 static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_t **nodes,
                        const json_t **placement, enum dr_code *rc)
 {
@@ -200,7 +200,7 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
                               DR_TABLE_OPTIONS_BYTES_MAX);
     } else if (strcmp(routing, DR_TABLE_ROUTING) != 0) {
         (void)dr_apply_refuse(a, DR_INPUT,
-                              "entry.routing: \"" DR_TABLE_ROUTING "\" is the only one there is");
+                              "entry.routing: \"" DR_TABLE_ROUTING "\" is the only one supported");
     } else if (json_array_size(*placement) != shards) {
         (void)dr_apply_refuse(a, DR_INPUT, "entry.placement: there are %llu shards",
                               (unsigned long long)shards);
@@ -210,7 +210,7 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
     return *rc == DR_OK && a->result->code == DR_OK;
 }
 
-/* Nodes and placement into the draft, in order; false as above. */
+/* Reads the nodes and the placement into the draft, sorted. False as above. */
 static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_t *nodes,
                        const json_t *placement, enum dr_code *rc)
 {
@@ -256,7 +256,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
         return judge_namesake(a, &h, there, &d);
     }
     if (dr_table_set_count(a->before) >= DR_TABLES_MAX) {
-        return dr_apply_refuse(a, DR_REFUSED, "there are %d sharded tables, the most that fit",
+        return dr_apply_refuse(a, DR_REFUSED, "the limit of %d sharded tables is reached",
                                DR_TABLES_MAX);
     }
     d.info.name = h.name;
@@ -276,8 +276,8 @@ static const struct dr_table *find_to_remove(struct dr_apply *a, const struct ta
     return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : ta_find_table(a, h);
 }
 
-/* A table that is ready can be taken back by the operation that made it, as long as no other one
- * has changed it since: what that operation knows about its shards would not be true any more. */
+/* The operation that created a table may still release it when it is ready, unless another has
+ * changed it since. Its knowledge of the shards would be outdated then. */
 static enum dr_code apply_release(struct dr_apply *a)
 {
     struct ta_head h;
@@ -299,7 +299,7 @@ static enum dr_code apply_release(struct dr_apply *a)
     return change_set(a, t->info.name, NULL);
 }
 
-/* To `state`, held by nobody or by this operation. */
+/* Moves the table to `state`, held by this operation or by none. */
 static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, const struct ta_head *h,
                               enum dr_table_state state, const char *what)
 {
@@ -462,7 +462,7 @@ static enum dr_code refuse_holders(struct dr_apply *a, const struct dr_table_inf
         used += strlen(names + used);
     }
     return dr_apply_refuse(a, DR_CONFLICT,
-                           "shard %u of table `%s` is on %s now, not where this switch comes from",
+                           "shard %u of table `%s` is now on %s, which this switch did not expect",
                            shard, info->name, names);
 }
 
@@ -546,8 +546,8 @@ static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t 
     return false;
 }
 
-/* For taking back what this operation has done: NULL when it has done nothing here, because another
- * one holds the table or it is gone. */
+/* The table on which to undo this operation. NULL if there is nothing to undo, because the table is
+ * gone or another operation holds it. */
 static const struct dr_table *find_to_undo(struct dr_apply *a, const struct ta_head *h)
 {
     const struct dr_table *t = ta_find_namesake(a, h);
@@ -566,8 +566,8 @@ static bool has_down_node(const struct dr_table_info *info)
     return false;
 }
 
-/* End the change: those that leave (the ones that came, when it is cancelled) go. A switch with a
- * node that is down is not taken back, so new nodes may have to stay. */
+/* Ends the change and removes the leaving nodes, or the added ones if it is cancelled. A switch
+ * with a node that is down is not taken back, so new nodes may have to stay. */
 static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
 {
     struct ta_head h;

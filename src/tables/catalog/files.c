@@ -38,7 +38,7 @@ static json_t *render_table(const struct dr_table_info *t)
                      render_urls(t));
 }
 
-/* What the file says; NULL: there is none, or it cannot be read and is about to be replaced. */
+/* The file's content. NULL if it is missing, or unreadable and about to be replaced. */
 static enum dr_code load_file(const char *path, json_t **out, struct dr_err *err)
 {
     char *text = NULL;
@@ -117,7 +117,7 @@ out:
     return rc;
 }
 
-/* A file that is gone already is what we want. */
+/* A file that is already missing counts as removed. */
 static enum dr_code drop_file(const char *root, const char *file, uint64_t index,
                               struct dr_err *err)
 {
@@ -268,9 +268,9 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
     }
     json_t *record = json_object_get(file, "record");
     if (rc == DR_INPUT || (rc == DR_OK && !json_is_object(record))) {
-        rc = dr_fail(&why, DR_CORRUPT,
-                     "%s: holds no table's record; the log writes it anew when this peer starts",
-                     path);
+        rc = dr_fail(
+            &why, DR_CORRUPT,
+            "%s: is not a table's record; it is rebuilt from the log when this peer starts", path);
     }
     if (rc == DR_OK && with_secrets) {
         rc = restore_urls(file, path, &why);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tables as JSON: for people, programs and files; and as part of a snapshot, where every number is
- * checked again when it is read. */
+/* Converts tables to JSON for users and files, and to and from snapshots. Reading a snapshot
+ * validates every number. */
 #include <string.h>
 
 #include "base/json_build.h"
@@ -13,9 +13,8 @@ enum { DECODE_BLOCK_BYTES = 64 * 1024, URL_BYTES = 4096 };
 
 /* --- for others --- */
 
-/* Where the part that must not be shown (user and password) ends; NULL: there is none. A password
- * may hold what should have been encoded: a later @ counts when what stands before it cannot be a
- * host and port. */
+/* The end of the user and password, or NULL if the URL has none. A password may contain unencoded
+ * characters, so a later @ counts if the text before it cannot be a host and port. */
 static const char *find_secret_end(const char *from)
 {
     size_t host = strcspn(from, "/?#");
@@ -204,7 +203,7 @@ static enum dr_code check_options(const char *text, struct dr_err *err)
     if (rc == DR_OK && (!json_is_object(j) || json_object_size(j) == 0)) {
         rc = dr_fail(err, DR_INPUT, "table.options: is not an object");
     }
-    if (rc == DR_OK) { /* the kept text must be the one that is written again */
+    if (rc == DR_OK) { /* writing it again must give the same text */
         char *again = dr_json_text(j);
         rc = again == NULL ? dr_fail_nomem(err)
              : strcmp(again, text) == 0
@@ -249,7 +248,7 @@ static enum dr_code decode_head(struct dr_table_draft *d, const json_t *object,
     }
     if (!dr_uuid_text_is_good(uuid) || !dr_table_state_parse(state, &d->info.state) ||
         strcmp(routing, DR_TABLE_ROUTING) != 0) {
-        return dr_fail(err, DR_INPUT, "table: a uuid, state or routing that is none");
+        return dr_fail(err, DR_INPUT, "table: invalid uuid, state or routing");
     }
     dr_copy_text(d->info.uuid, sizeof d->info.uuid, uuid);
     d->info.rf = (uint32_t)rf;
@@ -282,7 +281,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
     size_t count = json_array_size(list);
     enum dr_code rc = DR_OK;
     *out = NULL;
-    if (count == 0 || count > DR_TABLES_MAX) { /* no tables are written as nothing at all */
+    if (count == 0 || count > DR_TABLES_MAX) { /* an empty set is left out */
         return dr_fail(err, DR_INPUT, "tables: expected a list of 1 to %d tables", DR_TABLES_MAX);
     }
     struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
@@ -297,7 +296,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
         dr_arena_reset(arena);
         rc = decode_table(arena, json_array_get(list, i), &t, err);
         if (rc == DR_OK && i > 0 && strcmp(set->table[i - 1]->info.name, t->info.name) >= 0) {
-            rc = dr_fail(err, DR_INPUT, "tables must stand in the order of their names");
+            rc = dr_fail(err, DR_INPUT, "tables must be sorted by name");
             dr_table_unref(t);
         }
         if (rc == DR_OK) {

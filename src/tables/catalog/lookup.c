@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the API tells about sharded tables: a summary, and where rows are. Pure. */
+/* Answers the API's questions about sharded tables: summaries, and the location of rows. Pure. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 enum { ROW_ID_BYTES_MAX = 4096, ROW_IDS_MAX = 100000 };
 
-/* What a list of many shows of each. */
+/* The summary of one table in a list. */
 static json_t *shape_line(const struct dr_table_info *t)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I}", "name", t->name, "uuid", t->uuid,
@@ -26,7 +26,7 @@ json_t *dr_table_set_summary(const struct dr_table_set *set)
     return json_pack("{s:o}", "tables", list);
 }
 
-/* The id as it is hashed: a text as it is, a number in decimal. False: it is neither. */
+/* The text that is hashed for an id; a number is written in decimal. False for other types. */
 static bool read_id(const json_t *id, char *number, size_t number_bytes, const char **text_out)
 {
     if (json_is_integer(id)) {
@@ -87,7 +87,7 @@ enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, j
         }
     }
     if (t->state == DR_TABLE_MAKING || t->state == DR_TABLE_DROPPING) {
-        return dr_fail(err, DR_UNREACHABLE, "table `%s` is %s: it has no shards to go to", t->name,
+        return dr_fail(err, DR_UNREACHABLE, "table `%s` is %s: rows cannot be routed yet", t->name,
                        t->state == DR_TABLE_MAKING ? "being made" : "being dropped");
     }
     if (dr_table_has_front(t)) {

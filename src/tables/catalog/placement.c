@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which node holds which shard of a table. Pure and deterministic: the same question has the same
- * answer everywhere, so a plan can be looked at before it runs.
+/* Places the shards of a table on nodes. Pure and deterministic, so a plan can be reviewed before
+ * it runs.
  *
  * A change is a flow of least cost: each shard sends its copies to nodes, a node that held the
  * shard before costs nothing, another one costs a move. It is found as in the textbooks (Ahuja,
@@ -13,12 +13,13 @@
 #include "tables/catalog/table.h"
 
 enum {
-    IS_ON = 1,  /* the layout being made has a copy here */
-    WAS_ON = 2, /* the present one has */
+    IS_ON = 1,  /* the new layout has a copy here */
+    WAS_ON = 2, /* the current layout has one */
     NOWHERE = UINT32_MAX,
     COST_MAX = INT32_MAX / 2,
-    /* Copies times nodes up to which loads are levelled by paths of any length; beyond, by single
-     * steps, which find the same number of moves unless a constraint is in the way. */
+    /* Up to this product of copies and nodes, loads are levelled along paths of any length. Above
+       it single steps are used, which need the same number of moves unless a constraint interferes.
+     */
     PATHS_WORK_MAX = 2048,
 };
 
@@ -42,7 +43,7 @@ static uint32_t find_least(const uint32_t *load, uint32_t nodes, const uint32_t 
     for (uint32_t n = 0; n < nodes; n++) {
         least = load[n] < least ? load[n] : least;
     }
-    while (count == 0) { /* the least loaded may all have it: then the next ones */
+    while (count == 0) { /* if all of the least loaded have it, try the next load */
         for (uint32_t n = 0; n < nodes; n++) {
             bool is_used = false;
             for (uint32_t k = 0; k < used_count; k++) {
@@ -110,7 +111,7 @@ struct change {
     int32_t *cost;
     uint32_t *from_node;
     uint32_t *from_shard;
-    uint32_t *line; /* a ring of nodes to look at */
+    uint32_t *line; /* circular queue of nodes to visit */
     bool *is_in_line;
 };
 
@@ -164,8 +165,8 @@ static enum dr_code begin_change(struct change *c, struct dr_arena *a, struct dr
     return is_whole ? DR_OK : dr_fail_nomem(err);
 }
 
-/* Keep what can be kept. DR_REFUSED where that leaves a shard without a source or without a holder
- * in common. */
+/* Keeps every copy that can stay. DR_REFUSED where that leaves a shard without a source or without
+ * a holder in common. */
 static enum dr_code keep_copies(struct change *c, const bool *is_alive, struct dr_err *err)
 {
     for (uint32_t s = 0; s < c->shards; s++) {
@@ -173,8 +174,7 @@ static enum dr_code keep_copies(struct change *c, const bool *is_alive, struct d
         for (uint32_t k = 0; k < c->now->count[s]; k++) {
             uint32_t n = c->now->holder[s][k];
             if (n >= c->nodes || (*cell(c, s, n) & WAS_ON) != 0) {
-                return dr_fail(err, DR_INPUT, "shard %u: node %u is none, or stands there twice", s,
-                               n);
+                return dr_fail(err, DR_INPUT, "shard %u: node %u is unknown or listed twice", s, n);
             }
             *cell(c, s, n) |= WAS_ON;
             c->is_new[n] = false;
@@ -248,7 +248,7 @@ static int32_t cost_of(const struct change *c, uint32_t s, uint32_t a, uint32_t 
     return (was_there ? 0 : 1) - (was_here ? 0 : 1);
 }
 
-/* The cheapest single step. Equal ones: the lowest shard. */
+/* The cheapest single step. A tie goes to the lowest shard. */
 static int32_t find_step(const struct change *c, uint32_t a, uint32_t b, uint32_t *shard_out)
 {
     int32_t best = COST_MAX;
@@ -327,13 +327,13 @@ static void walk_path(struct change *c, uint32_t a, uint32_t b)
 
 /* --- filling new nodes --- */
 
-/* No node shall have more than `most` copies, no new one less than most - 1. */
+/* Limits each node to `most` copies, and gives each new one at least most - 1. */
 static bool may_lose(const struct change *c, uint32_t n, uint32_t most)
 {
     return c->load[n] > 0 && (!c->is_new[n] || c->load[n] >= most);
 }
 
-/* Level as far as it costs nothing: copies that must go somewhere else anyway can go anywhere. */
+/* Levels the loads where that is free: a copy that must move anyway can go to any node. */
 static void level_freely(struct change *c, uint32_t most)
 {
     bool is_better = true;
@@ -385,8 +385,8 @@ static void go_way(struct change *c, uint32_t a, uint32_t b, int32_t cost)
     }
 }
 
-/* A node with too many gives one to the cheapest that has room: new ones first, in their order,
- * then the emptiest. */
+/* Moves one copy from an overloaded node to the cheapest node with room. Ties go to new nodes in
+ * order, then to the emptiest. */
 static bool unload_one(struct change *c, uint32_t a, uint32_t most, bool is_exact)
 {
     uint32_t best = NOWHERE;
@@ -413,7 +413,8 @@ static bool unload_one(struct change *c, uint32_t a, uint32_t most, bool is_exac
     return best != NOWHERE;
 }
 
-/* A new node that has too few gets one: the cheapest way, from the fullest, of those the first. */
+/* Moves one copy to an underloaded new node by the cheapest path. Ties go to the fullest source,
+ * then to the first. */
 static bool load_one(struct change *c, uint32_t b, uint32_t most, bool is_exact)
 {
     uint32_t best = NOWHERE;
@@ -436,7 +437,7 @@ static bool load_one(struct change *c, uint32_t b, uint32_t most, bool is_exact)
     return best != NOWHERE;
 }
 
-/* False: it cannot be. */
+/* False if that is impossible. */
 static bool fill_new(struct change *c, uint32_t most, bool is_exact)
 {
     for (uint32_t n = 0; n < c->nodes; n++) {
@@ -489,7 +490,7 @@ static uint64_t estimate(const struct change *c, uint32_t most)
     return above > lacking ? above : lacking;
 }
 
-/* Remembers and brings back the layout. */
+/* Saves and restores the layout. */
 struct kept_layout {
     uint8_t *on;
     uint32_t *load, *kept;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The shard of a row: CRC-32 as zlib has it (the reflected polynomial 0xEDB88320) of the id's text,
- * then Lamping and Veach, "A Fast, Minimal Memory, Consistent Hash Algorithm", 2014. Stable for
- * ever: rows lie where this says. Pure. */
+ * then Lamping and Veach, "A Fast, Minimal Memory, Consistent Hash Algorithm", 2014. This must
+ * never change, because stored rows depend on it. Pure. */
 #include <assert.h>
 
 #include "tables/catalog/table.h"
 
-/* Half a byte at a time: sixteen numbers that can be checked by eye are enough for short ids. */
+/* Processes four bits at a time. A table of 16 entries is fast enough for short ids. */
 static const uint32_t crc_of_nibble[16] = {
     0x00000000, 0x1db71064, 0x3b6e20c8, 0x26d930ac, 0x76dc4190, 0x6b6b51f4, 0x4db26158, 0x5005713c,
     0xedb88320, 0xf00f9344, 0xd6d6a3e8, 0xcb61b38c, 0x9b64c2b0, 0x86d3d2d4, 0xa00ae278, 0xbdbdf21c,

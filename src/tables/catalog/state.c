@@ -93,7 +93,7 @@ void dr_table_set_unref(void *state)
     dr_free(set);
 }
 
-/* Where the table of this name is, or would stand. */
+/* The index at which the table of this name is, or would be inserted. */
 static bool find_position(const struct dr_table_set *set, const char *name, uint32_t *at_out)
 {
     uint32_t from = 0;
@@ -207,7 +207,7 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
             const json_t *place = json_array_get(places, k);
             json_int_t at = json_integer_value(place);
             if (!json_is_integer(place) || at < 0 || at >= (json_int_t)nodes) {
-                return dr_fail(err, DR_INPUT, "shard %zu: no such place among the nodes", i);
+                return dr_fail(err, DR_INPUT, "shard %zu: invalid node number", i);
             }
             holder[k] = (uint32_t)at;
         }
@@ -309,10 +309,10 @@ static enum dr_code check_nodes(const struct dr_table_draft *d, struct dr_err *e
                            DR_TABLE_NODE_BYTES_MAX);
         }
         if (i > 0 && strcmp(d->node[i - 1].name, n->name) >= 0) {
-            return dr_fail(err, DR_INPUT, "the node %s stands there twice", n->name);
+            return dr_fail(err, DR_INPUT, "the node %s is listed twice", n->name);
         }
         if (!is_text_of(n->url, 1, DR_TABLE_URL_BYTES_MAX)) {
-            return dr_fail(err, DR_INPUT, "the URL of node %s is empty, too long or no text",
+            return dr_fail(err, DR_INPUT, "the URL of node %s is empty, too long or not text",
                            n->name);
         }
         if (!is_of_engine(n->url, d->info.engine)) {
@@ -342,7 +342,7 @@ static enum dr_code check_shards(const struct dr_table_draft *d, struct dr_err *
             }
             for (uint32_t other = 0; other < k; other++) {
                 if (s->holder[other] == s->holder[k]) {
-                    return dr_fail(err, DR_INPUT, "shard %u stands twice on node %s", i,
+                    return dr_fail(err, DR_INPUT, "shard %u is placed twice on node %s", i,
                                    d->node[s->holder[k]].name);
                 }
             }
@@ -372,7 +372,7 @@ static enum dr_code check_state(const struct dr_table_draft *d, struct dr_err *e
                   (d->info.state == DR_TABLE_CHANGING || (!n->is_leaving && !n->is_coming));
     }
     return is_good ? DR_OK
-                   : dr_fail(err, DR_INPUT, "what is %s has another operation or other nodes",
+                   : dr_fail(err, DR_INPUT, "the operation or the nodes do not fit the state %s",
                              dr_table_state_name(d->info.state));
 }
 
@@ -388,17 +388,16 @@ enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err 
         return rc;
     }
     if (!is_engine) {
-        return dr_fail(err, DR_INPUT, "the engine is none of sqlite, mysql, postgres, manticore");
+        return dr_fail(err, DR_INPUT, "the engine must be sqlite, mysql, postgres or manticore");
     }
     size_t columns = strlen(info->columns);
     if (columns == 0 || columns > DR_TABLE_COLUMNS_BYTES_MAX ||
         strlen(info->extra) > DR_TABLE_EXTRA_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT,
-                       "columns have 1 to %d bytes, what stands behind them at most %d",
+        return dr_fail(err, DR_INPUT, "--columns must be 1 to %d bytes, and --extra at most %d",
                        DR_TABLE_COLUMNS_BYTES_MAX, DR_TABLE_EXTRA_BYTES_MAX);
     }
     if (!dr_uuid_text_is_good(info->uuid) || !dr_uuid_text_is_good(d->creator)) {
-        return dr_fail(err, DR_INPUT, "a uuid of the table or its operation is none");
+        return dr_fail(err, DR_INPUT, "the UUID of the table or of its operation is invalid");
     }
     if (info->rf == 0 || info->rf > DR_TABLE_HOLDERS_MAX) {
         return dr_fail(err, DR_INPUT, "a shard has 1 to %d copies, not %u", DR_TABLE_HOLDERS_MAX,

@@ -12,7 +12,7 @@
  *     dropping: table_undrop -> ready; table_remove -> (gone)
  *
  * In making, changing and dropping the record names its operation ("owner"): entries of another one
- * are refused (DR_CONFLICT, naming the holder). Every entry can be repeated: "so already" is DR_OK
+ * are refused (DR_CONFLICT, naming the holder). Every entry can be repeated, and then gives DR_OK
  * with changed == false. A switch is a compare-and-set of one shard's holders.
  *
  * Entries ({"v":1,"op":..., all with "name","uuid","operation"}):
@@ -71,10 +71,10 @@ struct dr_table_info {
     char uuid[DR_UUID_TEXT_BYTES];
     const char *engine;  /* "sqlite" "mysql" "postgres" "manticore" */
     const char *columns; /* between the parentheses of CREATE TABLE, in the engine's words */
-    const char *extra;   /* behind them; "" */
+    const char *extra;   /* table options after them, or "" */
     uint32_t rf;
     enum dr_table_state state;
-    const char *operation; /* uuid of who holds it; "" when ready */
+    const char *operation; /* UUID of the operation that holds it; "" when ready */
     const char *what;      /* "create" "rebalance" "drop"; "" when ready */
     uint64_t version;      /* goes up with every switch: the router map's version */
     uint32_t node_count;
@@ -131,7 +131,7 @@ struct dr_layout_plan { /* holders of each shard: numbers of nodes (index into t
  * turned by shard + copy). DR_REFUSED when rf > nodes. Into the arena. */
 DR_MUST enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct dr_arena *a,
                                   struct dr_layout_plan *out, struct dr_err *err);
-/* A change of nodes, moving as little as can be: copies stay where they are unless their node is
+/* Changes the nodes with as few moves as possible: copies stay where they are unless their node is
  * `is_gone` (dead or leaving) or the new nodes would be left more than one copy below the average;
  * every shard keeps at least one holder in common with before whose node is alive (rf 1: the
  * source), else DR_REFUSED naming the shard. `may_hold[n]`: node n takes copies. A shard never gets
@@ -141,7 +141,7 @@ DR_MUST enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t 
                                      const bool *may_hold, const bool *is_alive, uint32_t rf,
                                      struct dr_arena *a, struct dr_layout_plan *out,
                                      struct dr_err *err);
-/* Copies that `to` has and `from` has not. */
+/* Counts the copies that `to` has and `from` lacks. */
 uint64_t dr_place_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to);
 
 #endif

@@ -13,16 +13,16 @@ enum {
     DR_TABLE_URL_BYTES_MAX = 4096,
     DR_TABLE_HOLDERS_MAX = 64, /* of one shard */
 };
-#define DR_TABLE_ROUTING "crc32-jump" /* the only rule there is */
+#define DR_TABLE_ROUTING "crc32-jump" /* the only supported routing */
 
-/* Never written again once frozen; shared by all states in which it is the same. */
+/* Immutable once frozen, and shared by all states in which it is unchanged. */
 struct dr_table {
     _Atomic uint32_t refs;
     struct dr_arena *arena;
     struct dr_table_info info;
     const char *options; /* JSON text of an object, "" when none was given */
     const char
-        *creator; /* the operation that made it: only that may take it back when it is ready */
+        *creator; /* the operation that created it, which alone may release it when it is ready */
 };
 struct dr_table *dr_table_ref(const struct dr_table *t);
 void dr_table_unref(struct dr_table *t);
@@ -35,8 +35,9 @@ struct dr_table_set {
     uint32_t count;
     struct dr_table *table[];
 };
-/* A set with `put` in place of its namesake (NULL: without the one called `name`). Takes no
- * reference of `set`, takes the one of `put` also when it fails. *out NULL: it would be empty. */
+/* A copy of the set in which `put` replaces the table called `name`; NULL removes that table.
+ * Borrows `set`, and takes the reference to `put` even on failure. *out is NULL for an empty set.
+ */
 DR_MUST enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *name,
                                          struct dr_table *put, struct dr_table_set **out,
                                          struct dr_err *err);
@@ -53,8 +54,8 @@ struct dr_table_draft {
 DR_MUST enum dr_code dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
                                           const struct dr_table *old, uint32_t extra_nodes,
                                           struct dr_err *err);
-/* Sort the nodes by name, with the holders' numbers following; nodes for which is_gone[i] (NULL:
- * none) leave, they must hold nothing. */
+/* Sorts the nodes by name and renumbers the holders. Removes the nodes marked in `is_gone` (may be
+ * NULL), which must hold no shard. */
 DR_MUST enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone,
                                          struct dr_err *err);
 /* Validates a draft. DR_INPUT, or DR_REFUSED for nodes of another engine. */

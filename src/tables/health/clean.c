@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Removes shards and logs that belong to nobody, where no rows can be lost by it. */
+/* Removes orphaned shards and logs, unless rows could be lost. */
 #include <stdio.h>
 #include <string.h>
 
@@ -43,8 +43,8 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
     enum dr_code rc = is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err);
     if (rc == DR_OK && (is_held || facts.rows > 0)) {
         (void)snprintf(why_left, why_bytes,
-                       "it holds rows, and no other node is known to hold them: look, then drop it "
-                       "by hand");
+                       "it holds rows, and no other node is known to hold them; check it, then "
+                       "drop it by hand");
     }
     return rc;
 }
@@ -138,8 +138,8 @@ enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_er
         rc = strcmp(dr_record_text(one, "kind"), "shard") == 0
                  ? clean_orphan(w, &seen, one, err)
                  : add_error(w->left, dr_record_text(one, "name"),
-                             "a cluster has no record of its owner: look, then DELETE CLUSTER by "
-                             "hand",
+                             "a cluster has no record of its owner; check it, then run DELETE "
+                             "CLUSTER by hand",
                              err);
     }
     dr_seen_fini(&seen);

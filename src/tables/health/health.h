@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares the nodes of sharded tables with the catalog and the queue, and removes what belongs to
- * nobody. The functions block for the nodes, and find nothing without a context or a catalog. */
+/* Compares the nodes of sharded tables with the catalog and the queue, and removes orphans. The
+ * functions block for the nodes, and find nothing without a context or a catalog. */
 #ifndef DR_TABLES_HEALTH_HEALTH_H
 #define DR_TABLES_HEALTH_HEALTH_H
 
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 
-/* Arrays of details for a report, without secrets. They are the caller's; NULL: memory was short.
+/* Arrays of details for a report, without secrets. The caller owns them. NULL if memory was short.
  */
 struct dr_table_health {
     json_t *silent;   /* nodes that did not answer */
-    json_t *missing;  /* the catalog says that it is there, the node or the queue that it is not */
+    json_t *missing;  /* listed in the catalog, but missing from the node or the queue */
     json_t *fronts;   /* outdated ones, and those with columns that they cannot carry */
     json_t *few;      /* shards with fewer live copies than there should be */
     json_t *locked;   /* tables that a stopped operation holds */
     json_t *foreign;  /* on a peer: tables that an operation of another queue holds */
     json_t *clusters; /* what is wrong with Manticore's clusters and wrappers */
     json_t *orphans;
-    bool is_catalog_silent; /* why the look failed; the only field set then */
+    bool is_catalog_silent; /* why the check failed; no other field is set then */
 };
 /* All nodes together get `wait_ms`; 0: they are not asked. Changes nothing. */
 DR_MUST enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
@@ -31,7 +31,8 @@ struct dr_table_sweep {
     uint32_t wait_ms;
     dr_wall_ms made_before; /* younger orphans stay */
     bool is_dry_run;
-    json_t *items, *errors, *left; /* appended to: what went, failed, or is left to a person */
+    json_t *items, *errors,
+        *left; /* lists of what was removed, failed, or is left to the operator */
 };
 DR_MUST enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the nodes said, and what belongs to nobody. Lists are JSON because they end up in reports;
+/* The nodes' answers, and the orphans among them. Lists are JSON because they end up in reports;
  * the URLs of nodes stay in these lists and never get into a report. */
 #ifndef DR_TABLES_HEALTH_HEALTH_PRIVATE_H
 #define DR_TABLES_HEALTH_HEALTH_PRIVATE_H
@@ -9,7 +9,7 @@
 #include "tables/port.h"
 #include "tables/record.h"
 
-/* Everything seen outside the queue. */
+/* What was read from the catalog and the nodes. */
 struct dr_seen {
     struct dr_identity identity;
     json_t *tables;  /* of the catalog; with URLs */
@@ -24,22 +24,22 @@ struct dr_seen {
     /* {"node","url","kind":"shard"|"cluster","name","table","owner","operation","role",
      * "created_at","exists","why","is_copy"} */
     json_t *orphans;
-    bool is_catalog_silent; /* why the look failed; the only thing set then */
+    bool is_catalog_silent; /* why the check failed; no other field is set then */
 };
-/* Reads the catalog and the queue and, when `wait_ms` > 0, asks all nodes, which together get so
- * long. Without a context or a catalog everything is empty. Release with dr_seen_fini. */
+/* Reads the catalog and the queue and, when `wait_ms` > 0, asks all nodes, with that time limit for
+ * all together. Without a context or a catalog everything is empty. Release with dr_seen_fini. */
 DR_MUST enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context,
                                   uint32_t wait_ms, struct dr_seen *out, struct dr_err *err);
 void dr_seen_fini(struct dr_seen *s);
-/* False if the table's record changed during the look. What the nodes and the queue said may then
- * be older than the record, and a difference means nothing. */
+/* False if the table's record changed during the check. The answers of the nodes and the queue may
+ * then be older than the record, and a difference means nothing. */
 bool dr_seen_is_steady(const struct dr_seen *s, const char *table);
 /* Asks the nodes of these tables; an array as struct dr_seen has it. */
 DR_MUST enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out,
                                   struct dr_err *err);
 /* The operations that still own what they made, as in dr_seen.busy. */
 DR_MUST enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err);
-/* Is this shard there, in use, and of this table? */
+/* Whether the shard exists, is in use, and belongs to this table. */
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Asks the nodes: all of them at once, each by a thread of its own, together not longer
- * than a limit. A node that does not answer in time keeps its thread until its own timeout; what it
- * says then nobody hears. */
+/* Queries all nodes in parallel, one thread each, within one time limit. The thread of a slow node
+ * runs on until its own timeout, and its answer is discarded. */
 #include <pthread.h>
 #include <string.h>
 
@@ -22,7 +21,7 @@ struct one_node {
     json_t *said;    /* NULL: nothing yet */
 };
 
-/* Shared by the asker and its threads; whoever leaves last frees it. */
+/* Shared by the caller and its threads. The last to finish frees it. */
 struct round {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -345,11 +344,11 @@ static void wait_for_all(struct round *r, uint32_t wait_ms)
     (void)pthread_mutex_lock(&r->mutex);
     while (r->done < r->count && pthread_cond_timedwait(&r->changed, &r->mutex, &until) == 0) {
     }
-    r->next = r->count; /* what was not begun need not be */
+    r->next = r->count; /* do not start the remaining queries */
     (void)pthread_mutex_unlock(&r->mutex);
 }
 
-/* Takes what was said. */
+/* Collects the answers. */
 static json_t *result_of(struct one_node *n)
 {
     json_t *j = n->said;

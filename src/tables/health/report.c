@@ -38,7 +38,7 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
     }
 }
 
-/* A table that says an operation is changing it which the queue does not know, or which is over. */
+/* A table locked by an unknown operation, or by one that has ended. */
 static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h,
                            const json_t *table)
 {

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares what the nodes say with what the catalog and the queue know: what belongs
- * to nobody.
+/* Finds orphans by comparing the nodes with the catalog and the queue.
  *
- * A thing belongs to somebody when the catalog places it where it is, or when the operation on its
- * record is in the queue and not over. An unreachable node says nothing, so nothing on it is left
- * over. */
+ * An object is in use if the catalog places it on that node, or if the operation in its record has
+ * not ended. Nothing on an unreachable node counts as an orphan. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -103,7 +101,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
         char key[NAME_BYTES * 2];
         if (c[i].command[0] != '{' ||
             dr_json_parse("cleanup", c[i].command, strlen(c[i].command), &j, &ignored) != DR_OK) {
-            continue; /* a cut one or a text for another store names no shard */
+            continue; /* a truncated command, or one for another store, names no shard */
         }
         (void)snprintf(key, sizeof key, "%.128s %.128s", c[i].node,
                        dr_record_text(json_object_get(j, "shard"), "name"));
@@ -122,7 +120,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
 /* --- orphans -----------------------------------------------------------------------------------
  */
 
-/* Is the shard placed on the node with this URL? */
+/* Whether the shard is placed on the node with this URL. */
 static bool is_placed(const json_t *table, const json_t *shard, const char *url)
 {
     const json_t *holders = json_object_get(shard, "holders");
@@ -177,7 +175,7 @@ static bool is_busy(const struct dr_seen *s, const char *operation)
     return operation[0] != '\0' && json_object_get(s->busy, operation) != NULL;
 }
 
-/* NULL: it belongs to somebody. */
+/* NULL if it is in use. */
 static const char *why_orphan(const struct dr_seen *s, const json_t *node, const json_t *record,
                               bool *is_copy)
 {
@@ -199,14 +197,14 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
         return "its table is not in the catalog";
     }
     if (!is_same) {
-        return "it is of an earlier table of this name";
+        return "it belongs to an earlier table of this name";
     }
     if (dr_record_text(table, "operation")[0] != '\0') { /* it may run at another peer */
         return NULL;
     }
     const json_t *shard = dr_record_shard(table, dr_record_text(record, "name"));
     if (strcmp(dr_record_text(record, "role"), "log") == 0) {
-        return "a log of changes that nobody follows";
+        return "a change log that no operation reads";
     }
     if (shard != NULL &&
         (is_placed(table, shard, url) || looks_like_holder(s, table, shard, node)) &&
@@ -265,7 +263,7 @@ static bool is_temporary(const char *cluster, char *hex, size_t hex_bytes)
     return true;
 }
 
-/* Does an operation that is not over begin with these digits? */
+/* Whether the UUID of an unfinished operation begins with these digits. */
 static bool is_hex_busy(const struct dr_seen *s, const char *hex)
 {
     const char *uuid;
@@ -287,7 +285,7 @@ static bool is_hex_busy(const struct dr_seen *s, const char *hex)
     return false;
 }
 
-/* The table that "users_s0" is a shard of by name; false when it does not look like one. */
+/* Gets "users" from "users_s0". False if the name is not that of a shard. */
 static bool split_shard(const char *cluster, char *table, size_t table_bytes)
 {
     const char *at = NULL;
@@ -321,9 +319,8 @@ static const char *why_cluster(const struct dr_seen *s, const char *url, const c
                : "a cluster named like a shard that the catalog does not place here";
 }
 
-/* Clusters carry no records, so their names are all there is: enough to tell a person, never enough
- * to remove one. A name like a shard's may be somebody else's: only those of tables that the
- * catalog knows are told. */
+/* Clusters have no records. A name is enough to report one, but never to remove it. Other software
+ * may use similar names, so only those of known tables are reported. */
 static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct dr_err *err)
 {
     const json_t *list = json_object_get(node, "clusters");

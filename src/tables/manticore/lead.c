@@ -35,7 +35,8 @@ bool ms_is_behind(const struct ms_site *s, const struct ms_node *n, size_t shard
     return is;
 }
 
-/* A node that started a cluster of its own beside a holder that answers is not ahead of anybody. */
+/* A node that started a cluster of its own beside a holder that answers is not ahead of that
+ * holder. */
 static bool goes_on_without_silent_holders(const struct ms_site *s, const struct ms_node *n,
                                            size_t shard)
 {

@@ -18,7 +18,7 @@
 
 enum {
     CLUSTERS_PER_SET_MAX = 32,
-    SENT_ROWS_PER_MS = 50, /* cautious guesses of what ALTER CLUSTER ADD sends */
+    SENT_ROWS_PER_MS = 50, /* cautious estimates of the speed of ALTER CLUSTER ADD */
     SENT_BYTES_PER_MS = 20000,
 };
 
@@ -157,7 +157,7 @@ static enum dr_code detach(const struct transfer *t, size_t shard, struct dr_err
     const struct ms_set holders = ms_holders(s, shard);
     if (!ms_is_in_state(s, "making") && s->only[shard] != t->source &&
         (holders.count != 1 || holders.node[0] != t->source)) {
-        return dr_fail(err, DR_CONFLICT, "%s is in use on other nodes than %s",
+        return dr_fail(err, DR_CONFLICT, "%s is in use on nodes other than %s",
                        ms_shard(s, shard).text, t->source->name);
     }
     return ms_detach(s, t->source, shard, err);
@@ -294,7 +294,7 @@ static enum dr_code spread(const struct transfer *t, struct dr_err *err)
                         : send_while_writable(t, cluster.text, err);
 }
 
-/* Also after a try that drover did not survive, which may have left the table read-only. */
+/* Also after an attempt in which drover crashed, which may have left the table read-only. */
 static enum dr_code drop_inner_wrappers(struct ms_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {

@@ -104,7 +104,7 @@ static const struct dr_option drop_options[] = {
 static const struct dr_option exec_options[] = {
     {"do", "SQL", "one statement, with {shard} for the table's name", DR_OPT_TEXT, .key = "do",
      .is_required = true},
-    {"undo", "SQL", "the statement that takes it back", DR_OPT_TEXT, .key = "undo",
+    {"undo", "SQL", "the statement that undoes it", DR_OPT_TEXT, .key = "undo",
      .is_required = true},
     {"on-fronts", "last|first|never", "when fronts get the statement (default last)", DR_OPT_TEXT,
      .key = "on_fronts"},
@@ -135,7 +135,7 @@ static const struct dr_option failover_options[] = {
 
 static const struct dr_option small_options[] = {OPT_SMALL_JOB, {0}};
 
-/* --node NAME=URL or URL. A name has no colon, a URL begins with one behind its scheme. */
+/* --node NAME=URL or URL. A name has no colon, and a URL has one after its scheme. */
 static json_t *node_of(const char *text)
 {
     const char *equals = strchr(text, '=');
@@ -163,7 +163,7 @@ static enum dr_code convert_nodes(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_table_create_form = {
     .command = "table create",
-    .summary = "make a sharded table on several nodes",
+    .summary = "create a sharded table on several nodes",
     .help = "Creates a table NAME_sN for each shard on --rf nodes. A failure rolls everything "
             "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind: sqlite:, "
             "mysql://, postgres:// or manticore:// "
@@ -176,7 +176,7 @@ const struct dr_form dr_table_create_form = {
 
 const struct dr_form dr_table_rebalance_form = {
     .command = "table rebalance",
-    .summary = "move shards to new nodes, off leaving ones, or level them",
+    .summary = "move shards to add or remove nodes, or to balance them",
     .help = "Copies each shard while it is in use, switches to the new copy within --fence-ms, and "
             "drops the old one after --hold. The operation can be paused, stopped and rolled back "
             "until the "

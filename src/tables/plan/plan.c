@@ -262,7 +262,7 @@ static bool is_move(const struct tp_planner *p)
     return p->record != NULL && p->new_names == NULL;
 }
 
-/* What the source of a move has around the shard that the new copy will lack, or NULL. */
+/* Objects attached to the shard on the source that the new copy will lack, or NULL. */
 static json_t *left_behind(struct tp_planner *p, uint32_t shard)
 {
     const bool is_left = shard < p->from.shard_count && (!is_move(p) || tp_is_moved(p, shard));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the planners of sharded tables share: the surveyed table, the layout it shall have, and the
+/* What the planners of sharded tables share: the surveyed table, its target layout, and the
  * steps that are the same for all engines. */
 #ifndef DR_TABLES_PLAN_PLAN_PRIVATE_H
 #define DR_TABLES_PLAN_PLAN_PRIVATE_H
@@ -9,7 +9,7 @@
 #include "tables/command.h"
 #include "tables/plan/kinds.h"
 
-/* A node of the table, or one that shall become one. Nodes are sorted by name, fronts last;
+/* A node of the table, or one that is being added. Nodes are sorted by name, fronts last;
  * placement knows them by their index. */
 struct tp_node {
     const char *name;
@@ -99,8 +99,8 @@ struct tp_nodes {
 struct tp_change {
     struct tp_nodes fresh;   /* get a copy */
     struct tp_nodes staying; /* keep theirs; they all answer */
-    struct tp_nodes leaving; /* give theirs up */
-    struct tp_nodes dead;    /* give theirs up and do not answer */
+    struct tp_nodes leaving; /* lose their copy */
+    struct tp_nodes dead;    /* lose their copy, and do not answer */
 };
 struct tp_change tp_change_of(const struct tp_planner *p, uint32_t shard);
 bool tp_is_moved(const struct tp_planner *p, uint32_t shard);
@@ -121,7 +121,7 @@ const char *table_plan_named(struct tp_planner *p, const char *name, struct dr_t
 /* The command that proposes the catalog entry `op` with these further fields, which it releases. */
 const char *tp_entry(struct tp_planner *p, const char *op, json_t *fields);
 
-/* A step that runs one command. `undo` is NULL behind the point of no return. */
+/* A step that runs one command. `undo` is NULL after the point of no return. */
 struct dr_plan_step tp_step(uint32_t stage, const char *node, const char *command, const char *undo,
                             const char *title);
 /* Adds a step that waits for step `before` (0: none) and returns its number. */

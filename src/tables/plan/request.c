@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds "table.*": sharded tables and the nodes they
- * live on. They have no store of their own: the fleet finds each node by the job or the catalog. No
- * state. */
+ * live on. They have no single store: each node's URL comes from the job or the catalog. Pure. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,7 +13,7 @@
 #include "tables/runner/runner.h"
 
 enum {
-    TABLE_NAME_BYTES_MAX = 40, /* "_s2999" comes behind it */
+    TABLE_NAME_BYTES_MAX = 40, /* "_s2999" is appended */
     NODE_NAME_BYTES_MAX = 120,
     NODE_URL_BYTES_MAX = 2000,
     COLUMNS_BYTES_MAX = 64 * 1024,
@@ -55,15 +54,16 @@ static enum dr_code check_node_name(const char *where, const char *name, struct 
     }
     if (name[0] == '\0' || strlen(name) > NODE_NAME_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
-                       "%s: the node's name has 1 to %d bytes; give one with NAME=URL", where,
+                       "%s: a node's name must be 1 to %d bytes; give one with NAME=URL", where,
                        NODE_NAME_BYTES_MAX);
     }
     for (const char *at = name; *at != '\0'; at++) {
         if ((unsigned char)*at < 0x21 || *at == '"' || *at == '\'' || *at == ',' || *at == '|') {
-            return dr_fail(err, DR_INPUT,
-                           "%s: a node's name has no blanks, quotes, commas or bars; give one "
-                           "with NAME=URL",
-                           where);
+            return dr_fail(
+                err, DR_INPUT,
+                "%s: a node's name must not contain spaces, quotes, commas or bars; give one "
+                "with NAME=URL",
+                where);
         }
     }
     return DR_OK;
@@ -104,9 +104,9 @@ static enum dr_code check_nodes(const char *path, const struct dr_table_job *t, 
     for (uint32_t i = 0; i < t->node_count; i++) {
         if (strcmp(dr_table_engine_of(t->node[i].url), dr_table_engine_of(t->node[0].url)) != 0) {
             return dr_fail(err, DR_REFUSED,
-                           "%s: %s is %s and %s is %s; all nodes of a table are of one kind", path,
-                           t->node[0].name, dr_table_engine_of(t->node[0].url), t->node[i].name,
-                           dr_table_engine_of(t->node[i].url));
+                           "%s: %s is %s and %s is %s; all nodes of a table must use one engine",
+                           path, t->node[0].name, dr_table_engine_of(t->node[0].url),
+                           t->node[i].name, dr_table_engine_of(t->node[i].url));
         }
         for (uint32_t k = 0; k < i; k++) {
             if (strcmp(t->node[i].name, t->node[k].name) == 0) {
@@ -162,7 +162,7 @@ static enum dr_code read_fronts(struct dr_jr *jr, struct dr_request *r, struct d
     return jr->rc;
 }
 
-/* Names, or URLs of which the name is made the same way as when they were added. */
+/* Reads node names. A URL stands for the default name that it was given when it was added. */
 static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
@@ -252,7 +252,7 @@ static void read_span(struct dr_jr *jr, const char *key, uint64_t unit_ms, uint6
     *out = (uint32_t)n;
 }
 
-/* What dr_request_resolve put there, in a job that is read back from the queue. */
+/* Reads the keys that dr_request_resolve has added to a stored job. */
 static void skip_resolved(struct dr_jr *jr)
 {
     const json_t *ignored = NULL;
@@ -271,15 +271,14 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
         t->table = dr_table_without_schema(t->table);
     }
     if (jr->rc == DR_OK && !is_table_name(t->table)) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.table: expected letters, digits and _ (not first a digit), at most %d "
-                       "of them",
-                       jr->path, TABLE_NAME_BYTES_MAX);
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.table: expected letters, digits and _ (no digit first), at most %d characters",
+            jr->path, TABLE_NAME_BYTES_MAX);
     }
     if (jr->rc == DR_OK && r->irreversible) {
         return dr_fail(err, DR_INPUT,
-                       "%s.irreversible: not for this kind: its steps have their rollback "
-                       "commands, and hold_s says for how long",
+                       "%s.irreversible: table jobs cannot be irreversible; use \"hold_s\": 0",
                        jr->path);
     }
     r->database = t->table;

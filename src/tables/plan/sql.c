@@ -82,7 +82,7 @@ static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
 
 /* --- rebalance --- */
 
-/* One shard on its way. */
+/* The move of one shard. */
 struct move {
     uint32_t shard;
     uint32_t source; /* the first holder that answers: it has every acknowledged row */
@@ -188,8 +188,8 @@ static void add_move(struct tp_planner *p, uint32_t shard, int64_t *last_switch)
     }
 }
 
-/* A change that was rolled back may have left a copy on a node that leaves now, and nobody will ask
- * that node later. Nothing is known of a dead node: a shard that lacks a copy may have lost it
+/* A change that was rolled back may have left a copy on a node that leaves now, and that node is
+ * not checked again. Nothing is known of a dead node: a shard that lacks a copy may have lost it
  * there. */
 static bool may_have_leftover(struct tp_planner *p, uint32_t shard, uint32_t node)
 {

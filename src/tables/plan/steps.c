@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The questions, texts and steps that the plans of all engines have in common. */
+/* The lookups, texts and steps that the plans of all engines have in common. */
 #include <inttypes.h>
 #include <string.h>
 

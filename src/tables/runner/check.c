@@ -6,7 +6,7 @@
 #include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
-/* Is what the command works on there? What is gone already need not be undone. */
+/* Checks that the command's object exists. What is already gone needs no undo. */
 static enum dr_code check_thing(const struct dr_table_command *c,
                                 const struct dr_shard_facts *facts, const char *node,
                                 struct dr_err *err)
@@ -96,7 +96,7 @@ static enum dr_code check_record(struct fl_fleet *f, const json_t *entry, struct
     }
     enum dr_code rc = fl_read_record(f, dr_record_text(entry, "name"), &record, err);
     if (rc == DR_OK && strcmp(dr_record_text(record, "uuid"), dr_record_text(entry, "uuid")) != 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "table %s is another one by now",
+        rc = dr_fail(err, DR_NOT_FOUND, "table %s has been replaced by another of that name",
                      dr_record_text(entry, "name"));
     }
     json_decref(record);
@@ -122,7 +122,7 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
     case DR_TC_RETIRE:
         return check_all_on(f, c, &c->drop, err);
     case DR_TC_HOLD_UNTIL:
-    case DR_TC_CLEAN: /* of a node that may be away for long */
+    case DR_TC_CLEAN: /* its node may be down for a long time */
     case DR_TC_EXEC:
     case DR_TC_UNEXEC:
     case DR_TC_FRONT:
@@ -149,8 +149,8 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
     return check_on(f, c, node, err);
 }
 
-/* The node's own store knows its words. While it is not known, or does not answer, nothing can be
- * told before the time. */
+/* The node's store checks its own commands. An unknown or silent node cannot be asked beforehand.
+ */
 static enum dr_code check_other(struct fl_fleet *f, const char *node, const char *text, bool is_now,
                                 struct dr_err *err)
 {

@@ -24,7 +24,7 @@ enum {
     ALL_MAX = 2 * DR_TABLE_NAMES_MAX,
 };
 
-/* Whom the catalog names now. */
+/* The holders that the catalog names now. */
 enum place { PLACE_FROM, PLACE_TO };
 
 struct turn {
@@ -38,7 +38,7 @@ struct turn {
     uint32_t all_count;   /* nodes that answer, the source left out */
     const char *all[ALL_MAX];
     struct dr_table_names gone; /* leaving holders that do not answer */
-    dr_mono_ms until;           /* when writers must be let in again; 0 while they are not held */
+    dr_mono_ms until;           /* when writes must resume; 0 while they are not blocked */
 };
 
 /* ---- the catalog ---- */
@@ -99,7 +99,7 @@ static enum dr_code read_place(struct fl_fleet *f, const struct dr_table_command
     } else if (are_holders(holders, &c->to)) {
         *out = PLACE_TO;
     } else if (!are_holders(holders, &c->from) && !are_holders(holders, &living)) {
-        rc = dr_fail(err, DR_CONFLICT, "shard %s is held by other nodes than this step knows of",
+        rc = dr_fail(err, DR_CONFLICT, "the nodes of shard %s changed after planning; plan again",
                      c->shard.name);
     }
     json_decref(record);
@@ -200,7 +200,7 @@ static enum dr_code is_captured(struct turn *t, const char *node, bool *out, str
     return rc;
 }
 
-/* Does the shard leave this node when it goes from -> to? */
+/* Whether the shard leaves this node in the switch. */
 static bool is_leaving(const struct turn *t, const char *node)
 {
     return dr_table_names_has(&t->c->from, node) && !dr_table_names_has(&t->c->to, node);
@@ -305,12 +305,12 @@ static enum dr_code time_left(const struct turn *t, uint32_t *out, struct dr_err
 {
     dr_mono_ms left = t->until - dr_mono_now();
     *out = left > 0 ? (uint32_t)left : 0;
-    return left > 0
-               ? DR_OK
-               : dr_fail(err, DR_BUSY,
-                         "shard %s: writes were held for %" PRIu64 " ms and the rest could not "
-                         "be followed in that time; they go on, and this is tried again",
-                         t->c->shard.name, t->c->fence_ms);
+    return left > 0 ? DR_OK
+                    : dr_fail(err, DR_BUSY,
+                              "shard %s: writes were held for %" PRIu64
+                              " ms and the remaining changes did not fit into that time; writes go "
+                              "on, and the switch is retried",
+                              t->c->shard.name, t->c->fence_ms);
 }
 
 static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names, const char *point,
@@ -419,7 +419,7 @@ static enum dr_code compare_one(struct turn *t, const char *node,
                ? rc
                : dr_fail(err, DR_CONFLICT,
                          "shard %s: node %s has %" PRIu64 " rows (%.16s), node %s has %" PRIu64
-                         " rows (%.16s); they must be equal before the one stands for the other",
+                         " rows (%.16s); they must be equal before the switch",
                          t->c->shard.name, t->source, wanted->rows, wanted->text, node, have.rows,
                          have.text);
 }
@@ -458,7 +458,7 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
                          t->c->shard.name, node, t->source, seen.range);
 }
 
-/* Whoever shall hold the shard has what the source has. */
+/* Checks that each future holder has the source's rows. */
 static enum dr_code compare(struct turn *t, const struct dr_table_names *names, struct dr_err *err)
 {
     struct dr_shard_digest wanted = {0};
@@ -559,7 +559,7 @@ static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err
         rc = compare(t, &t->c->to, err);
     }
     rc = pass(rc, "fleet.cutover.compared", err);
-    /* From here on the new first holder logs what comes, so that the way back loses nothing. */
+    /* From here on the new first holder logs its changes, so that the way back loses nothing. */
     if (rc == DR_OK && !t->is_source_first) {
         *is_capture_ours = true;
         rc = capture(t, t->c->to.name[0], true, err);
@@ -692,7 +692,7 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < old.count; i++) {
         rc = hold(t, old.name[i], false, err);
-        if (rc == DR_OK) { /* it was; to be sure */
+        if (rc == DR_OK) { /* normally done already */
             rc = fence(t, old.name[i], true, (uint32_t)t->c->fence_ms, err);
         }
         rc = pass(rc, "fleet.cutback.unheld", err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runner and its handle: which node is reached by which URL, and the stores that are open. URLs
+/* The runner and its handle, which keeps each node's URL and its open store. URLs
  * come from the catalog's records and are never shown. One thread at a time. */
 #include <assert.h>
 #include <inttypes.h>
@@ -147,7 +147,7 @@ static enum dr_code open_by_record(struct fl_fleet *f, const char *table, const 
     json_t *record = NULL;
     bool is_seen = f->seen.name != NULL && strcmp(f->seen.name, table) == 0;
     const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : NULL;
-    if (url == NULL) { /* not read yet, or a node that came since */
+    if (url == NULL) { /* not read yet, or the node was added since */
         enum dr_code rc = fl_read_record(f, table, &record, err);
         if (rc != DR_OK) {
             return rc;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of the fleet share: the handle and its nodes. */
+/* What the runner's files share: the handle and its nodes. */
 #ifndef DR_TABLES_RUNNER_FLEET_PRIVATE_H
 #define DR_TABLES_RUNNER_FLEET_PRIVATE_H
 
@@ -17,7 +17,7 @@
 
 enum { FL_NODES_OPEN_MAX = 256 };
 
-/* A shard of so many rows is read whole while its writers are held; a bigger one is not. */
+/* A shard with up to this many rows is compared whole while its writers are blocked. */
 enum { FL_DIGEST_ROWS_MAX = 50000 };
 
 /* A node whose store is open. */
@@ -26,7 +26,7 @@ struct fl_node {
     char *url;
     struct dr_store *store;
     char owner[DR_IDENTITY_BYTES]; /* the table last found to be ours there */
-    uint64_t used_at; /* counts uses: the longest unused one goes when there are too many */
+    uint64_t used_at; /* counts uses, so that the least recently used node is closed first */
 };
 
 /* The last record of a table this handle has read. */
@@ -47,13 +47,13 @@ struct fl_fleet {
 };
 
 /* ---- fleet.c ---- */
-/* Read the record anew; the reference is the caller's. */
+/* Reads the record again. The caller owns the reference. */
 enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
                             struct dr_err *err);
-/* The next one who asks reads it anew. */
+/* Forgets the record, so that its next use reads it again. */
 void fl_forget_record(struct fl_fleet *f);
-/* The store of a node, opened when it is not. `table` NULL: of any table that has such a node.
- * With a table: DR_REFUSED if it is another catalog's there; claims it if it is nobody's. */
+/* The store of a node, opened if necessary. With `table` NULL, any table that has the node will do.
+ * Otherwise an unowned table is claimed, and one of another catalog is DR_REFUSED. */
 enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *node,
                           struct dr_store **out, struct dr_err *err);
 /* Closes the node if `rc` means that its connection is no longer usable. Returns rc. */

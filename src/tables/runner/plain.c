@@ -176,7 +176,7 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
         const json_t *found = json_array_get(obstacles, i);
         if (json_string_length(json_object_get(found, "off")) > 0 ||
             json_object_get(found, "off") == NULL) {
-            rc = dr_fail(err, DR_CONFLICT, "%s has got %s during the copy", t->id.table,
+            rc = dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
                          dr_record_text(found, "name"));
         }
     }

@@ -13,7 +13,7 @@ static bool is_of(const json_t *record, const char *key, const char *text)
     return strcmp(dr_record_text(record, key), text) == 0;
 }
 
-/* Is the table itself being dropped, by this operation? Then its holders go as well. */
+/* Whether this operation is dropping the whole table, holders included. */
 static bool is_dropping(const json_t *record, const struct dr_table_command *c)
 {
     return is_of(record, "state", "dropping") && is_of(record, "operation", c->shard.operation);
@@ -222,7 +222,7 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
         return rc;
     }
     rc = drop_all(s, c, record, err);
-    return rc == DR_REFUSED ? DR_OK : rc; /* not this table's: none of our business */
+    return rc == DR_REFUSED ? DR_OK : rc; /* it belongs to another table */
 }
 
 static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store *s,
@@ -234,7 +234,7 @@ static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store
     return dr_shard_is_supported(s) ? clean_store(s, c, record, is_holder, err) : DR_OK;
 }
 
-/* Does the record know a node by this URL that holds the shard? */
+/* Whether the record has a holder of the shard with this URL. */
 static bool is_held_at(const json_t *record, const struct dr_table_command *c)
 {
     size_t i;

@@ -11,7 +11,7 @@
 #include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
-/* Nobody may write between the look and the drop, so the shard is fenced for that moment. */
+/* The shard is fenced, so that no write comes between the check and the drop. */
 static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command *c,
                                struct dr_err *err)
 {
@@ -31,8 +31,8 @@ static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command
     return rc == DR_OK ? dr_shard_drop(s, &c->shard, false, err) : rc;
 }
 
-/* What stands there and is on record of somebody else, or of nobody, was not made by the step that
- * is undone: making it was refused. It stays as it is. */
+/* A table that is recorded for another operation, or for none, was not created by this step: the
+ * creation was refused. It is left alone. */
 static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command *c,
                               struct dr_err *err)
 {
@@ -235,7 +235,7 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
         return fl_retire(f, c, err);
     case DR_TC_CLEAN:
         return fl_clean(f, c, node, err);
-    case DR_TC_GIVE_UP: /* what it leaves behind is on record as its clean-up */
+    case DR_TC_GIVE_UP: /* a clean-up record covers what it leaves */
         return DR_OK;
     case DR_TC_COPY:
     case DR_TC_FOLLOW:
@@ -272,7 +272,7 @@ static enum dr_code pass_verb(const struct dr_table_command *c, const char *behi
     return dr_fault_pass(point, err);
 }
 
-/* An answer that is lost: what was asked for has happened, but nobody knows. */
+/* Simulates a lost answer: the command has run, but its outcome is unknown. */
 static enum dr_code lose_answer(const struct dr_table_command *c, struct dr_err *err)
 {
     return pass_verb(c, ".done", err) == DR_OK
@@ -309,7 +309,7 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
         rc = lose_answer(&c, err);
     }
     dr_table_command_fini(&c);
-    if (rc == DR_NOT_FOUND) { /* the record may be older than what was asked for */
+    if (rc == DR_NOT_FOUND) { /* the command may have changed the record */
         fl_forget_record(f);
     }
     return rc;

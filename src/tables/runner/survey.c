@@ -104,7 +104,7 @@ static bool is_listed(const json_t *list, const char *name)
     return dr_record_find(list, "name", name) != NULL;
 }
 
-/* What is on record there for this table, and, where it shall be made, what stands in its place. */
+/* Reads the node's records of this table and, for a new table, whatever already has its names. */
 static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *into,
                                 struct dr_err *err)
 {
@@ -203,7 +203,8 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     return rc;
 }
 
-/* A mistake in the job's own URL is told at once; whatever else fails makes a node a dead one. */
+/* A mistake in the job's own URL is reported at once. After any other failure the node counts as
+ * dead. */
 static bool is_mistake(enum dr_code rc)
 {
     return rc == DR_INPUT || rc == DR_UNSUPPORTED || rc == DR_NOMEM;
@@ -290,7 +291,7 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
     return rc;
 }
 
-/* The record as anybody may see it. */
+/* The record without secrets. */
 static json_t *copy_record(const json_t *record)
 {
     char shown[URL_BYTES];

@@ -34,7 +34,7 @@ struct verify {
     struct dr_budget budget;                    /* items_max: rows of the range */
     struct dr_cursor *cursor;
     struct dr_shard_compared seen;
-    uint64_t rows; /* of the ranges that are done with */
+    uint64_t rows; /* of the finished ranges */
     uint64_t left; /* of the log */
     int tries;     /* of this range */
 };
