@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads people's documents, keys, objects and points: it plans the job that would delete them, and
+ * walks through what that selects. The plan has no queue, so legal holds hide nothing from it. */
+#include <string.h>
+
+#include "archive/cell.h"
+#include "engine/operation/sample.h"
+#include "jobs/redis_purge/names.h"
+#include "jobs/subject_erase/search_private.h"
+
+struct reading {
+    struct subject_search *search;
+    struct subject_site *site;
+    bool with_values;
+};
+
+static bool has_names(const struct subject_site *site)
+{
+    return site->place->kind == DR_SUBJECT_REDIS || site->place->kind == DR_SUBJECT_OBJECTS;
+}
+
+static void match_key(const struct reading *r, const char *key, size_t bytes)
+{
+    for (uint32_t i = 0; i < r->site->place->lookup_count; i++) {
+        subject_values_match_key(r->search, r->site, i, key, bytes);
+    }
+}
+
+static void take_name(const struct reading *r, const struct dr_item *item)
+{
+    struct dr_str quoted = {0};
+    match_key(r, item->key, item->key_len);
+    if (r->site->place->kind == DR_SUBJECT_REDIS) {
+        dr_redis_name_add_quoted(item->key, item->key_len, &quoted);
+        subject_push(r->search, r->site->keys,
+                     quoted.is_short ? NULL : json_pack("[s]", quoted.data));
+    }
+    dr_str_fini(&quoted);
+}
+
+/* A collection's collation may find strings that differ. Other types are compared as they are. */
+static bool is_exact(const struct reading *r, const json_t *fields)
+{
+    const struct dr_subject_place *p = r->site->place;
+    bool is_equal = false;
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        is_equal = (p->lookup[i].by == DR_SUBJECT_BY_FIELDS &&
+                    subject_values_match(r->search, r->site, i, fields)) ||
+                   is_equal;
+    }
+    return is_equal || p->kind != DR_SUBJECT_MONGODB;
+}
+
+static void keep_wanted(const struct reading *r, const json_t *fields)
+{
+    const char *path;
+    json_t *ignored;
+    json_t *row = json_object();
+    json_object_foreach(r->site->wanted, path, ignored)
+    {
+        json_t *texts = json_array();
+        subject_extract(r->search, fields, path, texts);
+        subject_put(r->search, row, path, texts);
+    }
+    subject_push(r->search, r->site->rows, row);
+}
+
+/* The fields of a point are its payload, and its id. */
+static json_t *fields_of_point(const struct reading *r, const json_t *point)
+{
+    json_t *payload = json_object_get(point, "payload");
+    json_t *fields = json_is_object(payload) ? json_copy(payload) : json_object();
+    json_t *ids = json_array();
+    subject_extract(r->search, point, "id", ids);
+    if (json_array_size(ids) > 0) {
+        const json_t *id = json_array_get(ids, 0);
+        match_key(r, json_string_value(id), json_string_length(id));
+    }
+    if (json_object_get(fields, "id") == NULL) {
+        dr_json_put(&fields, "id", json_incref(ids));
+    }
+    json_decref(ids);
+    return fields;
+}
+
+static void take_row(const struct reading *r, const struct dr_archived_row *row)
+{
+    struct subject_search *s = r->search;
+    struct subject_site *site = r->site;
+    json_t *item = dr_cell_row_json(row);
+    json_t *fields =
+        site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);
+    const bool is_first = row->position.part <= 1;
+    if (!subject_have(s, item != NULL && fields != NULL)) {
+        goto out;
+    }
+    if (json_object_get(item, "$json") != NULL) {
+        subject_fail(s, DR_REFUSED, "%s: a document exceeds 2 MiB, so it cannot be searched",
+                     site->place->where);
+    } else if (!is_exact(r, fields)) {
+        site->near_misses++;
+    } else if (!is_first || subject_site_see(s, site, row->item->key, row->item->key_len)) {
+        if (is_first && has_names(site)) {
+            take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
+        } else if (site->place->kind == DR_SUBJECT_MONGODB) {
+            subject_push(s, site->keys, json_pack("[O]", json_object_get(item, "_id")));
+        }
+        keep_wanted(r, fields);
+        if (s->wants_items) {
+            subject_push(s, site->items, json_incref(item));
+        }
+    }
+out:
+    json_decref(fields);
+    json_decref(item);
+}
+
+static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
+                               struct dr_err *err)
+{
+    const struct reading *r = arg;
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = DR_OK;
+    for (uint64_t i = 0; rows == NULL && i < batch->count; i++) {
+        const struct dr_item *item = &batch->item[i];
+        if (subject_site_see(r->search, r->site, item->key, item->key_len) && has_names(r->site)) {
+            take_name(r, item);
+        }
+    }
+    while (rows != NULL && subject_ok(r->search) && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
+           row != NULL) {
+        take_row(r, row);
+    }
+    return subject_ok(r->search) ? rc : DR_STOPPED;
+}
+
+/* Whether a collation could take another text for one of the values. */
+static bool has_texts(const struct subject_site *site)
+{
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const json_t *tuples = site->values[i].tuples;
+        for (size_t n = 0; n < json_array_size(tuples); n++) {
+            const json_t *tuple = json_array_get(tuples, n);
+            const char *text = json_string_value(json_array_get(tuple, 0));
+            if (json_array_size(tuple) > 1 || text[strspn(text, "0123456789")] != '\0') {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void subject_items_read(struct subject_search *s, struct subject_site *site)
+{
+    static const struct dr_job_rules no_rules = {0};
+    const enum dr_subject_store kind = site->place->kind;
+    const bool is_direct = subject_site_starts_at_identity(site);
+    struct reading r = {s, site,
+                        s->wants_items || json_object_size(site->wanted) > 0 ||
+                            (!has_names(site) && is_direct) ||
+                            (kind == DR_SUBJECT_MONGODB && has_texts(site))};
+    /* The plans of Redis only estimate. */
+    site->is_read = r.with_values || is_direct || !s->is_erasing || kind == DR_SUBJECT_REDIS ||
+                    site->action == DR_SUBJECT_KEEP;
+    json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
+        struct dr_prepared p = {0};
+        struct dr_err err = {0};
+        enum dr_place place = DR_AT_NOTHING;
+        enum dr_code rc = dr_job_prepare(&no_rules, NULL, json_incref(json_array_get(jobs, i)),
+                                         "job", &p, &place, &err);
+        if (rc == DR_OK) {
+            rc = dr_sample_each(&p, r.with_values, take_batch, &r, &err);
+        }
+        if (rc != DR_OK && subject_ok(s)) {
+            s->err = err;
+            (void)subject_check(s, site, rc);
+        }
+        dr_prepared_fini(&p);
+    }
+    json_decref(jobs);
+}

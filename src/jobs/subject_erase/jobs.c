@@ -1,0 +1,458 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the ordinary jobs that read, delete or mask a site's items. Values go into lists of the
+ * job, never into a text that a store would parse. Pure. */
+#include <sodium.h>
+#include <string.h>
+
+#include "jobs/redis_purge/kind.h"
+#include "jobs/redis_purge/names.h"
+#include "jobs/subject_erase/search_private.h"
+
+/* A job stays well below the 4 MiB of a JSON text. */
+enum { JOB_BYTES_MAX = 2 * 1024 * 1024, UUID_BYTES = 16, BASE64_BYTES = 1024 };
+
+/* Some tuples, and what they are compared with. */
+struct selection {
+    const struct dr_subject_lookup *lookup; /* NULL: `column`, or else the key that was read */
+    const char *const *column;
+    uint32_t column_count;
+    const json_t *tuples;
+    size_t from, upto;
+};
+
+struct writer {
+    struct subject_search *search;
+    const struct subject_site *site;
+    enum subject_use use;
+    json_t *jobs;
+};
+
+static const char *text_at(const struct selection *sel, size_t n, uint32_t term)
+{
+    return json_string_value(json_array_get(json_array_get(sel->tuples, n), term));
+}
+
+static bool is_masking(const struct writer *w)
+{
+    return w->use != SUBJECT_READ && w->site->action == DR_SUBJECT_MASK;
+}
+
+/* ---- SQL ---- */
+
+const char *subject_shown_name(struct subject_search *s, const struct subject_site *head,
+                               const struct dr_sql_table *t)
+{
+    const char *name = strcmp(t->schema, head->table->schema) == 0
+                           ? t->listed_name
+                           : dr_arena_printf(s->arena, "%s.%s", t->schema, t->listed_name);
+    return subject_have(s, name != NULL) ? name : "";
+}
+
+static json_t *names_json(const char *const *name, uint32_t count)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        dr_json_push(&list, json_string(name[i]));
+    }
+    return list;
+}
+
+/* A dry plan comes before the masks, so it acts as if they had set the reference to NULL. */
+static const char *rule_name(const struct writer *w, const struct subject_link *l)
+{
+    bool is_reset = l->rule == SUBJECT_SET_NULL;
+    if (l->rule == SUBJECT_GONE_BEFORE && w->use == SUBJECT_PREVIEW) {
+        is_reset = l->table->key.count > 0;
+        for (uint32_t i = 0; i < l->key->columns.count; i++) {
+            is_reset =
+                is_reset && dr_sql_table_column(l->table, l->key->child_column[i])->is_nullable;
+        }
+    }
+    return is_reset ? "set null" : l->rule == SUBJECT_DELETE ? "delete" : "keep";
+}
+
+static json_t *relations_json(const struct writer *w)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < w->search->link_count; i++) {
+        const struct subject_link *l = w->search->link[i];
+        const struct dr_sql_foreign_key *k = l->key;
+        if (l->parent->root == w->site->root && l->rule != SUBJECT_AS_DECLARED) {
+            dr_json_push(
+                &list,
+                json_pack("{s:s++, s:o, s:s++, s:o, s:s}", "table", k->child_schema, ".",
+                          k->child_table, "column", names_json(k->child_column, k->columns.count),
+                          "of", l->parent->table->schema, ".", l->parent->table->listed_name,
+                          "references", names_json(k->parent_column, k->columns.count), "on_delete",
+                          rule_name(w, l)));
+        }
+    }
+    return list;
+}
+
+static json_t *sql_job(const struct writer *w, const struct selection *sel)
+{
+    const struct dr_sql_table *t = w->site->table;
+    const bool is_family = !is_masking(w) && t->child_count > 0;
+    json_t *keys = json_array();
+    json_t *columns = names_json(sel->column, sel->column_count);
+    for (size_t n = sel->from; n < sel->upto; n++) {
+        json_t *tuple = json_array_get(sel->tuples, n);
+        dr_json_push(&keys,
+                     json_incref(json_array_size(tuple) == 1 ? json_array_get(tuple, 0) : tuple));
+    }
+    for (uint32_t i = 0; sel->lookup != NULL && i < sel->lookup->term_count; i++) {
+        dr_json_push(&columns, json_string(sel->lookup->term[i].field));
+    }
+    json_t *job = json_pack("{s:s, s:s, s:s, s:o, s:o}", "kind",
+                            is_masking(w) ? "sql.mask"
+                            : is_family   ? "sql.purge-family"
+                                          : "sql.purge",
+                            "database", t->schema, "table", t->listed_name, "keys", keys,
+                            "keys_columns", columns);
+    if (is_family) {
+        dr_json_put(&job, "relations", relations_json(w));
+    } else if (!is_masking(w) && t->key.count == 0) {
+        dr_json_put(&job, "allow_no_key", json_true());
+    }
+    return job;
+}
+
+/* ---- MongoDB and Qdrant ---- */
+
+/* Whether the text may stand for a value of this type. Then `form` is its usual form. */
+static bool may_be(const struct dr_subject_term *t, enum dr_subject_type type, const char *text,
+                   struct dr_str *form)
+{
+    dr_str_clear(form);
+    dr_str_add(form, text);
+    if (t->piece_count > 1 || (t->type != type && t->type != DR_SUBJECT_ANY)) {
+        return false;
+    }
+    return subject_convert(type, form) && strcmp(dr_str_text(form), text) == 0;
+}
+
+static bool may_be_string(const struct dr_subject_term *t)
+{
+    return t->piece_count > 1 || t->type == DR_SUBJECT_ANY || t->type == DR_SUBJECT_STRING ||
+           t->type == DR_SUBJECT_HEX;
+}
+
+static json_t *uuid_json(const char *text)
+{
+    unsigned char bytes[UUID_BYTES] = {0};
+    char base64[sodium_base64_ENCODED_LEN(UUID_BYTES, sodium_base64_VARIANT_ORIGINAL)];
+    (void)sodium_hex2bin(bytes, sizeof bytes, text, strlen(text), "-", NULL, NULL);
+    (void)sodium_bin2base64(base64, sizeof base64, bytes, sizeof bytes,
+                            sodium_base64_VARIANT_ORIGINAL);
+    return json_pack("{s:{s:s, s:s}}", "$binary", "base64", base64, "subType", "04");
+}
+
+static json_t *any_case_json(const char *text, struct dr_str *pattern)
+{
+    dr_str_clear(pattern);
+    for (dr_str_addc(pattern, '^'); *text != '\0'; text++) {
+        dr_str_addf(pattern, "%s%c", strchr("\\^$.|?*+()[]{}", *text) != NULL ? "\\" : "", *text);
+    }
+    dr_str_add(pattern, "\\z");
+    return pattern->is_short ? NULL
+                             : json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern",
+                                         pattern->data, "options", "i");
+}
+
+/* {"$in": [...]} with each type that the values of a term may have. */
+static json_t *mongodb_condition(const struct selection *sel, uint32_t term, size_t from,
+                                 size_t upto)
+{
+    const struct dr_subject_term *t = &sel->lookup->term[term];
+    struct dr_str form = {0};
+    json_t *list = json_array();
+    for (size_t n = from; n < upto; n++) {
+        const char *text = text_at(sel, n, term);
+        int64_t number = 0;
+        if (may_be_string(t)) {
+            dr_json_push(&list, t->ignores_case ? any_case_json(text, &form) : json_string(text));
+        }
+        if (may_be(t, DR_SUBJECT_INTEGER, text, &form) && dr_parse_i64(text, &number)) {
+            dr_json_push(&list, json_integer(number));
+        }
+        if (may_be(t, DR_SUBJECT_OBJECT_ID, text, &form)) {
+            dr_json_push(&list, json_pack("{s:s}", "$oid", text));
+        }
+        if (may_be(t, DR_SUBJECT_UUID, text, &form)) {
+            dr_json_push(&list, uuid_json(text));
+        }
+        if (t->type == DR_SUBJECT_BOOLEAN) {
+            dr_json_push(&list, json_boolean(text[0] == 't'));
+        }
+    }
+    const bool is_short = form.is_short;
+    dr_str_fini(&form);
+    json_t *condition = json_pack("{s:o}", "$in", list);
+    if (is_short) {
+        json_decref(condition);
+    }
+    return is_short ? NULL : condition;
+}
+
+static uint32_t count_varying(const struct dr_subject_lookup *l)
+{
+    uint32_t count = 0;
+    while (count < l->term_count && !l->term[count].is_constant) {
+        count++;
+    }
+    return count;
+}
+
+static json_t *mongodb_filter(const struct selection *sel)
+{
+    const struct dr_subject_lookup *l = sel->lookup;
+    json_t *list = json_array();
+    if (l == NULL) {
+        for (size_t n = sel->from; n < sel->upto; n++) {
+            dr_json_push(&list, json_incref(json_array_get(json_array_get(sel->tuples, n), 0)));
+        }
+        return json_pack("{s:{s:o}}", "_id", "$in", list);
+    }
+    const uint32_t varying = count_varying(l);
+    for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
+        json_t *all = json_object();
+        for (uint32_t i = 0; i < varying; i++) {
+            dr_json_put(&all, l->term[i].field, mongodb_condition(sel, i, n, n + 1));
+        }
+        dr_json_push(&list, all);
+    }
+    json_t *filter =
+        varying > 1
+            ? json_pack("{s:O}", "$or", list)
+            : json_pack("{s:o}", l->term[0].field, mongodb_condition(sel, 0, sel->from, sel->upto));
+    for (uint32_t i = varying; i < l->term_count; i++) {
+        dr_json_put(&filter, l->term[i].field, mongodb_condition(sel, i, 0, 1));
+    }
+    json_decref(list);
+    return filter;
+}
+
+/* Qdrant takes a list of numbers or one of strings. A point's id is a number or a UUID. */
+static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size_t from, size_t upto)
+{
+    const struct dr_subject_term *t = &sel->lookup->term[term];
+    json_t *lists[] = {json_array(), json_array()};
+    json_t *any = json_array();
+    struct dr_str form = {0};
+    for (size_t n = from; n < upto; n++) {
+        const char *text = text_at(sel, n, term);
+        int64_t number = 0;
+        if (may_be(t, DR_SUBJECT_INTEGER, text, &form) && dr_parse_i64(text, &number) &&
+            (t->field != NULL || number >= 0)) {
+            dr_json_push(&lists[0], json_integer(number));
+        }
+        if (t->field == NULL ? may_be(t, DR_SUBJECT_UUID, text, &form)
+                             : t->piece_count > 1 || t->type != DR_SUBJECT_INTEGER) {
+            dr_json_push(&lists[1], json_string(text));
+        }
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (t->type == DR_SUBJECT_BOOLEAN && i == 1) {
+            dr_json_push(&any, json_pack("{s:s, s:{s:b}}", "key", t->field, "match", "value",
+                                         text_at(sel, from, term)[0] == 't'));
+        } else if (lists[i] == NULL || json_array_size(lists[i]) > 0) {
+            dr_json_push(&any, t->field == NULL ? json_pack("{s:O}", "has_id", lists[i])
+                                                : json_pack("{s:s, s:{s:O}}", "key", t->field,
+                                                            "match", "any", lists[i]));
+        }
+        json_decref(lists[i]);
+    }
+    if (json_array_size(any) == 0) { /* an empty "should" would match every point */
+        dr_json_push(&any, json_pack("{s:[s]}", "has_id", "00000000-0000-0000-0000-000000000000"));
+        dr_str_fini(&form);
+        return json_pack("{s:O, s:o}", "must", any, "must_not", any);
+    }
+    dr_str_fini(&form);
+    return json_pack("{s:o}", "should", any);
+}
+
+static json_t *qdrant_filter(const struct selection *sel)
+{
+    const uint32_t varying = count_varying(sel->lookup);
+    json_t *any = json_array();
+    json_t *all = json_array();
+    for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
+        json_t *terms = json_array();
+        for (uint32_t i = 0; i < varying; i++) {
+            dr_json_push(&terms, qdrant_condition(sel, i, n, n + 1));
+        }
+        dr_json_push(&any, json_pack("{s:o}", "must", terms));
+    }
+    dr_json_push(&all, varying > 1 ? json_pack("{s:O}", "should", any)
+                                   : qdrant_condition(sel, 0, sel->from, sel->upto));
+    for (uint32_t i = varying; i < sel->lookup->term_count; i++) {
+        dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
+    }
+    json_decref(any);
+    return json_pack("{s:o}", "must", all);
+}
+
+/* ---- Redis and S3 ---- */
+
+static json_t *names_job(const struct writer *w, const struct selection *sel)
+{
+    const bool is_redis = w->site->place->kind == DR_SUBJECT_REDIS;
+    const bool is_list = sel->lookup == NULL || sel->lookup->by == DR_SUBJECT_BY_KEY;
+    json_t *list = json_array();
+    for (size_t n = sel->from; n < sel->upto; n++) {
+        const char *text = text_at(sel, n, 0);
+        struct dr_str quoted = {0};
+        if (is_redis && sel->lookup != NULL && text[0] == '"') {
+            dr_redis_name_add_quoted(text, strlen(text), &quoted);
+            text = quoted.is_short ? NULL : quoted.data;
+        }
+        dr_json_push(&list, json_string(text));
+        dr_str_fini(&quoted);
+    }
+    return json_pack("{s:s, s:o}", "kind", is_redis ? "redis.purge" : "s3.purge",
+                     is_list    ? "keys"
+                     : is_redis ? "match"
+                                : "prefixes",
+                     list);
+}
+
+/* ---- choosing ---- */
+
+static json_t *make_job(const struct writer *w, const struct selection *sel)
+{
+    const struct dr_subject_place *p = w->site->place;
+    switch (p->kind) {
+    case DR_SUBJECT_SQL:
+        return sql_job(w, sel);
+    case DR_SUBJECT_MONGODB:
+        return json_pack("{s:s, s:s, s:[s], s:o}", "kind",
+                         is_masking(w) ? "mongodb.mask" : "mongodb.purge", "database", p->database,
+                         "collections", p->table, "filter", mongodb_filter(sel));
+    case DR_SUBJECT_QDRANT:
+        return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", p->table, "filter",
+                         qdrant_filter(sel));
+    case DR_SUBJECT_REDIS:
+    case DR_SUBJECT_OBJECTS:
+        break;
+    }
+    return names_job(w, sel);
+}
+
+/* At least the bytes that a tuple takes in a job. */
+static size_t weigh(const struct writer *w, const json_t *tuple)
+{
+    enum { PUNCTUATION = 8, CONDITION_BYTES = 400 };
+    const enum dr_subject_store kind = w->site->place->kind;
+    const bool has_forms = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
+    size_t bytes = 0;
+    for (size_t i = 0; i < json_array_size(tuple); i++) {
+        const json_t *value = json_array_get(tuple, i);
+        bytes += (json_dumpb(value, NULL, 0, JSON_ENCODE_ANY) + PUNCTUATION) * (has_forms ? 4 : 1);
+        bytes += has_forms && i > 0 ? CONDITION_BYTES : 0;
+    }
+    return bytes;
+}
+
+/* The person may well be the only one in a table, and a missing index must not prevent an erasure.
+ */
+static void add_jobs(struct writer *w, struct selection sel)
+{
+    const struct dr_subject_place *p = w->site->place;
+    const size_t count = json_array_size(sel.tuples);
+    for (; subject_ok(w->search) && sel.upto < count; sel.from = sel.upto) {
+        for (size_t bytes = 0; sel.upto < count && bytes < JOB_BYTES_MAX &&
+                               sel.upto - sel.from < DR_REDIS_PATTERNS_MAX;) {
+            bytes += weigh(w, json_array_get(sel.tuples, sel.upto++));
+        }
+        json_t *job = make_job(w, &sel);
+        dr_json_put(&job, "store", json_string(p->url));
+        dr_json_put(&job, "allow_scan", json_true());
+        dr_json_put(&job, "whole_collection", json_true());
+        if (is_masking(w)) {
+            dr_json_put(&job, "mask", json_incref((json_t *)p->mask));
+        }
+        if (w->use == SUBJECT_READ) {
+            dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
+        } else if (p->option != NULL) {
+            (void)subject_have(w->search, json_object_update(job, (json_t *)p->option) == 0);
+        }
+        subject_push(w->search, w->jobs, job);
+    }
+}
+
+static void add_by_values(struct writer *w)
+{
+    const struct subject_site *site = w->site;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        add_jobs(w, (struct selection){.lookup = &site->place->lookup[i],
+                                       .tuples = site->values[i].tuples});
+    }
+    for (size_t i = 0; i < w->search->link_count; i++) {
+        const struct subject_link *l = w->search->link[i];
+        const uint32_t count = l->key->columns.count;
+        if (l->child == site && !l->is_repeated &&
+            (site->action == DR_SUBJECT_MASK || l->parent->action != DR_SUBJECT_DELETE)) {
+            json_t *tuples = subject_rows_tuples(w->search, l->parent, 0, l->key->parent_column, count);
+            add_jobs(w, (struct selection){
+                            .column = l->key->child_column, .column_count = count, .tuples = tuples});
+            json_decref(tuples);
+        }
+    }
+}
+
+static void add_by_keys(struct writer *w)
+{
+    const struct dr_sql_table *t = w->site->table;
+    const char *column[DR_KEY_PARTS_MAX];
+    if (t == NULL) {
+        add_jobs(w, (struct selection){.tuples = w->site->keys});
+        return;
+    }
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        column[i] = t->column[t->key.at[i]].name;
+    }
+    json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
+    add_jobs(w, (struct selection){.column = column, .column_count = t->key.count, .tuples = tuples});
+    json_decref(tuples);
+}
+
+/* Whether the store would find other items by the values than the search has accepted. */
+static bool is_inexact(const struct subject_site *site)
+{
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        for (uint32_t k = 0; k < site->place->lookup[i].term_count; k++) {
+            if (site->place->lookup[i].term[k].ignores_case && site->table != NULL) {
+                return true;
+            }
+        }
+    }
+    return site->near_misses > 0;
+}
+
+/* An erasure takes the items that were read, where they were. Looking again asks by the values, to
+ * find what has been written since. */
+json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
+                     enum subject_use use)
+{
+    struct writer w = {s, site, use, json_array()};
+    const struct dr_sql_table *t = site->table;
+    const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
+                                    : site->place->kind == DR_SUBJECT_REDIS;
+    if (use != SUBJECT_READ && is_inexact(site) && t != NULL && !has_keys) {
+        subject_fail(s, DR_REFUSED,
+                     "%s: the table has no key, so the person's rows cannot be told from those "
+                     "whose text differs only in case, accents or spaces",
+                     site->place->where);
+    } else if (use != SUBJECT_READ &&
+               (is_inexact(site) || (has_keys && use != SUBJECT_LOOK_AGAIN))) {
+        add_by_keys(&w);
+    } else {
+        add_by_values(&w);
+    }
+    if (!subject_have(s, w.jobs != NULL)) {
+        json_decref(w.jobs);
+        return NULL;
+    }
+    return w.jobs;
+}

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes a search for the record of its erasure (engine/erasure/erasure.h): every identifier,
+ * and how each site is matched. Pure. */
+#include <string.h>
+
+#include "jobs/subject_erase/search_private.h"
+
+struct recorder {
+    struct subject_search *search;
+    json_t *identifiers; /* by name: the values as keys */
+    json_t *gives;       /* for each site */
+    json_t *places;
+    struct dr_str name, text;
+};
+
+/* Sets r->name to the name of the identifier at a site's path, or of an identity. */
+static const char *name_identifier(struct recorder *r, const struct subject_site *site,
+                                   const char *path)
+{
+    dr_str_clear(&r->name);
+    if (site != NULL && !site->is_listed) {
+        dr_str_addf(&r->name, "%s/%zu.", site->root->name, site->index);
+    } else if (site != NULL) {
+        dr_str_addf(&r->name, "%s.", site->name);
+    }
+    dr_str_add(&r->name, path);
+    (void)subject_have(r->search, !r->name.is_short);
+    return dr_str_text(&r->name);
+}
+
+/* Adds the values at `path` to the identifier r->name, as they are and in the form of `type`. */
+static void add_values(struct recorder *r, const json_t *items, const char *path,
+                       enum dr_subject_type type)
+{
+    struct subject_search *s = r->search;
+    struct dr_str form = {0};
+    json_t *texts = json_array();
+    if (json_object_get(r->identifiers, dr_str_text(&r->name)) == NULL) {
+        subject_put(s, r->identifiers, dr_str_text(&r->name), json_object());
+    }
+    json_t *set = json_object_get(r->identifiers, dr_str_text(&r->name));
+    subject_extract(s, items, path, texts);
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
+        dr_str_clear(&form);
+        dr_str_add(&form, json_string_value(json_array_get(texts, i)));
+        subject_put(s, set, dr_str_text(&form), json_true());
+        if (type > DR_SUBJECT_INTEGER && subject_convert(type, &form)) {
+            subject_put(s, set, dr_str_text(&form), json_true());
+        }
+        (void)subject_have(s, !form.is_short);
+    }
+    dr_str_fini(&form);
+    json_decref(texts);
+}
+
+/* The column of an archived item for a field of the map. */
+static const char *column_of(struct recorder *r, const struct subject_site *site, const char *field)
+{
+    const bool is_point = site->place->kind == DR_SUBJECT_QDRANT;
+    if (field == NULL || !is_point || strcmp(field, "id") == 0) {
+        return field != NULL ? field : is_point ? "id" : "key";
+    }
+    const char *path = dr_arena_printf(r->search->arena, "payload.%s", field);
+    return subject_have(r->search, path != NULL) ? path : "";
+}
+
+/* Appends {NAME} to r->text, and collects the identifier's values. */
+static void add_reference(struct recorder *r, const struct subject_site *source, const char *path,
+                          enum dr_subject_type type)
+{
+    struct subject_search *s = r->search;
+    const char *name = name_identifier(r, source, path);
+    json_t *gives = source != NULL ? json_array_get(r->gives, source->index) : NULL;
+    const char *column = source != NULL ? column_of(r, source, path) : NULL;
+    dr_str_addf(&r->text, "{%s}", name);
+    if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
+        add_values(r, source != NULL ? source->rows : s->people, path, type);
+        add_values(r, json_object_get(s->known, name), "", type);
+    }
+    if (source != NULL) {
+        subject_put(s, gives, column, json_string(name));
+    }
+}
+
+static void add_text(struct recorder *r, const char *at, bool is_pattern)
+{
+    for (; *at != '\0'; at++) {
+        if (is_pattern && *at == '[' && strchr(at, ']') != NULL) {
+            dr_str_addc(&r->text, '?');
+            at = strchr(at, ']');
+            continue;
+        }
+        const bool is_escaped = is_pattern && *at == '\\' && at[1] != '\0';
+        at += is_escaped;
+        if (strchr(is_pattern && !is_escaped ? "{}\\" : "{}\\*?", *at) != NULL) {
+            dr_str_addc(&r->text, '\\');
+        }
+        dr_str_addc(&r->text, *at);
+    }
+}
+
+static void put_text(struct recorder *r, json_t *match, const char *column)
+{
+    subject_put(r->search, match, column, r->text.is_short ? NULL : json_string(r->text.data));
+    dr_str_clear(&r->text);
+}
+
+/* Takes the reference of `match`. */
+static void add_place(struct recorder *r, const struct subject_site *site, json_t *match)
+{
+    const struct dr_subject_place *p = site->place;
+    const char *database = site->table != NULL ? site->table->schema : p->database;
+    const char *table = site->table != NULL ? site->table->listed_name : p->table;
+    json_t *place = json_pack("{s:s, s:s, s:s, s:o, s:O}", "name", site->name, "store", p->url,
+                              "action", dr_subject_action_name(site->action), "match", match,
+                              "gives", json_array_get(r->gives, site->index));
+    if (table != NULL) {
+        dr_json_put(&place, "table",
+                    database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
+    }
+    subject_push(r->search, r->places, place);
+}
+
+static void add_lookup(struct recorder *r, const struct subject_site *site,
+                       const struct dr_subject_lookup *l)
+{
+    const struct subject_site *source =
+        l->source != NULL ? r->search->site[l->source->index] : NULL;
+    json_t *match = json_object();
+    for (uint32_t k = 0; k < l->term_count; k++) {
+        const struct dr_subject_term *t = &l->term[k];
+        for (uint32_t i = 0; i < t->piece_count; i++) {
+            if (t->piece[i].is_reference) {
+                add_reference(r, source, t->piece[i].text, t->type);
+            } else {
+                add_text(r, t->piece[i].text, l->by == DR_SUBJECT_BY_PATTERN);
+            }
+        }
+        if (t->ignores_case && t->piece_count == 1) { /* as the rows spell it */
+            add_values(r, site->rows, t->field, t->type);
+        }
+        dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
+        put_text(r, match, column_of(r, site, t->field));
+    }
+    add_place(r, site, match);
+}
+
+static void add_link(struct recorder *r, const struct subject_link *l)
+{
+    json_t *match = json_object();
+    for (uint32_t i = 0; i < l->key->columns.count; i++) {
+        add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
+        put_text(r, match, l->key->child_column[i]);
+    }
+    add_place(r, l->child, match);
+}
+
+static json_t *identifiers_json(const struct recorder *r)
+{
+    const char *name, *text;
+    json_t *set, *ignored;
+    json_t *all = json_object();
+    json_object_foreach(r->identifiers, name, set)
+    {
+        json_t *list = json_array();
+        json_object_foreach(set, text, ignored)
+        {
+            dr_json_push(&list, json_string_nocheck(text));
+        }
+        dr_json_put(&all, name, list);
+    }
+    return all;
+}
+
+json_t *subject_record(struct subject_search *s)
+{
+    struct recorder r = {
+        .search = s, .identifiers = json_object(), .gives = json_array(), .places = json_array()};
+    for (size_t i = 0; i < s->site_count; i++) {
+        subject_push(s, r.gives, json_object());
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
+            add_lookup(&r, s->site[i], &s->site[i]->place->lookup[k]);
+        }
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        if (s->link[i]->child != NULL && !s->link[i]->is_repeated) {
+            add_link(&r, s->link[i]);
+        }
+    }
+    json_t *record = !subject_ok(s) ? NULL
+                                    : json_pack("{s:I, s:o, s:O}", "people",
+                                                (json_int_t)json_array_size(s->people),
+                                                "identifiers", identifiers_json(&r), "places",
+                                                r.places);
+    (void)subject_have(s, record != NULL);
+    json_decref(r.identifiers);
+    json_decref(r.gives);
+    json_decref(r.places);
+    dr_str_fini(&r.name);
+    dr_str_fini(&r.text);
+    return record;
+}

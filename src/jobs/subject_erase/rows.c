@@ -1,0 +1,472 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads people's rows from SQL tables, some thousand values to a statement. A row is an object of
+ * texts. The server finds candidates in the column's collation; a text must then be equal here. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "archive/cell.h"
+#include "base/array.h"
+#include "base/json_write.h"
+#include "jobs/subject_erase/search_private.h"
+#include "store/sql_selection.h"
+
+enum { VALUES_PER_QUERY = 5000, TUPLES_PER_QUERY = 200, NO_LOOKUP = -1 };
+
+/* A column that is read, and its name in the row. */
+struct output {
+    const struct dr_sql_column *column;
+    const char *name;
+    bool is_parsed; /* JSON, or an array as JSON */
+};
+
+struct query {
+    struct subject_search *search;
+    struct subject_site *site; /* gets the rows; for a check, the site that they refer to */
+    const struct dr_sql_table *table;
+    long lookup;
+    const struct subject_link *checked; /* or NULL */
+    uint64_t strangers;                 /* rows of a check that nobody erases */
+
+    uint32_t compared_count;
+    const struct dr_sql_column *compared[DR_KEY_PARTS_MAX];
+    bool is_lowered[DR_KEY_PARTS_MAX];
+
+    struct dr_archived_table archived;
+    struct dr_cells cells;
+    struct output *output;
+    size_t output_count, output_room;
+    uint32_t whole_count; /* if not 0, all columns come first */
+    json_t *twins;        /* how often each row without a key has come */
+    struct dr_str text, id;
+};
+
+/* ---- values ---- */
+
+static bool is_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_TEXT || c->ignores_case ||
+           (t->dialect == DR_SQL_SQLITE && c->logical != DR_LOGICAL_INTEGER &&
+            c->logical != DR_LOGICAL_BINARY && c->logical != DR_LOGICAL_BOOLEAN &&
+            c->logical != DR_LOGICAL_DECIMAL && c->logical != DR_LOGICAL_FLOAT);
+}
+
+/* Bytes are written \x00ff. A UUID stands for its 16 bytes, and any other text for its own. */
+static bool fit_bytes(enum dr_subject_type type, struct dr_str *text)
+{
+    struct dr_str hex = {0};
+    dr_str_add(&hex, dr_str_text(text));
+    const bool is_hex =
+        type != DR_SUBJECT_STRING &&
+        (type > DR_SUBJECT_INTEGER || strncmp(dr_str_text(text), "\\x", 2) == 0 ||
+         (strchr(dr_str_text(text), '-') != NULL && subject_convert(DR_SUBJECT_UUID, &hex))) &&
+        subject_convert(DR_SUBJECT_HEX, &hex);
+    if (!is_hex) {
+        dr_str_clear(&hex);
+        dr_json_write_hex(&hex, text->data, text->len);
+    }
+    dr_str_clear(text);
+    dr_str_addf(text, "\\x%s", dr_str_text(&hex));
+    text->is_short = text->is_short || hex.is_short;
+    dr_str_fini(&hex);
+    return true;
+}
+
+bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
+                      struct dr_str *text)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(t, term->field);
+    if (term->type == DR_SUBJECT_BOOLEAN && c->logical != DR_LOGICAL_TEXT) {
+        const bool is_true = dr_str_text(text)[0] == 't';
+        dr_str_clear(text);
+        dr_str_addc(text, is_true ? '1' : '0');
+    }
+    if (is_text(t, c)) {
+        return true;
+    }
+    return c->logical == DR_LOGICAL_INTEGER  ? subject_convert(DR_SUBJECT_INTEGER, text)
+           : c->logical == DR_LOGICAL_UUID   ? subject_convert(DR_SUBJECT_UUID, text)
+           : c->logical == DR_LOGICAL_BINARY ? fit_bytes(term->type, text)
+                                             : dr_sql_key_doubt(t, c, dr_str_text(text)) == NULL;
+}
+
+/* Sets q->text as a list of keys takes the value. */
+static void read_text(struct query *q, const struct dr_sql_column *c, const struct dr_value *v)
+{
+    dr_str_clear(&q->text);
+    if (v->type == DR_V_INT) {
+        dr_str_addf(&q->text, "%" PRId64, v->i);
+        return;
+    }
+    const struct dr_cell cell = dr_cells_get(&q->cells, (uint32_t)(c - q->table->column), v);
+    if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
+        dr_str_add(&q->text, cell.len > 0 ? "\\x" : "");
+        dr_json_write_hex(&q->text, cell.data, cell.len);
+        return;
+    }
+    size_t len = cell.len;
+    while (len > 0 && cell.data[len - 1] == ' ' && strcmp(c->base_type, "bpchar") == 0) {
+        len--;
+    }
+    dr_str_addn(&q->text, cell.data, len);
+}
+
+static json_t *output_json(struct query *q, const struct output *o, const struct dr_value *v)
+{
+    if (v->type == DR_V_NULL) {
+        return json_null();
+    }
+    read_text(q, o->column, v);
+    json_t *parsed = o->is_parsed ? json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL) : NULL;
+    return parsed != NULL      ? parsed
+           : q->text.is_short ? NULL
+                               : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
+}
+
+/* ---- rows ---- */
+
+/* A row without a key is known by all its values, and by how many equal rows came before it. */
+static void make_id(struct query *q, const struct dr_value *value)
+{
+    const uint32_t keys = q->table->key.count;
+    dr_str_clear(&q->id);
+    for (uint32_t i = 0; i < (keys > 0 ? keys : q->whole_count); i++) {
+        dr_values_encode(&value[keys > 0 ? q->whole_count + i : i], 1, &q->id);
+    }
+    if (keys == 0 && !q->id.is_short) {
+        const json_int_t n = json_integer_value(json_object_getn(q->twins, q->id.data, q->id.len));
+        (void)subject_have(q->search, json_object_setn_new_nocheck(q->twins, q->id.data, q->id.len,
+                                                                   json_integer(n + 1)) == 0);
+        dr_str_addf(&q->id, "#%" JSON_INTEGER_FORMAT, n);
+    }
+}
+
+/* Whether a site of this table deletes the row, or else has masked its reference. */
+static bool is_erased(const struct query *q, const struct dr_sql_foreign_key *k)
+{
+    for (size_t i = 0; i < q->search->site_count; i++) {
+        const struct subject_site *site = q->search->site[i];
+        if (site->table == q->table &&
+            (site->action == DR_SUBJECT_DELETE || (k != NULL && subject_mask_releases(site, k))) &&
+            json_object_getn(site->seen, q->id.data, q->id.len) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Numbers and dates have several spellings, so there the server's word counts. */
+static bool is_exact(struct query *q, const json_t *row)
+{
+    if (q->lookup == NO_LOOKUP ||
+        subject_values_match(q->search, q->site, (uint32_t)q->lookup, row)) {
+        return true;
+    }
+    for (uint32_t i = 0; i < q->compared_count; i++) {
+        if (is_text(q->table, q->compared[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
+{
+    struct subject_search *s = q->search;
+    struct subject_site *site = q->site;
+    if (!is_exact(q, row)) {
+        site->near_misses++;
+        return;
+    }
+    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP && is_erased(q, NULL)) ||
+        !subject_site_see(s, site, q->id.data, q->id.len)) {
+        return;
+    }
+    subject_push(s, site->rows, json_incref(row));
+    if (s->wants_items) {
+        const struct dr_archived_row whole = {.table = &q->archived, .value = value};
+        subject_push(s, site->items, dr_cell_row_json(&whole));
+    }
+}
+
+static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                             struct dr_err *err)
+{
+    struct query *q = arg;
+    struct subject_search *s = q->search;
+    json_t *row = json_object();
+    for (size_t i = 0; i < q->output_count; i++) {
+        const struct output *o = &q->output[i];
+        subject_put(s, row, o->name, output_json(q, o, &value[q->whole_count + i]));
+    }
+    make_id(q, value);
+    if (subject_have(s, row != NULL && !q->id.is_short && !q->cells.is_short)) {
+        if (q->checked != NULL) {
+            q->strangers += !is_erased(q, q->checked->key);
+        } else {
+            keep_row(q, row, value);
+        }
+    }
+    json_decref(row);
+    return subject_ok(s) ? DR_OK : dr_fail_nomem(err);
+}
+
+/* ---- statements ---- */
+
+static bool is_array(const struct dr_sql_table *t, const struct dr_sql_column *c)
+{
+    return t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_';
+}
+
+static void add_output(struct query *q, const struct dr_sql_column *c, const char *name,
+                       bool is_wanted)
+{
+    struct subject_search *s = q->search;
+    for (size_t i = 0; i < q->output_count; i++) {
+        if (strcmp(q->output[i].name, name) == 0) {
+            return;
+        }
+    }
+    if (subject_have(s, c != NULL && DR_ARRAY_GROW(q->output, q->output_count, q->output_room))) {
+        q->output[q->output_count++] = (struct output){
+            c, name, is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c))};
+    }
+}
+
+/* The key comes first. */
+static void choose_outputs(struct query *q)
+{
+    struct subject_search *s = q->search;
+    const struct dr_sql_table *t = q->table;
+    const struct dr_subject_place *p = q->site->place;
+    const char *path;
+    json_t *ignored;
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        add_output(q, &t->column[t->key.at[i]], t->column[t->key.at[i]].name, false);
+    }
+    if (q->checked != NULL) {
+        return;
+    }
+    for (uint32_t i = 0; q->lookup != NO_LOOKUP && i < q->compared_count; i++) {
+        add_output(q, q->compared[i], p->lookup[q->lookup].term[i].field, false);
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct dr_sql_foreign_key *k = s->link[i]->key;
+        for (uint32_t n = 0; s->link[i]->parent == q->site && n < k->columns.count; n++) {
+            add_output(q, dr_sql_table_column(t, k->parent_column[n]), k->parent_column[n], false);
+        }
+    }
+    json_object_foreach(q->site->wanted, path, ignored)
+    {
+        const struct dr_sql_column *c = subject_column_of(t, path);
+        const char *name = dr_arena_printf(s->arena, "%.*s", (int)strlen(c->name), path);
+        if (subject_have(s, name != NULL)) {
+            add_output(q, c, name, true);
+        }
+    }
+}
+
+static void add_select(const struct query *q, struct dr_str *sql)
+{
+    dr_str_add(sql, "SELECT ");
+    for (uint32_t i = 0; i < q->whole_count; i++) {
+        dr_str_addf(sql, "%s, ", q->table->column[i].read);
+    }
+    for (size_t i = 0; i < q->output_count; i++) {
+        const struct dr_sql_column *c = q->output[i].column;
+        if (q->output[i].is_parsed && is_array(q->table, c)) {
+            dr_str_addf(sql, "to_json(%s), ", c->quoted);
+        } else {
+            dr_str_addf(sql, "%s, ", c->read);
+        }
+    }
+    dr_str_addf(sql, "1 FROM %s WHERE ", q->table->quoted);
+}
+
+static void add_column(const struct query *q, uint32_t i, struct dr_str *sql)
+{
+    dr_str_addf(sql, q->is_lowered[i] ? "lower(%s)" : "%s", q->compared[i]->quoted);
+}
+
+static void add_literal(const struct query *q, uint32_t i, const json_t *tuple, struct dr_str *sql)
+{
+    dr_str_add(sql, q->is_lowered[i] ? "lower(" : "");
+    dr_sql_key_add_literal(q->table, q->compared[i], json_string_value(json_array_get(tuple, i)),
+                           sql);
+    dr_str_add(sql, q->is_lowered[i] ? ")" : "");
+}
+
+static bool is_constant(const struct query *q, uint32_t i)
+{
+    return q->lookup != NO_LOOKUP && q->site->place->lookup[q->lookup].term[i].is_constant;
+}
+
+/* Appends a condition for some of the tuples from `first` on, and returns how many. */
+static size_t add_condition(const struct query *q, const json_t *tuples, size_t first,
+                            struct dr_str *sql)
+{
+    uint32_t varying = q->compared_count;
+    for (; is_constant(q, varying - 1); varying--) {
+        add_column(q, varying - 1, sql);
+        dr_str_add(sql, " = ");
+        add_literal(q, varying - 1, json_array_get(tuples, 0), sql);
+        dr_str_add(sql, " AND ");
+    }
+    const size_t most = varying == 1 ? VALUES_PER_QUERY : TUPLES_PER_QUERY;
+    const size_t left = json_array_size(tuples) - first;
+    const size_t count = left < most ? left : most;
+    if (varying == 1) {
+        add_column(q, 0, sql);
+    }
+    dr_str_add(sql, varying == 1 ? " IN (" : "(");
+    for (size_t n = 0; n < count; n++) {
+        dr_str_add(sql, n == 0 ? "" : varying == 1 ? ", " : " OR ");
+        for (uint32_t i = 0; i < varying; i++) {
+            if (varying > 1) {
+                dr_str_add(sql, i > 0 ? " AND " : "");
+                add_column(q, i, sql);
+                dr_str_add(sql, " = ");
+            }
+            add_literal(q, i, json_array_get(tuples, first + n), sql);
+        }
+    }
+    dr_str_addc(sql, ')');
+    return count;
+}
+
+static void run_query(struct query *q, const json_t *tuples)
+{
+    struct subject_search *s = q->search;
+    const struct dr_sql_table *t = q->table;
+    const uint32_t shown = t->column_count - t->column[t->column_count - 1].is_rowid;
+    static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
+    struct dr_str sql = {0};
+    struct dr_err err = {0};
+    q->archived = (struct dr_archived_table){
+        .engine = engines[t->dialect],
+        .shown = t->name,
+        .shape = {.schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
+    q->whole_count = s->wants_items || t->key.count == 0 ? shown : 0;
+    q->twins = json_object();
+    dr_cells_init(&q->cells, &q->archived);
+    choose_outputs(q);
+    for (size_t done = 0; subject_ok(s) && done < json_array_size(tuples);) {
+        dr_str_clear(&sql);
+        add_select(q, &sql);
+        done += add_condition(q, tuples, done, &sql);
+        if (subject_have(s, !sql.is_short) &&
+            dr_sqldb_query(q->site->db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
+            subject_fail(s, err.code, "%s: reading %s: %s", q->site->place->where, t->name, err.msg);
+        }
+    }
+    dr_cells_fini(&q->cells);
+    json_decref(q->twins);
+    dr_free(q->output);
+    dr_str_fini(&q->text);
+    dr_str_fini(&q->id);
+    dr_str_fini(&sql);
+}
+
+/* ---- places and links ---- */
+
+json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
+                            const char *const *column, uint32_t count)
+{
+    json_t *tuples = json_array();
+    json_t *seen = json_object();
+    struct dr_str id = {0};
+    for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
+        json_t *tuple = json_array();
+        dr_str_clear(&id);
+        for (uint32_t i = 0; i < count; i++) {
+            json_t *value = json_object_get(json_array_get(site->rows, n), column[i]);
+            if (json_is_string(value)) {
+                subject_push(s, tuple, json_incref(value));
+                dr_str_addf(&id, "%zu:%s", json_string_length(value), json_string_value(value));
+            }
+        }
+        if (subject_have(s, !id.is_short) && json_array_size(tuple) == count &&
+            json_object_get(seen, id.data) == NULL) {
+            subject_put(s, seen, id.data, json_true());
+            subject_push(s, tuples, json_incref(tuple));
+        }
+        json_decref(tuple);
+    }
+    dr_str_fini(&id);
+    json_decref(seen);
+    return tuples;
+}
+
+/* Runs the query for the rows that refer to those of the link's parent from `first` on. */
+static void run_link(struct query *q, const struct subject_link *l, size_t first)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    json_t *tuples =
+        subject_rows_tuples(q->search, l->parent, first, k->parent_column, k->columns.count);
+    q->table = l->table;
+    q->lookup = NO_LOOKUP;
+    for (; q->compared_count < k->columns.count; q->compared_count++) {
+        q->compared[q->compared_count] =
+            dr_sql_table_column(l->table, k->child_column[q->compared_count]);
+    }
+    run_query(q, tuples);
+    json_decref(tuples);
+}
+
+/* Returns whether a link to children of this fate had new rows to follow. */
+static bool follow_links(struct subject_search *s, const struct subject_site *root,
+                         bool takes_unlisted_kept)
+{
+    bool has_moved = false;
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        struct subject_link *l = s->link[i];
+        const size_t first = l->followed;
+        if (l->parent->root == root && l->child != NULL && l->child->is_read && !l->is_repeated &&
+            first < json_array_size(l->parent->rows) &&
+            (takes_unlisted_kept || l->child->is_listed || l->child->action != DR_SUBJECT_KEEP)) {
+            struct query q = {.search = s, .site = l->child};
+            l->followed = json_array_size(l->parent->rows);
+            run_link(&q, l, first);
+            has_moved = true;
+        }
+    }
+    return has_moved;
+}
+
+void subject_rows_read(struct subject_search *s, struct subject_site *root)
+{
+    for (uint32_t i = 0; subject_ok(s) && i < root->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &root->place->lookup[i];
+        struct query q = {.search = s,
+                          .site = root,
+                          .table = root->table,
+                          .lookup = i,
+                          .compared_count = l->term_count};
+        for (uint32_t k = 0; k < l->term_count; k++) {
+            q.compared[k] = dr_sql_table_column(root->table, l->term[k].field);
+            q.is_lowered[k] = l->term[k].ignores_case && !q.compared[k]->ignores_case &&
+                              is_text(root->table, q.compared[k]);
+        }
+        run_query(&q, root->values[i].tuples);
+    }
+    /* A row that goes with one parent does not stay with another, so what goes is read first. */
+    while (follow_links(s, root, false) || follow_links(s, root, true)) {
+    }
+}
+
+void subject_rows_check_references(struct subject_search *s)
+{
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        struct query q = {.search = s, .site = l->parent, .checked = l};
+        if (l->rule == SUBJECT_GONE_BEFORE && l->child == NULL && !l->is_repeated) {
+            run_link(&q, l, 0);
+        }
+        if (q.strangers > 0) {
+            subject_fail(s, DR_REFUSED,
+                         "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
+                         "still refer to them by %s; change those first, or mask %s instead",
+                         l->parent->place->where, l->parent->name, q.strangers, l->table->name,
+                         l->key->child_column[0], l->parent->name);
+        }
+    }
+}

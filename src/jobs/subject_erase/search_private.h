@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A search for people through the places of a map. It belongs to one thread, and remembers its
+ * first failure: later calls do nothing. No message shows a value, since messages reach logs. */
+#ifndef DR_JOBS_SUBJECT_ERASE_SEARCH_PRIVATE_H
+#define DR_JOBS_SUBJECT_ERASE_SEARCH_PRIVATE_H
+
+#include "base/json_build.h"
+#include "base/str.h"
+#include "engine/subject/subject.h"
+#include "store/sql_table.h"
+
+/* What a lookup looks for. A tuple has a text for each term. */
+struct subject_values {
+    json_t *tuples;
+    json_t *people; /* by the id of each tuple: the positions of the people that it names */
+    json_t *starts; /* the same by the plain start of a pattern or prefix */
+};
+
+/* A place of the map, or a child table that the map does not list. */
+struct subject_site {
+    const struct dr_subject_place *place; /* of an unlisted table, its root's */
+    struct subject_site *root;            /* itself, if it has lookups */
+    size_t index;
+    const char *name;
+    bool is_listed;
+    enum dr_subject_action action;
+    const char *reason;
+    struct dr_sqldb *db;
+    const struct dr_sql_table *table;
+    /* For each lookup. Keys, patterns and prefixes are gathered in the first of their kind. */
+    struct subject_values *values;
+
+    json_t *wanted; /* as keys: the paths that other places take values from */
+    json_t *seen;   /* as keys: the ids of the items that were read */
+    json_t *rows;   /* those items, as far as they are needed */
+    json_t *keys;   /* their keys, as a job lists them */
+    json_t *items;  /* the whole items, for an export */
+    uint64_t count, held;
+    uint64_t near_misses; /* the store takes them for equal, but their text differs */
+    uint64_t misfits;     /* values that cannot have the type of their field */
+    bool is_reached;      /* a listed child: a foreign key leads to it */
+    bool is_searched;     /* the people have an identity that leads here */
+    bool is_read;         /* otherwise `count` comes from the plans of its jobs */
+    bool has_own_job;     /* otherwise it is kept, or goes with its parent */
+    bool is_releasing;    /* its mask lets go of rows that are deleted */
+};
+
+/* What happens to the rows that refer to a deleted row. */
+enum subject_rule {
+    SUBJECT_AS_DECLARED,
+    SUBJECT_DELETE,
+    SUBJECT_SET_NULL,
+    SUBJECT_GONE_BEFORE, /* an earlier job has deleted or masked them; otherwise their parent stays */
+};
+
+struct subject_link {
+    struct subject_site *parent;
+    struct subject_site *child; /* NULL: the rows are not the person's */
+    const struct dr_sql_table *table;
+    const struct dr_sql_foreign_key *key;
+    enum subject_rule rule;
+    bool is_repeated; /* another partition of the table has the same key */
+    size_t followed;  /* rows of the parent */
+};
+
+struct subject_table {
+    const char *url;
+    struct dr_sqldb *db;
+    struct dr_sql_table *table; /* NULL in the entry that owns `db` */
+};
+
+struct subject_search {
+    const struct dr_subject_map *map;
+    const json_t *people;
+    const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
+    bool is_erasing, wants_items;
+
+    enum dr_code rc;
+    struct dr_err err;
+    struct dr_arena *arena;
+    struct subject_site **site; /* the places first, in their order */
+    size_t site_count, site_room;
+    struct subject_link **link;
+    size_t link_count, link_room;
+    struct subject_table *table;
+    size_t table_count, table_room;
+    bool *is_found; /* of each person */
+    json_t *warnings;
+};
+
+static inline bool subject_ok(const struct subject_search *s)
+{
+    return s->rc == DR_OK;
+}
+
+/* ---- search.c ---- */
+
+/* Fills a search whose first five fields are set. Only reads; blocks. */
+void subject_search_run(struct subject_search *s);
+void subject_search_fini(struct subject_search *s);
+void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, ...)
+    DR_PRINTF(3, 4);
+/* Takes the result of a call that got &s->err, and adds the site's place to a failure. */
+bool subject_check(struct subject_search *s, const struct subject_site *site, enum dr_code rc);
+bool subject_have(struct subject_search *s, bool has_memory); /* whether the search goes on */
+/* Both take the reference of `value`. */
+void subject_push(struct subject_search *s, json_t *list, json_t *value);
+void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);
+/* NULL after a failure. */
+struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p);
+/* False if the site has the item already. */
+bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
+                      size_t bytes);
+bool subject_site_starts_at_identity(const struct subject_site *site);
+/* The answer of dr_subject_service.find. NULL when memory is short. */
+json_t *subject_search_json(const struct subject_search *s);
+
+/* ---- values.c ---- */
+
+/* Appends the texts at a dotted path, through lists, JSON texts and Extended JSON. */
+void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
+/* Replaces `text` by the usual form of the type. False if it cannot have that type. */
+bool subject_convert(enum dr_subject_type type, struct dr_str *text);
+/* Fills site->values from the people, and from what was found before. */
+void subject_values_make(struct subject_search *s, struct subject_site *site);
+/* Whether the item has exactly the values of one of the lookup's tuples. Marks its people. */
+bool subject_values_match(struct subject_search *s, const struct subject_site *site,
+                          uint32_t lookup, const json_t *item);
+/* Marks the people whom a key, pattern or prefix of the lookup names. */
+void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
+                              uint32_t lookup, const char *key, size_t bytes);
+
+/* ---- tables.c, rows.c: SQL ---- */
+
+/* Describes the tables, follows their foreign keys, and refuses what could not work. */
+void subject_tables_model(struct subject_search *s);
+void subject_tables_close(struct subject_search *s); /* the connections */
+/* The column that a path begins with, or NULL. */
+const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path);
+bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
+/* Replaces `text` by the form in which the column gives it. False if it cannot be there. */
+bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
+                      struct dr_str *text);
+/* Reads the rows of a root and of its children. */
+void subject_rows_read(struct subject_search *s, struct subject_site *root);
+/* Refuses if rows that nobody erases would keep a row from being deleted. */
+void subject_rows_check_references(struct subject_search *s);
+/* The different values of some columns in the rows that were read, from row `first` on. */
+json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
+                            const char *const *column, uint32_t count);
+
+/* ---- items.c: the other stores ---- */
+
+void subject_items_read(struct subject_search *s, struct subject_site *site);
+
+/* ---- jobs.c ---- */
+
+enum subject_use { SUBJECT_READ, SUBJECT_PREVIEW, SUBJECT_ERASE, SUBJECT_LOOK_AGAIN };
+/* The site's jobs, which may be none. NULL after a failure. */
+json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
+                     enum subject_use use);
+/* The name under which a job of `head` reports a table. */
+const char *subject_shown_name(struct subject_search *s, const struct subject_site *head,
+                               const struct dr_sql_table *t);
+
+/* ---- record.c ---- */
+
+/* For dr_request.erasure. NULL after a failure. */
+json_t *subject_record(struct subject_search *s);
+
+#endif

@@ -1,0 +1,427 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes values out of items, and fills templates with them. Every value is a text. NULL and empty
+ * values are left out, so they select nothing. */
+#include <ctype.h>
+#include <inttypes.h>
+#include <math.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "base/json_write.h"
+#include "jobs/subject_erase/search_private.h"
+
+enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512, SEPARATOR = 0x1f };
+#define EXACT_DOUBLE_MAX 9007199254740992.0
+
+/* ---- types ---- */
+
+static bool keep_hex_digits(struct dr_str *text)
+{
+    const char *from = dr_str_text(text);
+    size_t len = 0;
+    from += strncmp(from, "\\x", 2) == 0 ? 2 : 0;
+    if (*from == '\0' || from[strspn(from, "0123456789abcdefABCDEF-")] != '\0') {
+        return false;
+    }
+    for (; *from != '\0'; from++) {
+        text->data[len] = (char)tolower((unsigned char)*from);
+        len += *from != '-';
+    }
+    text->data[text->len = len] = '\0';
+    return len > 0 && len % 2 == 0;
+}
+
+bool subject_convert(enum dr_subject_type type, struct dr_str *text)
+{
+    const char *at = dr_str_text(text);
+    char digits[UUID_DIGITS + 1];
+    switch (type) {
+    case DR_SUBJECT_INTEGER: /* 04 and 4abc are not 4 */
+        at += *at == '-' && at[1] != '0';
+        return *at != '\0' && at[strspn(at, "0123456789")] == '\0' && (*at != '0' || at[1] == '\0');
+    case DR_SUBJECT_OBJECT_ID:
+        return keep_hex_digits(text) && text->len == OBJECT_ID_DIGITS;
+    case DR_SUBJECT_HEX:
+        return keep_hex_digits(text);
+    case DR_SUBJECT_UUID:
+        if (!keep_hex_digits(text) || text->len != UUID_DIGITS) {
+            return false;
+        }
+        dr_copy_text(digits, sizeof digits, text->data);
+        dr_str_clear(text);
+        dr_str_addf(text, "%.8s-%.4s-%.4s-%.4s-%s", digits, digits + 8, digits + 12, digits + 16,
+                    digits + 20);
+        return true;
+    case DR_SUBJECT_ANY:
+    case DR_SUBJECT_STRING:
+    case DR_SUBJECT_BOOLEAN:
+        break;
+    }
+    return true;
+}
+
+/* ---- out of items ---- */
+
+static void add_binary(struct subject_search *s, const json_t *binary, json_t *texts)
+{
+    unsigned char bytes[BINARY_BYTES_MAX];
+    size_t len = 0;
+    struct dr_str text = {0};
+    const char *base64 = json_string_value(json_object_get(binary, "base64"));
+    const char *subtype = json_string_value(json_object_get(binary, "subType"));
+    if (base64 != NULL && subtype != NULL &&
+        sodium_base642bin(bytes, sizeof bytes, base64, strlen(base64), NULL, &len, NULL,
+                          sodium_base64_VARIANT_ORIGINAL) == 0 &&
+        len > 0) {
+        dr_str_add(&text, "\\x");
+        dr_json_write_hex(&text, bytes, len);
+        if (strcmp(subtype, "04") == 0 && len * 2 == UUID_DIGITS) {
+            (void)subject_convert(DR_SUBJECT_UUID, &text);
+        }
+        subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
+    }
+    dr_str_fini(&text);
+}
+
+static void add_leaf(struct subject_search *s, const json_t *value, json_t *texts)
+{
+    static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
+                                           "$numberDecimal"};
+    const char *text = json_string_value(value);
+    const double real = json_real_value(value);
+    if (text != NULL && text[0] != '\0' && strlen(text) == json_string_length(value)) {
+        subject_push(s, texts, json_incref((json_t *)value));
+    } else if (json_is_integer(value)) {
+        subject_push(s, texts, json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value)));
+    } else if (json_is_real(value) && real == floor(real) && fabs(real) < EXACT_DOUBLE_MAX) {
+        subject_push(s, texts, json_sprintf("%.0f", real));
+    } else if (json_is_boolean(value)) {
+        subject_push(s, texts, json_string(json_is_true(value) ? "true" : "false"));
+    }
+    for (size_t i = 0; json_is_object(value) && i < sizeof wrappers / sizeof wrappers[0]; i++) {
+        text = json_string_value(json_object_get(value, wrappers[i]));
+        if (text != NULL) {
+            const char *point = strchr(text, '.');
+            const bool is_whole = point != NULL && strcmp(point, ".0") == 0;
+            subject_push(s, texts, json_stringn(text, strlen(text) - (is_whole ? 2 : 0)));
+        }
+    }
+    if (json_is_object(value)) {
+        add_binary(s, json_object_get(value, "$binary"), texts);
+    }
+}
+
+void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts)
+{
+    if (json_is_array(item)) {
+        for (size_t i = 0; i < json_array_size(item); i++) {
+            subject_extract(s, json_array_get(item, i), path, texts);
+        }
+    } else if (*path == '\0') {
+        add_leaf(s, item, texts);
+    } else if (json_is_string(item)) {
+        json_t *inner = json_loads(json_string_value(item), 0, NULL);
+        subject_extract(s, inner, path, texts);
+        json_decref(inner);
+    }
+    for (size_t len = strlen(path); json_is_object(item) && len > 0; len--) { /* a key may have dots */
+        const bool has_brackets = len > 2 && memcmp(path + len - 2, "[]", 2) == 0;
+        const json_t *member = path[len] == '\0' || path[len] == '.'
+                                   ? json_object_getn(item, path, has_brackets ? len - 2 : len)
+                                   : NULL;
+        if (member != NULL) {
+            subject_extract(s, member, path + len + (path[len] == '.'), texts);
+            break;
+        }
+    }
+}
+
+/* ---- tuples ---- */
+
+static void add_to_id(const struct dr_subject_term *t, const char *text, struct dr_str *id)
+{
+    const size_t from = id->len;
+    dr_str_add(id, text);
+    for (size_t i = from; t->ignores_case && i < id->len; i++) {
+        id->data[i] = (char)tolower((unsigned char)id->data[i]);
+    }
+    dr_str_addc(id, SEPARATOR);
+}
+
+struct maker {
+    struct subject_search *search;
+    struct subject_site *site;
+    const struct dr_subject_lookup *lookup;
+    struct subject_values *values;
+    long person; /* -1: the values are not identities */
+    json_t *texts[DR_SUBJECT_TERMS_MAX][DR_SUBJECT_PIECES_MAX]; /* of each reference */
+    struct dr_str value, text, start, id;
+};
+
+/* With "4:cart" for its value, user:{id}:* would take the keys of user 4. What an application has
+ * stored may be a path of its own, but only in the name of one key or object. */
+static void check_separators(struct maker *m, const struct dr_subject_term *t, uint32_t i)
+{
+    const enum dr_subject_by by = m->lookup->by;
+    const char *before = i > 0 ? t->piece[i - 1].text : "";
+    const char *after = i + 1 < t->piece_count ? t->piece[i + 1].text : "";
+    const char *beside[] = {after, before + strlen(before) - (*before != '\0')};
+    const bool is_whole = i == 0 && (*after == '\0' || strcmp(after, "/") == 0);
+    if (by == DR_SUBJECT_BY_FIELDS || (m->person < 0 && (by == DR_SUBJECT_BY_KEY || is_whole))) {
+        return;
+    }
+    for (size_t k = 0; k < 2; k++) {
+        const char c = *beside[k];
+        const bool is_bound = by == DR_SUBJECT_BY_PATTERN && k == 0 && strpbrk(after, "*?[") != NULL;
+        if ((is_bound || c == ':' || c == '/') && strchr(dr_str_text(&m->value), c) != NULL) {
+            subject_fail(m->search, DR_REFUSED,
+                         "%s: a value of %s contains the separator \"%c\", so it could name what "
+                         "belongs to somebody else",
+                         t->where, t->piece[i].text, c);
+        }
+    }
+}
+
+static void add_piece(struct maker *m, const char *text, bool is_value, bool *is_plain)
+{
+    const bool is_pattern = m->lookup->by == DR_SUBJECT_BY_PATTERN;
+    for (; *text != '\0'; text++) {
+        const bool is_special = is_pattern && strchr("*?[]\\", *text) != NULL;
+        *is_plain = *is_plain && (is_value || !is_special);
+        if (*is_plain) {
+            dr_str_addc(&m->start, *text);
+        }
+        if (is_value && is_special) {
+            dr_str_addc(&m->text, '\\');
+        }
+        dr_str_addc(&m->text, *text);
+    }
+}
+
+static bool has_dot_segment(const char *path)
+{
+    for (size_t len = 0; *path != '\0'; path += len + (path[len] == '/')) {
+        len = strcspn(path, "/");
+        if (len > 0 && len <= 2 && strspn(path, ".") == len) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Fills m->text with value number `n` of a list, and with the only value of the others. */
+static bool fill_term(struct maker *m, uint32_t term, size_t n)
+{
+    const struct dr_subject_term *t = &m->lookup->term[term];
+    const bool is_object = m->site->place->kind == DR_SUBJECT_OBJECTS;
+    bool is_plain = true;
+    dr_str_clear(&m->text);
+    dr_str_clear(&m->start);
+    for (uint32_t i = 0; i < t->piece_count; i++) {
+        const json_t *texts = m->texts[term][i];
+        if (texts == NULL) {
+            add_piece(m, t->piece[i].text, false, &is_plain);
+            continue;
+        }
+        dr_str_clear(&m->value);
+        dr_str_add(&m->value,
+                   json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
+        if (!subject_convert(t->type, &m->value)) {
+            return false;
+        }
+        if (m->lookup->by == DR_SUBJECT_BY_PREFIX && t->piece_count == 2 && m->value.len > 1 &&
+            i == 0 && m->value.data[m->value.len - 1] == t->piece[1].text[0] && m->person < 0) {
+            m->value.data[--m->value.len] = '\0'; /* a stored folder that has its slash */
+        }
+        check_separators(m, t, i);
+        add_piece(m, dr_str_text(&m->value), true, &is_plain);
+    }
+    if (is_object && has_dot_segment(dr_str_text(&m->text))) {
+        subject_fail(m->search, DR_REFUSED, "%s: a value makes \".\" or \"..\" a part of the path",
+                     t->where);
+    }
+    return m->site->table == NULL || subject_rows_fit(m->site->table, t, &m->text);
+}
+
+/* Returns whether `key` is new. */
+static bool add_person(struct maker *m, json_t *people, const char *key)
+{
+    json_t *list = json_object_get(people, key);
+    const bool is_new = list == NULL;
+    if (m->person >= 0 && !json_is_array(list)) {
+        subject_put(m->search, people, key, json_pack("[I]", (json_int_t)m->person));
+    } else if (m->person >= 0) {
+        subject_push(m->search, list, json_integer(m->person));
+    } else if (is_new) {
+        subject_put(m->search, people, key, json_null());
+    }
+    return is_new;
+}
+
+static void add_tuple(struct maker *m, size_t n)
+{
+    json_t *tuple = json_array();
+    bool fits = true;
+    dr_str_clear(&m->id);
+    for (uint32_t t = 0; fits && t < m->lookup->term_count; t++) {
+        fits = fill_term(m, t, n);
+        subject_push(m->search, tuple, json_string_nocheck(dr_str_text(&m->text)));
+        add_to_id(&m->lookup->term[t], dr_str_text(&m->text), &m->id);
+        fits = subject_have(m->search, !m->value.is_short && !m->text.is_short &&
+                                           !m->start.is_short && !m->id.is_short) &&
+               fits;
+    }
+    m->site->misfits += !fits;
+    if (fits && add_person(m, m->values->people, m->id.data)) {
+        subject_push(m->search, m->values->tuples, json_incref(tuple));
+    }
+    if (fits && m->person >= 0 && m->lookup->by != DR_SUBJECT_BY_FIELDS) {
+        (void)add_person(m, m->values->starts, dr_str_text(&m->start));
+    }
+    json_decref(tuple);
+}
+
+/* Returns whether the item has a value for each reference. */
+static bool add_item(struct maker *m, const json_t *item)
+{
+    size_t count = 1;
+    bool has_all = true;
+    for (uint32_t t = 0; t < m->lookup->term_count; t++) {
+        const struct dr_subject_term *term = &m->lookup->term[t];
+        for (uint32_t i = 0; i < term->piece_count; i++) {
+            json_t *texts = m->texts[t][i];
+            if (texts == NULL) {
+                continue;
+            }
+            (void)json_array_clear(texts);
+            subject_extract(m->search, item, term->piece[i].text, texts);
+            if (json_array_size(texts) > 1 && count > 1) {
+                subject_fail(m->search, DR_REFUSED,
+                             "%s: two of the values are lists, and drover cannot tell which of "
+                             "their entries belong together",
+                             term->where);
+            }
+            count = json_array_size(texts) > 1 ? json_array_size(texts) : count;
+            has_all = has_all && json_array_size(texts) > 0;
+        }
+    }
+    for (size_t n = 0; has_all && n < count && subject_ok(m->search); n++) {
+        add_tuple(m, n);
+    }
+    return has_all;
+}
+
+/* Each known value stands for an item that has only that field. */
+static void add_known(struct maker *m)
+{
+    const char *source = m->lookup->source != NULL ? m->lookup->source->name : "";
+    const size_t len = strlen(source);
+    const char *name;
+    json_t *values;
+    json_object_foreach((json_t *)m->search->known, name, values)
+    {
+        if (len == 0 || (strncmp(name, source, len) == 0 && name[len] == '.')) {
+            json_t *item = json_pack("{s:O}", name + len + (len > 0), values);
+            if (subject_have(m->search, item != NULL) && add_item(m, item)) {
+                m->site->is_searched = true;
+            }
+            json_decref(item);
+        }
+    }
+}
+
+static void make_lookup(struct maker *m)
+{
+    struct subject_search *s = m->search;
+    const struct dr_subject_lookup *l = m->lookup;
+    const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
+    const json_t *items = source != NULL ? source->rows : s->people;
+    for (uint32_t t = 0; t < l->term_count; t++) {
+        for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
+            m->texts[t][i] = l->term[t].piece[i].is_reference ? json_array() : NULL;
+            (void)subject_have(s, m->texts[t][i] != NULL || !l->term[t].piece[i].is_reference);
+        }
+    }
+    m->site->is_searched = m->site->is_searched || (source != NULL && source->is_searched);
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(items); i++) {
+        m->person = source == NULL ? (long)i : -1;
+        m->site->is_searched = add_item(m, json_array_get(items, i)) || m->site->is_searched;
+    }
+    m->person = -1;
+    if (subject_ok(s)) {
+        add_known(m);
+    }
+    for (uint32_t t = 0; t < l->term_count; t++) {
+        for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
+            json_decref(m->texts[t][i]);
+        }
+    }
+}
+
+void subject_values_make(struct subject_search *s, struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    struct maker m = {.search = s, .site = site};
+    for (uint32_t i = 0; subject_ok(s) && i < p->lookup_count; i++) {
+        m.lookup = &p->lookup[i];
+        if (i == 0 || m.lookup->by == DR_SUBJECT_BY_FIELDS || m.lookup->by != m.lookup[-1].by) {
+            m.values = &site->values[i];
+        }
+        make_lookup(&m);
+    }
+    dr_str_fini(&m.value);
+    dr_str_fini(&m.text);
+    dr_str_fini(&m.start);
+    dr_str_fini(&m.id);
+}
+
+/* ---- back to the people ---- */
+
+static bool mark_people(struct subject_search *s, const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        s->is_found[json_integer_value(json_array_get(list, i))] = true;
+    }
+    return list != NULL;
+}
+
+/* Tries each value of the term after those that are in `id`. */
+static bool match_from(struct subject_search *s, const struct subject_site *site, uint32_t lookup,
+                       uint32_t term, const json_t *item, struct dr_str *id)
+{
+    const struct dr_subject_lookup *l = &site->place->lookup[lookup];
+    if (term == l->term_count) {
+        return subject_have(s, !id->is_short) &&
+               mark_people(s, json_object_getn(site->values[lookup].people, id->data, id->len));
+    }
+    const size_t len = id->len;
+    json_t *texts = json_array();
+    bool is_equal = false;
+    subject_extract(s, item, l->term[term].field, texts);
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        add_to_id(&l->term[term], json_string_value(json_array_get(texts, i)), id);
+        is_equal = match_from(s, site, lookup, term + 1, item, id) || is_equal;
+        id->len = len;
+    }
+    json_decref(texts);
+    return is_equal;
+}
+
+bool subject_values_match(struct subject_search *s, const struct subject_site *site,
+                          uint32_t lookup, const json_t *item)
+{
+    struct dr_str id = {0};
+    const bool is_equal = match_from(s, site, lookup, 0, item, &id);
+    dr_str_fini(&id);
+    return is_equal;
+}
+
+void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
+                              uint32_t lookup, const char *key, size_t bytes)
+{
+    const json_t *starts = site->values[lookup].starts;
+    const bool is_whole = site->place->lookup[lookup].by == DR_SUBJECT_BY_KEY;
+    for (size_t len = is_whole ? bytes : 0; json_object_size(starts) > 0 && len <= bytes; len++) {
+        (void)mark_people(s, json_object_getn(starts, key, len));
+    }
+}
