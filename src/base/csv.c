@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/unicode.h"
+
 static const char no_break_space[] = "\xc2\xa0";
 
 struct dr_csv dr_csv_begin(const char *text, char *separators)
@@ -93,4 +95,18 @@ bool dr_csv_is_heading(const char *cell, const char *name)
             return *cell == *name;
         }
     }
+}
+
+json_t *dr_csv_text_json(const char *text)
+{
+    struct dr_str valid = {0};
+    for (size_t at = 0, len = strlen(text); at < len; at++) {
+        const size_t bytes = dr_unicode_valid_bytes(text + at, len - at);
+        dr_str_addn(&valid, text + at, bytes);
+        at += bytes;
+        dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
+    }
+    json_t *j = valid.is_short ? NULL : json_string(dr_str_text(&valid));
+    dr_str_fini(&valid);
+    return j;
 }

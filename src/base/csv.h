@@ -3,6 +3,7 @@
 #ifndef DR_BASE_CSV_H
 #define DR_BASE_CSV_H
 
+#include "base/json.h"
 #include "base/str.h"
 
 /* In the order in which a reader should try them. */
@@ -25,5 +26,8 @@ bool dr_csv_next(struct dr_csv *c);
 const char *dr_csv_cell(const struct dr_csv *c, size_t position); /* "" after the last */
 /* "Order ID" is order_id. */
 bool dr_csv_is_heading(const char *cell, const char *name);
+/* A file's text for a job. Bytes that are not UTF-8 become U+FFFD, which a reader refuses in the
+ * cells that it uses. NULL when memory is short. */
+json_t *dr_csv_text_json(const char *text);
 
 #endif

@@ -293,6 +293,8 @@ void dr_cli_hide_word(const char *word);
 /* The same for every URL among the options that may carry a password. Call it after they have been
  * copied into the job. */
 void dr_cli_hide_urls(const struct dr_args *a);
+/* The words after the command as a list. They may name a person, so they are hidden then. */
+DR_MUST enum dr_code dr_cli_take_words(const struct dr_cli *c, json_t **out, struct dr_err *err);
 
 /* --- unit_warning.c --------------------------------------------------------------------------- */
 enum { DR_UNIT_WARNING_BYTES = 256 };

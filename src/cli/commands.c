@@ -13,9 +13,10 @@
 #include "cli/import_cmd.h"
 #include "cli/key_cmd.h"
 #include "cli/look_cmd.h"
+#include "cli/subject_cmd.h"
 #include "engine/option_shared.h"
 
-enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
+enum { FORM_WORDS_MAX = 32, WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
@@ -546,8 +547,8 @@ static struct dr_command command_of(const struct dr_kind *kind)
         .args = words == 0                ? ""
                 : form->name_word != NULL ? form->name_word
                                           : "NAME",
-        .words_min = words,
-        .words_max = words,
+        .words_min = form->takes_words ? 0 : words,
+        .words_max = form->takes_words ? FORM_WORDS_MAX : words,
         .summary = form->summary,
         .help = form->help,
         .options = form->options,
@@ -570,6 +571,8 @@ static void build_table_once(void)
             add_command(command_of(kind));
         }
     }
+    add_command(dr_cli_subject_find_command);
+    add_command(dr_cli_subject_export_command);
     add_command(dr_cli_tokenserver_command);
     for (size_t i = 0; i < sizeof other_commands / sizeof other_commands[0]; i++) {
         add_command(other_commands[i]);

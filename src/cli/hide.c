@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "cli/cli_private.h"
 
 void dr_cli_hide_word(const char *word)
@@ -28,4 +29,16 @@ void dr_cli_hide_urls(const struct dr_args *a)
             dr_cli_hide_word(a->given[i].text);
         }
     }
+}
+
+enum dr_code dr_cli_take_words(const struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    *out = json_array();
+    for (uint32_t i = 0; i < c->word_count; i++) {
+        dr_json_push(out, json_string(c->word[i]));
+        if (c->served == NULL) {
+            dr_cli_hide_word(c->word[i]);
+        }
+    }
+    return *out != NULL ? DR_OK : dr_fail(err, DR_INPUT, "a word of the command is not UTF-8");
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/served.h"
+#include "cli/subject_cmd.h"
 
 enum { WHAT_BYTES = 128 };
 
@@ -54,6 +55,8 @@ static const struct dr_reach reaches[] = {
     HEAVY("archive verify", DR_ROLE_READ),
     HEAVY("archive show", DR_ROLE_ROWS),
     HEAVY("archive find", DR_ROLE_ROWS),
+    HEAVY("subject find", DR_ROLE_ROWS),
+    HEAVY("subject export", DR_ROLE_ROWS),
     HEAVY("cleanup", DR_ROLE_OPERATE),
     HEAVY("archive import", DR_ROLE_ADMIN),
     HEAVY("archive expire", DR_ROLE_ADMIN),
@@ -129,6 +132,12 @@ const char *dr_reach_why_local(const struct dr_cli *c)
     const struct dr_reach *reach = dr_reach_of(c->command);
     if (reach->way == DR_WAY_LOCAL) {
         return reach->why_local != NULL ? reach->why_local : "it has no remote form";
+    }
+    if (reach->way == DR_WAY_SENT &&
+        (dr_args_has(c->args, "map") || dr_args_has(c->args, "people-from") ||
+         (c->command->action == dr_cli_subject_export_command.action &&
+          dr_args_has(c->args, "output")))) {
+        return "with --map, --people-from or --output, it uses files of this machine";
     }
     return names_a_path(c) ? "with a path, it reads the archive from this machine" : NULL;
 }

@@ -90,8 +90,13 @@ static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct
     if (rc != DR_OK) {
         return rc;
     }
+    json_t *words = NULL;
+    if (form->takes_words && (rc = dr_cli_take_words(c, &words, err)) != DR_OK) {
+        return rc;
+    }
     if (form->name_key != NULL &&
-        json_object_set_new(d->job, form->name_key, json_string(c->word[0])) != 0) {
+        json_object_set_new(d->job, form->name_key,
+                            form->takes_words ? words : json_string(c->word[0])) != 0) {
         return dr_fail(err, DR_INPUT, "the %s's name is not valid UTF-8", form->name_key);
     }
     return form->finish != NULL ? form->finish(d, err) : DR_OK;

@@ -34,7 +34,8 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
 bool dr_option_is_cli_only(const struct dr_option *o)
 {
     static const char *const names[] = {"report", "idempotency-key", "dry-run",   "rehearse",
-                                        "live",   "sample",          "keys-from", "verbose"};
+                                        "live",   "sample",          "keys-from", "verbose",
+                                        "map",    "people-from"};
     for (size_t i = 0; o->key == NULL && i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(o->name, names[i]) == 0) {
             return true;

@@ -86,6 +86,7 @@ struct dr_form {
     const char *name_key;  /* the job's key for a NAME after the command; NULL: it takes none */
     const char *name_word; /* what the help calls it instead of NAME, or NULL */
     const char *title;     /* announces the start and end of a run under this name; may be NULL */
+    bool takes_words;      /* instead of one NAME, any number of them, as a list */
     bool reads_config; /* --config names a file for `finish`, in place of the required options */
     bool is_detached;  /* with --server, prints the operation's number instead of following it */
     /* Does what the table cannot express. It may also change the job's kind. May be NULL. */

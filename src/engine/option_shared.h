@@ -81,6 +81,16 @@
     {"into", "TABLE", "restore into this table or collection, which is created if missing", \
      DR_OPT_TEXT, .key = "into"}
 
+#define DR_OPTION_MAP \
+    {"map", "FILE", "where a person is (default subject-map.yaml in the data folder)", \
+     .type = DR_OPT_TEXT}
+#define DR_OPTIONS_SUBJECT \
+    DR_OPTION_MAP, \
+    {"people-from", "FILE", "many people: a CSV file, or one a line; - for standard input", \
+     .type = DR_OPT_TEXT}, \
+    {"identity", "NAME", "the only identity to take from that file, such as email", DR_OPT_TEXT, \
+     .key = "identity"}
+
 #define DR_OPTION_SAMPLE \
     {"sample", "N", "with the plan, show N of the selected items", .type = DR_OPT_U64}
 

@@ -35,6 +35,15 @@ bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);
 
 enum { DR_SQL_LISTED_KEYS_MAX = 10000000 };
 
+struct dr_sql_column;
+struct dr_sql_table;
+/* Why a cell of a list cannot be a value of the column, or NULL. Pure. */
+const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                             const char *cell);
+/* Appends the literal for a cell without a doubt. Pure. */
+void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                            const char *cell, struct dr_str *sql);
+
 struct dr_sql_selection {
     const char *schema, *table;
     const char *where;    /* translated, and fixed at its moment; NULL: only the list selects */

@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`drover s3 purge` and its undo, on a real S3 server. Usage: BUILD [NAME...]"""
-import datetime
 import hashlib
-import hmac
-import http.client
 import json
 import os
 import pathlib
@@ -12,8 +9,10 @@ import subprocess
 import sys
 import tempfile
 import traceback
-import urllib.parse
 import xml.etree.ElementTree as ElementTree
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from s3_client import send  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 SERVER = str(pathlib.Path(__file__).resolve().parent.parent / "support/s3_server.sh")
@@ -21,34 +20,6 @@ REFUSED, INPUT, KILLED = 3, 4, -9
 COPIED = ("content-type", "cache-control", "content-disposition", "content-encoding", "x-amz-meta-")
 cases = []
 case = cases.append
-
-
-def quote(text):
-    return urllib.parse.quote(text, safe="")
-
-
-def send(method, path, body=b"", headers=None, **query):
-    """Signs by itself, so that the tests do not share a mistake with drover's client."""
-    host = os.environ["AWS_ENDPOINT_URL"].removeprefix("http://")
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
-    headers = {"host": host, "x-amz-date": now, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", **(headers or {})}
-    path, names = urllib.parse.quote(path), sorted(headers)
-    text = "&".join(f"{key.replace('_', '-')}={quote(value)}" for key, value in sorted(query.items()))
-    lines = "".join(f"{name}:{' '.join(headers[name].split())}\n" for name in names)
-    request = "\n".join((method, path, text, lines, ";".join(names), "UNSIGNED-PAYLOAD"))
-    scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", b"AWS4" + os.environb[b"AWS_SECRET_ACCESS_KEY"]
-    digest = hashlib.sha256(request.encode()).hexdigest()
-    for part in (*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{digest}"):
-        key = hmac.digest(key, part.encode(), "sha256")
-    headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={os.environ['AWS_ACCESS_KEY_ID']}/{scope}, "
-                                f"SignedHeaders={';'.join(names)}, Signature={key.hex()}")
-    connection = http.client.HTTPConnection(host, timeout=120)
-    connection.request(method, f"{path}?{text}", body, headers)
-    reply = connection.getresponse()
-    data = reply.read()
-    connection.close()
-    assert reply.status < 300, (method, path, data)
-    return {name.lower(): value for name, value in reply.getheaders()}, data
 
 
 class Site:

@@ -40,7 +40,7 @@ static const char *text_of(const json_t *value, char word[WORD_BYTES])
     return json_is_string(value) ? json_string_value(value) : "-";
 }
 
-static void add_element(struct dr_str *out, const char *tag, const char *text)
+void dr_html_add_element(struct dr_str *out, const char *tag, const char *text)
 {
     dr_str_addf(out, "<%s>", tag);
     for (; *text != '\0'; text++) {
@@ -61,15 +61,24 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     dr_str_add(out, "<tr>");
     json_object_foreach(row, key, value)
     {
-        add_element(out, is_head ? "th" : "td",
+        dr_html_add_element(out, is_head ? "th" : "td",
                     is_head ? label_of(key, word) : text_of(value, word));
     }
     dr_str_add(out, "</tr>\n");
 }
 
 /* The page is read by people who do not know drover. */
-static const char *meaning_of(const char *key)
+static const char *meaning_of(const json_t *facts, const char *key)
 {
+    static const char *const of_people[][2] = {
+        {"final_on", "until then, an encrypted copy allows a rollback"},
+        {"masked", "items that stay without their personal values"},
+        {"kept", "items that stay unchanged, for the reasons below"},
+        {"held", "items that stay because of a legal hold"},
+        {"references_cleared", "other rows that referred to a deleted row"},
+        {"deleted", "rows, documents, keys, objects and points"},
+        {"remaining", "rows that should have been deleted and still exist"},
+    };
     static const char *const meanings[][2] = {
         {"archived_for_rollback", "if so, a copy exists until the archive expires"},
         {"chosen", "rows that matched the selection at the start"},
@@ -81,6 +90,11 @@ static const char *meaning_of(const char *key)
         {"deleted", "rows in all tables"},
         {"amended", "rows have been restored from the archive since"},
     };
+    for (size_t i = 0; i < sizeof of_people / sizeof of_people[0]; i++) {
+        if (json_object_get(facts, "people") != NULL && strcmp(key, of_people[i][0]) == 0) {
+            return of_people[i][1];
+        }
+    }
     for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
         if (strcmp(key, meanings[i][0]) == 0) {
             return meanings[i][1];
@@ -106,6 +120,9 @@ static const char *verdict_of(const json_t *facts)
         return "AMENDED. The rows counted below were deleted, but those listed under Restores have "
                "been put back or copied since. They are not gone.";
     }
+    if (json_is_string(json_object_get(facts, "result"))) {
+        return json_string_value(json_object_get(facts, "result"));
+    }
     return json_is_true(json_object_get(facts, "verified"))
                ? "Verified. The rows counted below were deleted, and a check afterwards found no "
                  "remaining rows or orphans."
@@ -130,18 +147,21 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
                     "td,th{border-bottom:1px solid #bbb;text-align:right}\n"
                     "tr>:first-child{text-align:left}\n"
                     "</style>\n<h1>Certificate of deletion</h1>\n");
-    add_element(out, "p", verdict_of(facts));
+    dr_html_add_element(out, "p", verdict_of(facts));
     dr_str_add(out, "\n<dl>\n");
     json_object_foreach((json_t *)facts, key, value)
     {
-        add_element(out, "dt", label_of(key, word));
+        if (strcmp(key, "result") == 0) { /* it stands above */
+            continue;
+        }
+        dr_html_add_element(out, "dt", label_of(key, word));
         dr_str_add(out, "<dd>");
         if (json_is_array(value)) {
             add_table(out, value);
         } else {
-            add_element(out, "span", text_of(value, word));
+            dr_html_add_element(out, "span", text_of(value, word));
             dr_str_addc(out, ' ');
-            add_element(out, "small", meaning_of(key));
+            dr_html_add_element(out, "small", meaning_of(facts, key));
         }
         dr_str_add(out, "</dd>\n");
     }

@@ -14,6 +14,7 @@ struct dr_child {
     const char *node;  /* steps of one stage run side by side if their nodes differ */
     const char *title; /* it must live as long as the plan, as must `node` */
     uint32_t stage;
+    int64_t wait_for;   /* the number of an earlier step of that stage, or 0 */
     const json_t *job;  /* without "archive_days", which is the parent's */
     uint64_t estimated; /* items */
     /* The job is run until nothing is due or a child finds nothing. So when the step is done,

@@ -13,6 +13,7 @@
 #include "store/parts.h"
 
 enum { SCAN_MS = 1000, SCAN_BYTES = 4 * 1024 * 1024, BLOCK_BYTES = 16 * 1024 };
+enum { VISITED_ITEMS = 10000 };
 enum { SAMPLE_BYTES_MAX = 16 * 1024 * 1024 };
 
 struct dr_sample {
@@ -23,6 +24,9 @@ struct dr_sample {
     json_t *rows;    /* of the current table; NULL until it has one */
     uint64_t wanted; /* of the current table */
     uint64_t taken, bytes;
+    dr_sample_visit *visit; /* gets every batch instead, or NULL */
+    void *arg;
+    bool skips_values;
 };
 
 uint64_t dr_sample_begin_table(struct dr_sample *s, uint32_t table_count)
@@ -78,6 +82,9 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     if (batch->count == 0) {
         return DR_OK;
     }
+    if (s->skips_values) {
+        return s->visit(s->arg, batch, NULL, err);
+    }
     struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
     if (item == NULL) {
         return dr_fail_nomem(err);
@@ -89,7 +96,7 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     }
     enum dr_code rc = dr_rows_open_items(batch->schema, item, batch->count, &rows, err);
     if (rc == DR_OK) {
-        rc = dr_sample_add_rows(s, rows, err);
+        rc = s->visit != NULL ? s->visit(s->arg, batch, rows, err) : dr_sample_add_rows(s, rows, err);
     }
     dr_rows_close(rows);
     dr_free(item);
@@ -126,8 +133,8 @@ static enum dr_code add_range(struct dr_sample *s, struct dr_store *store, struc
         const struct dr_budget budget = {.items_max = s->wanted,
                                          .bytes_max = SCAN_BYTES,
                                          .ms_max = SCAN_MS,
-                                         .is_sample = true,
-                                         .with_values = true};
+                                         .is_sample = !s->skips_values,
+ .with_values = !s->skips_values};
         rc = dr_store_scan(store, &range, &budget, &cursor, batch, err);
         if (rc == DR_OK) {
             cursor = batch->after;
@@ -242,6 +249,18 @@ static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, s
     dr_arena_destroy(w.arena);
     json_decref(w.walked);
     return rc;
+}
+
+enum dr_code dr_sample_each(const struct dr_prepared *p, bool with_values, dr_sample_visit *visit,
+                            void *arg, struct dr_err *err)
+{
+    /* Nothing is ever taken, so each scan asks for `count` items. */
+    struct dr_sample s = {.count = VISITED_ITEMS,
+                          .until = INT64_MAX,
+                          .visit = visit,
+                          .arg = arg,
+                          .skips_values = !with_values};
+    return dr_job_is_nothing_due(p) ? DR_OK : add_plan(p, &s, err);
 }
 
 /* --- the result ------------------------------------------------------------------------------- */

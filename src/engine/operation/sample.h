@@ -15,6 +15,13 @@ enum { DR_SAMPLE_ROWS_MAX = 1000, DR_SAMPLE_MS_MAX = 10 * 1000 };
 DR_MUST enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wants_cells,
                                     json_t **out, struct dr_err *err);
 
+/* Gives `visit` every item that the plan's erase steps select, a batch at a time. `rows` reads the
+ * batch, and is NULL without values. An item may come twice. */
+typedef enum dr_code dr_sample_visit(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
+                                     struct dr_err *err);
+DR_MUST enum dr_code dr_sample_each(const struct dr_prepared *p, bool with_values,
+                                    dr_sample_visit *visit, void *arg, struct dr_err *err);
+
 /* For dr_kind.sample, which for each table asks how many rows are wanted, and adds up to as many.
  */
 struct dr_sample;

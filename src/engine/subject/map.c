@@ -393,6 +393,28 @@ static enum dr_code read_identities(struct map_reader *r, const json_t *list)
                                   "user_id]");
 }
 
+static enum dr_code check_not_personal(struct map_reader *r)
+{
+    const char *store, *table;
+    json_t *tables, *reason;
+    json_object_foreach((json_t *)r->map->not_personal, store, tables)
+    {
+        if (!json_is_object(tables)) {
+            return dr_yaml_fail(r->document, r->map->not_personal, store, r->err,
+                                "expected tables, each with a reason");
+        }
+        json_object_foreach(tables, table, reason)
+        {
+            const char *text = json_string_value(reason);
+            if (text == NULL || text[strspn(text, " \t\n")] == '\0') {
+                return dr_yaml_fail(r->document, tables, table, r->err,
+                                    "say why the table holds no personal data");
+            }
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code read_map(struct map_reader *r)
 {
     struct dr_subject_map *m = r->map;
@@ -412,6 +434,9 @@ static enum dr_code read_map(struct map_reader *r)
         if (rc == DR_OK && json_string_length(url) == 0) {
             rc = dr_yaml_fail(r->document, r->stores, name, r->err, "expected a URL");
         }
+    }
+    if (rc == DR_OK) {
+        rc = check_not_personal(r);
     }
     if (rc == DR_OK && json_object_size(places) == 0) {
         rc = dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place");

@@ -5,6 +5,7 @@
 
 #include "base/csv.h"
 #include "base/text.h"
+#include "engine/draft.h"
 #include "engine/subject/subject.h"
 
 enum { TITLE_ROWS_MAX = 20, NOT_THERE = -1 };
@@ -248,5 +249,50 @@ enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json
         json_decref(p.list);
     }
     *out = rc == DR_OK ? p.list : NULL;
+    return rc;
+}
+
+/* ---- the command line ---- */
+
+static enum dr_code add_word(const char *word, json_t *people, struct dr_err *err)
+{
+    const size_t len = strcspn(word, "=");
+    json_t *last = json_array_get(people, json_array_size(people) - 1);
+    if (word[len] == '\0' || len == 0) {
+        return dr_fail(err, DR_USAGE, "name a person as IDENTITY=VALUE, such as email=ann@example.com");
+    }
+    if (last == NULL || json_object_getn(last, word, len) != NULL) {
+        last = json_object();
+        if (json_array_append_new(people, last) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return json_object_setn_new(last, word, len, json_string(word + len + 1)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}
+
+enum dr_code dr_subject_people_given(const json_t *words, const char *path, json_t **out,
+                                     struct dr_err *err)
+{
+    const size_t count = json_is_string(words) ? 1 : json_array_size(words);
+    char *text = NULL;
+    *out = NULL;
+    if ((count == 0) == (path == NULL)) {
+        return dr_fail(err, DR_USAGE,
+                       "name a person, as in email=ann@example.com, or else give --people-from FILE");
+    }
+    enum dr_code rc = path != NULL ? dr_draft_load_list(path, &text, err) : DR_OK;
+    json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;
+    if (rc == DR_OK && people == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = add_word(json_string_value(json_is_string(words) ? words : json_array_get(words, i)),
+                      people, err);
+    }
+    *out = rc == DR_OK ? json_incref(people) : NULL;
+    json_decref(people);
+    dr_text_wipe(text);
     return rc;
 }

@@ -4,6 +4,7 @@
 #ifndef DR_ENGINE_SUBJECT_SUBJECT_H
 #define DR_ENGINE_SUBJECT_SUBJECT_H
 
+#include "base/str.h"
 #include "engine/kind.h"
 #include "engine/subject/map.h"
 
@@ -11,7 +12,7 @@ enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
 
 enum dr_subject_detail {
     DR_SUBJECT_COUNTS,
-    DR_SUBJECT_IDENTIFIERS, /* adds "identifiers" */
+    DR_SUBJECT_RECORD, /* adds "record", as engine/erasure/erasure.h describes it */
     DR_SUBJECT_ITEMS,       /* adds "items" to each place */
 };
 
@@ -19,11 +20,8 @@ struct dr_subject_service {
     const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
     /* Looks everywhere. `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
      *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "warnings": [TEXT],
-     *    "places": [{"place", "store", "engine", "database", "table", "action", "reason",
-     *                "searched": BOOL, "count": N}],
-     *    "identifiers": [{"place", "store", "database", "table", "fields": [NAME] or null,
-     *                     "by": "fields", "key", "pattern" or "prefix", "is_identity": BOOL,
-     *                     "values": [[TEXT for each field]]}]} */
+     *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
+     *                "reason", "searched": BOOL, "count": N}]} */
     enum dr_code (*find)(const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
 };
@@ -37,5 +35,16 @@ const struct dr_subject_service *dr_subject_service(void);
  * value. Pure. */
 DR_MUST enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json_t *given,
                                             const char *identity, json_t **out, struct dr_err *err);
+/* What a command was given, for dr_subject_people_read: `words` is one "IDENTITY=VALUE" or a list
+ * of them, and `path` is that of --people-from. One of the two is needed. An identity that is
+ * repeated begins another person. Blocks. */
+DR_MUST enum dr_code dr_subject_people_given(const json_t *words, const char *path, json_t **out,
+                                             struct dr_err *err);
+
+/* These show an answer of `find`. The second writes one line without its end, or nothing. */
+void dr_subject_print_places(const json_t *found, struct dr_str *out);
+void dr_subject_print_not_found(const json_t *found, struct dr_str *out);
+/* {"about": PERSON, "created_at", "places"} as an HTML page, which has no script and loads nothing. */
+void dr_subject_print_page(const json_t *report, struct dr_str *out);
 
 #endif

@@ -21,6 +21,13 @@ bool dr_redis_pattern_matches(struct dr_redis_name pattern, const char *key, siz
 /* Whether it has a "*" and no character or class that a key must have. */
 bool dr_redis_pattern_is_catch_all(struct dr_redis_name pattern);
 
+/* patterns.c: many patterns at once. The index lives in the arena and borrows the patterns. NULL
+ * when memory is short. */
+struct dr_redis_patterns;
+struct dr_redis_patterns *dr_redis_patterns_index(const struct dr_redis_name *pattern, size_t count,
+                                                  struct dr_arena *a);
+bool dr_redis_patterns_match(const struct dr_redis_patterns *p, const char *key, size_t bytes);
+
 /* selection.c: reads "match", "except" and "keys" of a job. */
 dr_key_selector dr_redis_purge_select;
 

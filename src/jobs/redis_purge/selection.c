@@ -4,7 +4,7 @@
 
 #include "jobs/redis_purge/names.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+enum { BLOCK_BYTES = 16 * 1024, INDEXED_PATTERNS_MIN = 16 };
 
 struct names {
     struct dr_redis_name *at;
@@ -14,6 +14,7 @@ struct names {
 struct selection {
     struct dr_arena *arena;
     struct names match, except, keys;
+    struct dr_redis_patterns *index; /* of `match`, if it has many; else NULL */
 };
 
 static enum dr_code read_names(const json_t *job, const char *key, struct dr_arena *a,
@@ -58,7 +59,7 @@ static bool is_temporary(const char *key, size_t bytes)
 static bool has_key(const void *state, const char *key, size_t bytes)
 {
     const struct selection *s = state;
-    return (s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
+    return (s->index != NULL ? dr_redis_patterns_match(s->index, key, bytes) : s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
            !matches_any(&s->except, key, bytes) && !is_temporary(key, bytes);
 }
 
@@ -113,6 +114,10 @@ static enum dr_code read_selection(const json_t *job, struct selection *s,
     }
     if (rc != DR_OK) {
         return rc;
+    }
+    if (s->match.count >= INDEXED_PATTERNS_MIN &&
+        (s->index = dr_redis_patterns_index(s->match.at, s->match.count, s->arena)) == NULL) {
+        return dr_fail_nomem(err);
     }
     const struct dr_redis_name *first = s->match.at;
     const struct names *tried = s->keys.count > 0 ? &s->keys : &s->match;

@@ -2,8 +2,7 @@
 /* Describes the command `drover sql purge`. Runs in the main thread. */
 #include <string.h>
 
-#include "base/str.h"
-#include "base/unicode.h"
+#include "base/csv.h"
 #include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "engine/request/age.h"
@@ -81,25 +80,15 @@ static enum dr_code add_columns(const char *option, const char *text, json_t *li
     }
 }
 
-/* The job holds the file's text, because only the table shows which column is meant. Bytes that
- * are not UTF-8 become U+FFFD, which is refused in a key. */
+/* The job holds the file's text, because only the table shows which column is meant. */
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    struct dr_str valid = {0};
     char *text = NULL;
     enum dr_code rc = dr_draft_load_list(path, &text, err);
-    for (size_t at = 0, len = rc == DR_OK ? strlen(text) : 0; at < len; at++) {
-        const size_t bytes = dr_unicode_valid_bytes(text + at, len - at);
-        dr_str_addn(&valid, text + at, bytes);
-        at += bytes;
-        dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
-    }
-    dr_free(text);
-    if (rc == DR_OK && (valid.is_short ||
-                        json_object_set_new(job, "keys", json_string(dr_str_text(&valid))) != 0)) {
+    if (rc == DR_OK && json_object_set_new(job, "keys", dr_csv_text_json(text)) != 0) {
         rc = dr_fail_nomem(err);
     }
-    dr_str_fini(&valid);
+    dr_free(text);
     return rc;
 }
 

@@ -10,6 +10,7 @@ struct recorder {
     json_t *identifiers; /* by name: the values as keys */
     json_t *gives;       /* for each site */
     json_t *places;
+    json_t *names, *paths; /* of the references in the match at hand */
     struct dr_str name, text;
 };
 
@@ -73,6 +74,8 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     json_t *gives = source != NULL ? json_array_get(r->gives, source->index) : NULL;
     const char *column = source != NULL ? column_of(r, source, path) : NULL;
     dr_str_addf(&r->text, "{%s}", name);
+    subject_push(s, r->names, json_string(name));
+    subject_push(s, r->paths, json_string(path));
     if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
         add_values(r, source != NULL ? source->rows : s->people, path, type);
         add_values(r, json_object_get(s->known, name), "", type);
@@ -105,8 +108,43 @@ static void put_text(struct recorder *r, json_t *match, const char *column)
     dr_str_clear(&r->text);
 }
 
-/* Takes the reference of `match`. */
-static void add_place(struct recorder *r, const struct subject_site *site, json_t *match)
+/* Adds each combination of the item's values from reference `n` on to what r->text holds. */
+static void add_combinations(struct recorder *r, const json_t *item, size_t n, json_t *set)
+{
+    const size_t len = r->text.len;
+    if (n == json_array_size(r->paths)) {
+        subject_put(r->search, set, dr_str_text(&r->text), r->text.is_short ? NULL : json_true());
+        return;
+    }
+    json_t *texts = json_array();
+    subject_extract(r->search, item, json_string_value(json_array_get(r->paths, n)), texts);
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        dr_str_addf(&r->text, "%s%s", n > 0 ? "\n" : "", json_string_value(json_array_get(texts, i)));
+        add_combinations(r, item, n + 1, set);
+        r->text.len = len;
+    }
+    json_decref(texts);
+}
+
+/* Values of several references count only in the combinations in which an item has them. */
+static void add_together(struct recorder *r, const json_t *items, json_t **place)
+{
+    dr_str_clear(&r->name);
+    for (size_t i = 0; i < json_array_size(r->names); i++) {
+        dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "", json_string_value(json_array_get(r->names, i)));
+    }
+    json_t *set = json_object();
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        add_combinations(r, json_array_get(items, i), 0, set);
+    }
+    dr_str_clear(&r->text);
+    subject_put(r->search, r->identifiers, dr_str_text(&r->name), set);
+    dr_json_put(place, "together", r->name.is_short ? NULL : json_copy(r->names));
+}
+
+/* `items` have given the values. Takes the reference of `match`. */
+static void add_place(struct recorder *r, const struct subject_site *site, const json_t *items,
+                      json_t *match)
 {
     const struct dr_subject_place *p = site->place;
     const char *database = site->table != NULL ? site->table->schema : p->database;
@@ -118,6 +156,11 @@ static void add_place(struct recorder *r, const struct subject_site *site, json_
         dr_json_put(&place, "table",
                     database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
     }
+    if (json_array_size(r->names) > 1) {
+        add_together(r, items, &place);
+    }
+    (void)json_array_clear(r->names);
+    (void)json_array_clear(r->paths);
     subject_push(r->search, r->places, place);
 }
 
@@ -142,7 +185,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
         put_text(r, match, column_of(r, site, t->field));
     }
-    add_place(r, site, match);
+    add_place(r, site, source != NULL ? source->rows : r->search->people, match);
 }
 
 static void add_link(struct recorder *r, const struct subject_link *l)
@@ -152,7 +195,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
         put_text(r, match, l->key->child_column[i]);
     }
-    add_place(r, l->child, match);
+    add_place(r, l->child, l->parent->rows, match);
 }
 
 static json_t *identifiers_json(const struct recorder *r)
@@ -175,7 +218,7 @@ static json_t *identifiers_json(const struct recorder *r)
 json_t *subject_record(struct subject_search *s)
 {
     struct recorder r = {
-        .search = s, .identifiers = json_object(), .gives = json_array(), .places = json_array()};
+        .search = s, .identifiers = json_object(), .gives = json_array(), .places = json_array(), .names = json_array(), .paths = json_array()};
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
     }
@@ -198,6 +241,8 @@ json_t *subject_record(struct subject_search *s)
     json_decref(r.identifiers);
     json_decref(r.gives);
     json_decref(r.places);
+    json_decref(r.names);
+    json_decref(r.paths);
     dr_str_fini(&r.name);
     dr_str_fini(&r.text);
     return record;

@@ -315,7 +315,7 @@ static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err 
         const struct dr_age_group *group = g < age->group_count ? &age->group[g] : NULL;
         dr_str_addf(&w->sql, group == NULL ? " ELSE " : " WHEN %s IN (", l.column[0]->quoted);
         for (size_t i = 0; rc == DR_OK && group != NULL && i < group->count; i++) {
-            const char *doubt = selection_list_doubt(&l, 0, group->tenant[i]);
+            const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
             rc = doubt == NULL ? selection_list_add(&l, &group->tenant[i], "tenant", i, err)
                                : dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s",
                                          age->tenant, group->tenant[i], doubt);

@@ -54,15 +54,14 @@ static size_t read_hex(const char *cell, struct dr_str *out)
 }
 
 /* SQLite's columns hold anything, whatever their declared type. */
-static enum dr_logical_type type_of(const struct selection_list *l, uint32_t part)
+static enum dr_logical_type type_of(const struct dr_sql_table *t, const struct dr_sql_column *c)
 {
-    const struct dr_sql_column *c = l->column[part];
-    const bool is_known = l->table->dialect != DR_SQL_SQLITE || c->logical == DR_LOGICAL_INTEGER ||
+    const bool is_known = t->dialect != DR_SQL_SQLITE || c->logical == DR_LOGICAL_INTEGER ||
                           c->logical == DR_LOGICAL_TEXT || strcasecmp(c->type, "blob") == 0;
     return is_known ? c->logical : DR_LOGICAL_OTHER;
 }
 
-const char *selection_list_doubt(const struct selection_list *l, uint32_t part, const char *cell)
+const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c, const char *cell)
 {
     if (is_scientific(cell)) {
         return "has lost digits in a spreadsheet; export the ids again, with the column formatted "
@@ -74,7 +73,7 @@ const char *selection_list_doubt(const struct selection_list *l, uint32_t part, 
     if (strlen(cell) > KEY_BYTES_MAX) {
         return "has more than 4,096 bytes";
     }
-    switch (type_of(l, part)) {
+    switch (type_of(t, c)) {
     case DR_LOGICAL_INTEGER:
         return is_number(cell, false) ? NULL : "is not a whole number in plain digits";
     case DR_LOGICAL_BOOLEAN:
@@ -112,27 +111,37 @@ static const char *integer_literal(struct selection_list *l, const char *cell)
     return dr_arena_printf(l->arena, "%s%.*s", *cell == '-' && *at != '0' ? "-" : "", (int)len, at);
 }
 
-/* NULL when memory is short. */
-static const char *literal_of(struct selection_list *l, uint32_t part, const char *cell)
+void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                            const char *cell, struct dr_str *sql)
 {
-    const enum dr_logical_type type = type_of(l, part);
+    const enum dr_logical_type type = type_of(t, c);
     struct dr_value v = {.type = DR_V_TEXT, .data = cell, .len = strlen(cell)};
     struct dr_str bytes = {0};
-    struct dr_str sql = {0};
-    if (type == DR_LOGICAL_INTEGER) {
-        return integer_literal(l, cell);
+    if (type == DR_LOGICAL_INTEGER && is_number(cell, false)) {
+        dr_str_add(sql, cell);
+        return;
     }
     if (type == DR_LOGICAL_BINARY) {
         (void)read_hex(cell, &bytes);
         v = (struct dr_value){.type = DR_V_BLOB, .data = bytes.data, .len = bytes.len};
-    } else if (type == DR_LOGICAL_OTHER && l->table->dialect == DR_SQL_SQLITE && *cell != '0' &&
+    } else if (type == DR_LOGICAL_OTHER && t->dialect == DR_SQL_SQLITE && *cell != '0' &&
                dr_parse_i64(cell, &v.i)) {
         v.type = DR_V_INT;
     }
-    dr_sql_table_add_literal(l->table, l->column[part], &v, &sql);
-    const char *literal =
-        bytes.is_short || sql.is_short ? NULL : dr_arena_strdup(l->arena, sql.data);
+    dr_sql_table_add_literal(t, c, &v, sql);
+    sql->is_short = sql->is_short || bytes.is_short;
     dr_str_fini(&bytes);
+}
+
+/* NULL when memory is short. */
+static const char *literal_of(struct selection_list *l, uint32_t part, const char *cell)
+{
+    struct dr_str sql = {0};
+    if (type_of(l->table, l->column[part]) == DR_LOGICAL_INTEGER) {
+        return integer_literal(l, cell);
+    }
+    dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
+    const char *literal = sql.is_short ? NULL : dr_arena_strdup(l->arena, sql.data);
     dr_str_fini(&sql);
     return literal;
 }
@@ -146,7 +155,7 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
     }
     for (uint32_t k = 0; k < l->parts; k++) {
         assert(cell[k] != NULL);
-        const char *doubt = selection_list_doubt(l, k, cell[k]);
+        const char *doubt = dr_sql_key_doubt(l->table, l->column[k], cell[k]);
         if (doubt != NULL) {
             return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", place, number,
                            l->column[k]->name, cell[k], doubt);

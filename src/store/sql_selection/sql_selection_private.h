@@ -74,8 +74,6 @@ struct selection_list {
 /* Fills a list whose table and arena are set. The keys end up sorted and without repetitions. */
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err);
-/* Why a cell cannot be a value of the column, or NULL. */
-const char *selection_list_doubt(const struct selection_list *l, uint32_t part, const char *cell);
 /* Adds one key. `place` and `number` are shown in messages: "line", 17. */
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
                                 const char *place, size_t number, struct dr_err *err);

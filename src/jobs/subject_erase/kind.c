@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "subject.erase" to the rest of drover, and reads its jobs. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "engine/queue/queue.h"
+#include "jobs/subject_erase/kind_private.h"
+#include "store/sqldb_url.h"
+
+enum { TELLING_DIGITS_MIN = 6 };
+
+static enum dr_code read_map(const json_t *given, const char *name, struct dr_subject_map **out,
+                             struct dr_err *err)
+{
+    if (given == NULL || json_is_string(given)) {
+        const char *text = json_string_value(given);
+        if (text != NULL && strpbrk(text, ":{") == NULL) {
+            return dr_fail(err, DR_INPUT,
+                           "\"map\" takes the map itself, not a path; leave it out for the default "
+                           "map");
+        }
+        return text == NULL ? dr_subject_map_load(NULL, out, err)
+                            : dr_subject_map_parse(name, text, out, err);
+    }
+    char *text = json_dumps(given, JSON_INDENT(1) | JSON_ENCODE_ANY);
+    const enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_subject_map_parse(name, text, out, err);
+    dr_free(text);
+    return rc;
+}
+
+/* The note goes into the certificate. A short number in it is more likely that of a ticket. */
+static enum dr_code check_note(const json_t *job, const json_t *people, struct dr_err *err)
+{
+    const char *note = json_string_value(json_object_get(job, "note"));
+    const char *name;
+    json_t *value;
+    for (size_t i = 0; note != NULL && i < json_array_size(people); i++) {
+        json_object_foreach(json_array_get(people, i), name, value)
+        {
+            if (json_string_length(value) >= TELLING_DIGITS_MIN &&
+                strcasestr(note, json_string_value(value)) != NULL) {
+                return dr_fail(err, DR_INPUT,
+                               "\"note\" is kept in the certificate, so it must not contain the "
+                               "person's %s; use the number of the request",
+                               name);
+            }
+        }
+    }
+    return DR_OK;
+}
+
+/* Whoever sends a map chooses its servers. The API checks this list for borrowed logins. */
+static json_t *borrowed_logins(const struct dr_subject_map *m)
+{
+    char shown[DR_URL_BYTES];
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < m->place_count; i++) {
+        if (dr_sqldb_url_borrows_login(m->place[i]->url)) {
+            dr_json_push(&list,
+                         json_string(dr_secret_hide_url(m->place[i]->url, shown, sizeof shown)));
+        }
+    }
+    return list;
+}
+
+/* What is stored says how many people there are, and not who they are. */
+static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr_request *r,
+                                    struct dr_err *err)
+{
+    static const char *const left_out[] = {"people", "known", "map", "identity"};
+    const struct subject_erasure *e = r->details;
+    r->json = json_copy((json_t *)job);
+    for (size_t i = 0; i < sizeof left_out / sizeof left_out[0]; i++) {
+        (void)json_object_del(r->json, left_out[i]);
+    }
+    dr_json_put(&r->json, "people_count", json_integer((json_int_t)count));
+    if (e->map != NULL && json_object_get(job, "map") != NULL) {
+        dr_json_put(&r->json, "map_logins", borrowed_logins(e->map));
+    }
+    r->database = SUBJECT_RUNNER;
+    r->target = count == 1 ? "1 person" : dr_arena_printf(r->arena, "%" PRIu64 " people", count);
+    return r->json == NULL || r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct subject_erasure *e = r->details;
+    const json_t *people = NULL, *known = NULL, *map = NULL, *ignored = NULL;
+    const char *identity = NULL, *name = "map";
+    struct dr_date received = {0};
+    uint64_t count = 0;
+    const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
+    (void)dr_jr_object(jr, "known", false, &known);
+    (void)dr_jr_any(jr, "people", !is_stored && known == NULL, &people);
+    (void)dr_jr_string(jr, "identity", false, &identity);
+    (void)dr_jr_any(jr, "map", false, &map);
+    (void)dr_jr_string(jr, "map_name", false, &name);
+    (void)dr_jr_any(jr, "map_logins", false, &ignored);
+    (void)dr_jr_date(jr, "received", false, &received);
+    e->received_ms = received.seconds * DR_SECOND_MS;
+    enum dr_code rc = jr->rc;
+    if (rc != DR_OK || (people == NULL && known == NULL)) {
+        return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
+    }
+    e->known = json_incref((json_t *)known);
+    rc = read_map(map, name, &e->map, err);
+    if (rc == DR_OK && known != NULL &&
+        (people == NULL || (json_is_array(people) && json_array_size(people) == 0))) {
+        e->people = json_array();
+    } else if (rc == DR_OK) {
+        rc = dr_subject_people_read(e->map, people, identity, &e->people, err);
+        count = json_array_size(e->people);
+    }
+    if (rc == DR_OK) {
+        rc = check_note(jr->object, e->people, err);
+    }
+    return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
+}
+
+static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
+{
+    const struct subject_erasure *e = r->details;
+    if (e->map == NULL) {
+        return dr_fail(err, DR_INPUT, "\"people_count\" belongs to a stored job; give \"people\"");
+    }
+    return e->received_ms > r->planned_at + DR_DAY_MS
+               ? dr_fail(err, DR_INPUT, "\"received\" lies in the future")
+               : DR_OK;
+}
+
+static void release(void *details)
+{
+    struct subject_erasure *e = details;
+    for (size_t i = 0; i < e->step_count; i++) {
+        json_decref(e->step[i].job);
+    }
+    dr_free(e->step);
+    subject_search_fini(&e->search);
+    dr_subject_map_destroy(e->map);
+    json_decref(e->people);
+    json_decref(e->known);
+}
+
+static const struct dr_kind_key selecting[] = {{.name = "people_count", .is_in_target = true}, {0}};
+
+const struct dr_kind dr_subject_erase_kind = {
+    .name = "subject.erase",
+    .summary = "Erase people in every place of a map",
+    .say = {"erase", "erases", "erased", "items"},
+    .form = &subject_form,
+    .runner = &subject_runner,
+    .selecting = selecting,
+    .fixed_store = SUBJECT_RUNNER ":",
+    .has_own_database = true,
+    .keeps_order = true,
+    .details_bytes = sizeof(struct subject_erasure),
+    .parse = parse,
+    .guard = guard,
+    .locate = subject_erasure_prepare,
+    .plan = subject_erasure_plan,
+    .release = release,
+};
+
+/* ---- for the commands that only look ---- */
+
+static enum dr_code find(const struct dr_subject_map *map, const json_t *people,
+                         enum dr_subject_detail detail, json_t **out, struct dr_err *err)
+{
+    struct subject_search s = {
+        .map = map, .people = people, .wants_items = detail == DR_SUBJECT_ITEMS};
+    subject_search_run(&s);
+    *out = subject_ok(&s) ? subject_search_json(&s) : NULL;
+    if (subject_ok(&s) && detail == DR_SUBJECT_RECORD) {
+        dr_json_put(out, "record", subject_record(&s));
+    }
+    const enum dr_code rc = subject_have(&s, *out != NULL) ? DR_OK : s.rc;
+    if (rc != DR_OK && err != NULL) {
+        *err = s.err;
+    }
+    subject_search_fini(&s);
+    return rc;
+}
+
+/* Every program that has the kinds links this file, and so has the service. */
+__attribute__((constructor)) static void register_service(void)
+{
+    static const struct dr_subject_service service = {&dr_subject_erase_kind, find};
+    dr_subject_service_register(&service);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "subject.erase": a parent whose children erase people in every place of a map. */
+#ifndef DR_JOBS_SUBJECT_ERASE_KIND_PRIVATE_H
+#define DR_JOBS_SUBJECT_ERASE_KIND_PRIVATE_H
+
+#include "engine/option.h"
+#include "engine/request/request.h"
+#include "engine/runner.h"
+#include "jobs/subject_erase/search_private.h"
+
+#define SUBJECT_RUNNER "subject"
+
+enum subject_stage {
+    SUBJECT_STAGE_OTHERS,
+    SUBJECT_STAGE_IDENTITIES,
+    SUBJECT_STAGE_LOOK_AGAIN,
+    SUBJECT_STAGE_CERTIFY
+};
+
+struct subject_step {
+    const struct subject_site *site;
+    enum subject_stage stage;
+    json_t *job;
+    uint64_t estimated;
+};
+
+/* The request's details. A stored job has neither map nor people, so all of this is zero then. */
+struct subject_erasure {
+    struct dr_subject_map *map;
+    json_t *people, *known;
+    int64_t received_ms; /* 0: now */
+    struct subject_search search;
+    struct subject_step *step; /* in their order */
+    size_t step_count, step_room;
+    uint64_t cleared; /* other rows that lose a reference */
+};
+
+/* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
+enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
+                                     struct dr_err *err);
+/* plan.c */
+enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err);
+
+extern const struct dr_runner subject_runner;
+extern const struct dr_form subject_form;
+
+#endif

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover subject erase`. Runs in the main thread. */
+#include "base/text.h"
+#include "engine/draft.h"
+#include "engine/option_shared.h"
+#include "jobs/subject_erase/kind_private.h"
+
+static const struct dr_option options[] = {
+    DR_OPTIONS_SUBJECT,
+    {"received", "DATE", "when the request came in, for its due date (default: now)", DR_OPT_TEXT,
+     .key = "received"},
+    DR_OPTIONS_REPORT,
+    DR_OPTIONS_IDEMPOTENCY,
+    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
+     .key = "archive_days"},
+    {"note", "TEXT", "a remark for the certificate, such as the request's number", DR_OPT_TEXT,
+     .key = "note"},
+    {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG,
+     .key = "irreversible"},
+    {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, .key = "max_items"},
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+/* A job holds the map's text, so that a daemon opens no file that a sender names. */
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    json_t *people = NULL;
+    char *text = NULL;
+    const char *path = json_string_value(json_object_get(d->given, "map"));
+    enum dr_code rc = dr_subject_people_given(
+        json_object_get(d->job, "people"),
+        json_string_value(json_object_get(d->given, "people-from")), &people, err);
+    if (rc == DR_OK && json_object_set_new(d->job, "people", people) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc != DR_OK || path == NULL) {
+        return rc;
+    }
+    rc = dr_draft_load_list(path, &text, err);
+    if (rc == DR_OK &&
+        (json_object_set_new(d->job, "map", json_string(text)) != 0 ||
+         json_object_set_new(d->job, "map_name", json_string(dr_text_source(path))) != 0)) {
+        rc = dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8", dr_text_source(path));
+    }
+    dr_text_wipe(text);
+    return rc;
+}
+
+const struct dr_form subject_form = {
+    .command = "subject erase",
+    .summary = "erase a person in every place of a map (short form of run)",
+    .help = "Name the person as email=ann@example.com, or many with --people-from. Collects all "
+            "identifiers, shows the plan, asks once, erases in every store, looks again and writes "
+            "a certificate. One rollback undoes it until it is final (docs/erasure.md).",
+    .options = options,
+    .name_key = "people",
+    .name_word = "[IDENTITY=VALUE...]",
+    .takes_words = true,
+    .finish = finish,
+};

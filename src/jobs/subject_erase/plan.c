@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Adds the children and the certificate's step to the plan, and says what it does. Pure. */
+#include <string.h>
+
+#include "engine/operation/children.h"
+#include "engine/plan/builder.h"
+#include "jobs/subject_erase/kind_private.h"
+
+/* The steps of one store and stage run in their order, and are undone in the reverse one. */
+static int64_t step_before(const struct subject_erasure *e, size_t i)
+{
+    for (size_t k = i; k-- > 0 && e->step[k].stage == e->step[i].stage;) {
+        if (strcmp(e->step[k].site->place->url, e->step[i].site->place->url) == 0) {
+            return (int64_t)k + 1;
+        }
+    }
+    return 0;
+}
+
+static void add_child(struct dr_plan *p, const struct subject_erasure *e, size_t i)
+{
+    const struct subject_step *step = &e->step[i];
+    const bool is_again = step->stage == SUBJECT_STAGE_LOOK_AGAIN;
+    const struct dr_child child = {
+        .node = dr_plan_text(p, "%.100s", step->site->place->store),
+        .title = dr_plan_text(
+            p, "%s %s", is_again ? "look again in" : dr_subject_action_name(step->site->action),
+            step->site->name),
+        .stage = step->stage,
+        .job = step->job,
+        .estimated = step->estimated,
+        .is_repeated = is_again,
+        .wait_for = step_before(e, i)};
+    const int64_t number = dr_plan_add_child(p, &child);
+    if (child.wait_for != 0 && !p->is_short) {
+        dr_plan_undo_after(p, child.wait_for, number);
+    }
+}
+
+/* {"site": NUMBER, "again": BOOL, "tables": {NAME IN ITS CERTIFICATE: NUMBER}} */
+static json_t *step_json(struct subject_search *s, const struct subject_step *step)
+{
+    const struct subject_site *head = step->site;
+    json_t *tables = json_object();
+    for (size_t i = 0; head->table != NULL && i < s->site_count; i++) {
+        if (s->site[i]->root == head->root && s->site[i]->action == DR_SUBJECT_DELETE &&
+            head->action == DR_SUBJECT_DELETE) {
+            dr_json_put(&tables, subject_shown_name(s, head, s->site[i]->table),
+                        json_integer((json_int_t)i));
+        }
+    }
+    return json_pack("{s:I, s:b, s:o}", "site", (json_int_t)head->index, "again",
+                     step->stage == SUBJECT_STAGE_LOOK_AGAIN, "tables", tables);
+}
+
+/* The last step knows all that the certificate needs, and no identifier. */
+static void add_certificate(struct dr_plan *p, struct subject_erasure *e)
+{
+    struct subject_search *s = &e->search;
+    json_t *sites = json_array();
+    json_t *steps = json_array();
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        dr_json_push(&sites, json_pack("{s:s, s:s, s:s, s:s?, s:I, s:b, s:I}", "place", site->name,
+                                       "store", site->place->store, "action",
+                                       dr_subject_action_name(site->action), "reason", site->reason,
+                                       "count", (json_int_t)site->count, "searched",
+                                       site->is_searched, "root", (json_int_t)site->root->index));
+    }
+    for (size_t i = 0; i < e->step_count; i++) {
+        dr_json_push(&steps, step_json(s, &e->step[i]));
+    }
+    json_t *command =
+        json_pack("{s:s, s:O, s:O, s:s?, s:I, s:o, s:o}", SUBJECT_RUNNER, "certify", "people",
+                  json_object_get(p->request->json, "people_count"), "found",
+                  json_object_get(p->facts, "found"), "note", p->request->note, "undo_days",
+                  (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
+                  sites, "steps", steps);
+    (void)dr_plan_add_step(
+        p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
+                                  .node = "drover",
+                                  .query = dr_plan_json_text(p, command),
+                                  .rollback_query = p->request->irreversible
+                                                        ? NULL
+                                                        : "{\"" SUBJECT_RUNNER "\":\"withdraw\"}",
+                                  .stage = SUBJECT_STAGE_CERTIFY,
+                                  .is_estimate_known = true,
+                                  .title = "write the certificate"});
+}
+
+static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
+{
+    const struct subject_search *s = &e->search;
+    struct dr_str missing = {0};
+    uint64_t counts[DR_SUBJECT_KEEP + 1] = {0};
+    uint64_t held = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        counts[s->site[i]->action] += s->site[i]->count;
+        held += s->site[i]->held;
+    }
+    dr_plan_add_scope(p, "found", "%s items to delete, %s to mask and %s to keep",
+                      dr_plan_count_text(p, counts[DR_SUBJECT_DELETE]),
+                      dr_plan_count_text(p, counts[DR_SUBJECT_MASK]),
+                      dr_plan_count_text(p, counts[DR_SUBJECT_KEEP]));
+    if (e->cleared > 0) {
+        dr_plan_add_scope(p, "also", "%s other rows lose their reference to a deleted row",
+                          dr_plan_count_text(p, e->cleared));
+    }
+    dr_plan_add_scope(p, "note",
+                      "there is no transaction across stores; after a crash or an outage, the rest "
+                      "is finished");
+    if (held > 0) {
+        dr_plan_add_scope(p, "warning", "%s items stay because of a legal hold",
+                          dr_plan_count_text(p, held));
+    }
+    dr_subject_print_not_found(p->facts, &missing);
+    if (missing.len > 0) {
+        dr_plan_add_scope(p, "warning", "%s", missing.data);
+    }
+    dr_str_fini(&missing);
+    for (size_t i = 0; i < json_array_size(s->warnings); i++) {
+        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(s->warnings, i)));
+    }
+}
+
+static bool print_places(const struct dr_plan *p, DR_UNUSED uint64_t rows_max, struct dr_str *out)
+{
+    dr_subject_print_places(p->facts, out);
+    return !out->is_short;
+}
+
+enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
+{
+    struct subject_erasure *e = p->request->details;
+    const uint64_t own = p->request->max_items, tuned = p->request->tuning.max_items;
+    const uint64_t most = own == 0 || (tuned != 0 && tuned < own) ? tuned : own;
+    uint64_t estimated = 0;
+    p->facts = subject_search_json(&e->search);
+    if (p->facts == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < e->step_count; i++) {
+        add_child(p, e, i);
+        estimated += e->step[i].estimated;
+    }
+    if (most != 0 && estimated > most) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: %s items are selected, which is more than \"max_items\" allows",
+                       p->target, dr_plan_count_text(p, estimated));
+    }
+    add_certificate(p, e);
+    add_scope(p, e);
+    p->print_details = print_places;
+    return subject_ok(&e->search) ? DR_OK : dr_fail_nomem(err);
+}

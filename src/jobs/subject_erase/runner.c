@@ -1,0 +1,360 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the steps of an erasure: hands children to the engine, notes what looking again had to
+ * leave, and writes the certificate. A worker's thread. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/certificate.h"
+#include "engine/operation/children.h"
+#include "engine/queue/children.h"
+#include "engine/queue/documents.h"
+#include "engine/queue/erasures.h"
+#include "engine/step/step.h"
+#include "jobs/subject_erase/kind_private.h"
+
+enum { BLOCK_BYTES = 1024, NAME_BYTES = 96, WHEN_BYTES = 40 };
+
+static json_int_t number_in(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static void add_to(json_t *row, const char *key, json_int_t more)
+{
+    json_t *number = json_object_get(row, key);
+    (void)json_integer_set(number, json_integer_value(number) + more);
+}
+
+/* ---- what a step has left ---- */
+
+static const char *left_name(int64_t op_id, int64_t step_id, char name[NAME_BYTES])
+{
+    (void)snprintf(name, NAME_BYTES, DR_DOCUMENTS_OF_OP "left-%" PRId64 ".json", (long long)op_id,
+                   step_id);
+    return name;
+}
+
+/* {"held", "remaining"} from the summary of a plan. Rows remain if others still refer to them. */
+static json_t *left_json(const json_t *summary)
+{
+    return json_pack("{s:I, s:I}", "held", number_in(summary, "held"), "remaining",
+                     number_in(json_object_get(summary, "layout"), "kept"));
+}
+
+/* A plan with nothing due is not stored, so a document keeps what it has left, if anything. */
+static enum dr_code run_child(const struct dr_context *context, const struct dr_step_env *env,
+                              struct dr_lease *lease, struct dr_step_report *report,
+                              struct dr_err *err)
+{
+    char name[NAME_BYTES];
+    json_t *summary = NULL;
+    enum dr_code rc = dr_child_batch(context, env, lease, report, &summary, err);
+    json_t *left = left_json(summary);
+    char *text = left == NULL ? NULL : dr_json_text(left);
+    if (rc == DR_OK && (text == NULL || number_in(left, "held") + number_in(left, "remaining") > 0)) {
+        rc = text == NULL ? dr_fail_nomem(err)
+                          : dr_queue_save_document(
+                                env->queue, left_name(lease->op_id, lease->step_id, name), text, err);
+    }
+    dr_free(text);
+    json_decref(left);
+    json_decref(summary);
+    return rc;
+}
+
+/* ---- the certificate ---- */
+
+struct certifier {
+    struct dr_queue *queue;
+    const struct dr_lease *lease;
+    const json_t *sites;
+    json_t *places; /* a row for each site */
+    json_int_t cleared, remaining;
+    struct dr_err *err;
+};
+
+static json_t *row_json(const char *place, const char *store)
+{
+    return json_pack("{s:s*, s:s, s:i, s:i, s:i, s:i, s:b}", "place", place, "store", store,
+                     "deleted", 0, "masked", 0, "kept", 0, "held", 0, "verified", true);
+}
+
+/* A purge with children has a certificate of its own, with the rows of each table. */
+static enum dr_code add_child(struct certifier *c, const json_t *step, const struct dr_op *child)
+{
+    const size_t site = (size_t)number_in(step, "site");
+    const char *action = json_string_value(json_object_get(json_array_get(c->sites, site), "action"));
+    json_t *own = NULL;
+    const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
+    const json_t *tables = json_object_get(own, "tables");
+    json_int_t rest = (json_int_t)child->items_done;
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
+        const json_t *other = json_object_get(json_object_get(step, "tables"),
+                                              json_string_value(json_object_get(table, "table")));
+        c->cleared += number_in(table, "changed");
+        if (other != NULL) {
+            add_to(json_array_get(c->places, (size_t)json_integer_value(other)), "deleted",
+                   number_in(table, "deleted"));
+            rest -= number_in(table, "deleted");
+        }
+    }
+    add_to(json_array_get(c->places, site), strcmp(action, "mask") == 0 ? "masked" : "deleted", rest);
+    json_decref(own);
+    return rc;
+}
+
+/* `last` is the step's newest child, or has the id 0. */
+static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
+                             const struct dr_op *last)
+{
+    char name[NAME_BYTES];
+    json_t *left = NULL, *summary = NULL;
+    uint64_t held = 0;
+    enum dr_code rc =
+        dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, c->err);
+    if (rc == DR_OK && left == NULL && last->id != 0 && last->items_done == 0) {
+        rc = dr_job_read_summary(c->queue, last->id, &summary, c->err);
+        if (rc == DR_OK) {
+            rc = dr_legal_hold_count_left(c->queue, last->id, &held, c->err);
+        }
+        left = left_json(summary);
+        add_to(left, "held", (json_int_t)held - number_in(left, "held"));
+    }
+    /* Rows that held rows refer to count as both. */
+    const json_int_t remaining = number_in(left, "remaining") - number_in(left, "held");
+    add_to(row, "held", number_in(left, "held"));
+    if (remaining > 0) {
+        c->remaining += remaining;
+        (void)json_object_set(row, "verified", json_false());
+    }
+    json_decref(summary);
+    json_decref(left);
+    return rc;
+}
+
+static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t step_id)
+{
+    struct dr_op child = {0}, last = {0};
+    enum dr_code rc = DR_OK;
+    while ((rc = dr_queue_next_child(c->queue, c->lease->op_id, step_id, last.id, &child,
+                                     c->err)) == DR_OK &&
+           child.id != 0 && (rc = add_child(c, step, &child)) == DR_OK) {
+        last = child;
+    }
+    return rc == DR_OK && json_is_true(json_object_get(step, "again"))
+               ? add_left(c, json_array_get(c->places, (size_t)number_in(step, "site")), step_id,
+                          &last)
+               : rc;
+}
+
+static json_t *stores_json(const json_t *places)
+{
+    static const char *const counts[] = {"deleted", "masked", "kept", "held"};
+    json_t *stores = json_array();
+    for (size_t i = 0; stores != NULL && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        const json_t *store = json_object_get(place, "store");
+        size_t k = 0;
+        while (k < json_array_size(stores) &&
+               !json_equal(json_object_get(json_array_get(stores, k), "store"), store)) {
+            k++;
+        }
+        if (k == json_array_size(stores)) {
+            dr_json_push(&stores, row_json(NULL, json_string_value(store)));
+        }
+        for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
+            add_to(json_array_get(stores, k), counts[n], number_in(place, counts[n]));
+        }
+        if (json_is_false(json_object_get(place, "verified"))) {
+            (void)json_object_set(json_array_get(stores, k), "verified", json_false());
+        }
+    }
+    return stores;
+}
+
+/* Fills in what stays, and returns the reasons. A child is verified together with its root. */
+static json_t *finish_places(const struct certifier *c, json_int_t *unsearched_out)
+{
+    json_t *reasons = json_array();
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        const json_t *site = json_array_get(c->sites, i);
+        const json_t *root = json_array_get(c->places, (size_t)number_in(site, "root"));
+        json_t *row = json_array_get(c->places, i);
+        const bool is_searched = json_is_true(json_object_get(site, "searched"));
+        if (strcmp(json_string_value(json_object_get(site, "action")), "keep") == 0) {
+            add_to(row, "kept", number_in(site, "count"));
+        }
+        if (json_is_string(json_object_get(site, "reason")) && number_in(site, "count") > 0) {
+            dr_json_push(&reasons, json_pack("{s:O, s:O, s:O}", "place",
+                                             json_object_get(site, "place"), "action",
+                                             json_object_get(site, "action"), "reason",
+                                             json_object_get(site, "reason")));
+        }
+        if (!is_searched || json_is_false(json_object_get(root, "verified"))) {
+            (void)json_object_set(row, "verified", json_false());
+        }
+        *unsearched_out += !is_searched;
+    }
+    return reasons;
+}
+
+static json_t *day_json(dr_wall_ms at)
+{
+    char when[WHEN_BYTES];
+    return json_stringn(dr_wall_text(at, when, sizeof when), strlen("2000-01-31"));
+}
+
+static const char *result_of(const struct certifier *c, const json_t *facts)
+{
+    if (c->remaining > 0) {
+        return "NOT VERIFIED. Rows remain, because other rows refer to them.";
+    }
+    if (number_in(facts, "places_not_searched") > 0) {
+        return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
+               "The others were erased, and a second search found nothing more in them.";
+    }
+    if (number_in(facts, "held") > 0) {
+        return "Verified, except for items under a legal hold. Erase again when it is released.";
+    }
+    return number_in(facts, "deleted") + number_in(facts, "masked") + number_in(facts, "kept") == 0
+               ? "Verified. Two searches found nothing to erase in any place of the map."
+               : "Verified. A second search found nothing more in any place of the map, except "
+                 "what is listed as kept.";
+}
+
+static json_t *facts_json(const struct certifier *c, const json_t *command,
+                          const struct dr_erasure *record)
+{
+    static const char *const counts[] = {"deleted", "masked", "kept", "held"};
+    char when[WHEN_BYTES];
+    const dr_wall_ms now = dr_wall_now();
+    json_int_t unsearched = 0;
+    json_t *reasons = finish_places(c, &unsearched);
+    json_t *facts = json_pack(
+        "{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
+        (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
+        json_object_get(command, "people"), "people_found", json_object_get(command, "found"),
+        "received_on", day_json(record->received_at), "due_on", day_json(record->due_at), "ended",
+        dr_wall_text(now, when, sizeof when), "final_on",
+        day_json(now + number_in(command, "undo_days") * DR_DAY_MS));
+    for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
+        json_int_t sum = 0;
+        for (size_t i = 0; i < json_array_size(c->places); i++) {
+            sum += number_in(json_array_get(c->places, i), counts[n]);
+        }
+        dr_json_put(&facts, counts[n], json_integer(sum));
+    }
+    dr_json_put(&facts, "references_cleared", json_integer(c->cleared));
+    dr_json_put(&facts, "remaining", json_integer(c->remaining));
+    dr_json_put(&facts, "places_not_searched", json_integer(unsearched));
+    dr_json_put(&facts, "verified", json_boolean(c->remaining == 0 && unsearched == 0));
+    dr_json_put(&facts, "stores", stores_json(c->places));
+    dr_json_put(&facts, "places", json_incref(c->places));
+    dr_json_put(&facts, "reasons", reasons);
+    dr_json_put(&facts, "result", json_string(result_of(c, facts)));
+    return facts;
+}
+
+/* An operation's step ids are contiguous, and this step is the last. */
+static enum dr_code certify(struct certifier *c, const json_t *command)
+{
+    const json_t *steps = json_object_get(command, "steps");
+    const int64_t first = c->lease->step_id - (int64_t)json_array_size(steps);
+    struct dr_erasure record;
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        const json_t *site = json_array_get(c->sites, i);
+        dr_json_push(&c->places, row_json(json_string_value(json_object_get(site, "place")),
+                                          json_string_value(json_object_get(site, "store"))));
+    }
+    enum dr_code rc = c->places == NULL
+                          ? dr_fail_nomem(c->err)
+                          : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
+        rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *facts = facts_json(c, command, &record);
+    rc = facts == NULL ? dr_fail_nomem(c->err)
+                       : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
+    json_decref(facts);
+    dr_fault_mark("subject.certified");
+    return rc != DR_OK || c->remaining == 0
+               ? rc
+               : dr_fail(c->err, DR_CONFLICT,
+                         "%" JSON_INTEGER_FORMAT " rows remain, because other rows refer to them "
+                         "or they could not be put back; stop this operation and erase again",
+                         c->remaining);
+}
+
+/* ---- the runner ---- */
+
+static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              DR_UNUSED const struct dr_budget *budget,
+                              DR_UNUSED struct dr_cursor *cursor, struct dr_step_report *report,
+                              struct dr_err *err)
+{
+    const size_t bytes = strlen(lease->query);
+    json_t *command = NULL;
+    if (dr_child_is_step(lease)) {
+        return run_child(impl, env, lease, report, err);
+    }
+    enum dr_code rc = lease->is_undo
+                          ? dr_certificate_withdraw(env->queue, lease->op_id, err)
+                          : dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err);
+    if (rc == DR_OK && !lease->is_undo) {
+        struct certifier c = {.queue = env->queue,
+                              .lease = lease,
+                              .sites = json_object_get(command, "sites"),
+                              .places = json_array(),
+                              .err = err};
+        rc = certify(&c, command);
+        json_decref(c.places);
+    }
+    json_decref(command);
+    report->is_done = rc == DR_OK;
+    return rc;
+}
+
+static enum dr_code open_runner(const struct dr_context *context, DR_UNUSED struct dr_store *store,
+                                void **impl_out, struct dr_err *err)
+{
+    const struct dr_context none = {0};
+    *impl_out = dr_memdup(context != NULL ? context : &none, sizeof none);
+    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* The search has surveyed the stores already. */
+static enum dr_code survey(DR_UNUSED void *impl, DR_UNUSED const char *spec, struct dr_survey **out,
+                           struct dr_err *err)
+{
+    *out = dr_calloc(1, sizeof **out);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    **out = (struct dr_survey){.arena = dr_arena_create(BLOCK_BYTES), .database = SUBJECT_RUNNER};
+    return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Each child has the brakes of its own store. */
+static enum dr_code health(DR_UNUSED void *impl, DR_UNUSED const char *node, struct dr_health *out,
+                           DR_UNUSED struct dr_err *err)
+{
+    out->is_ok = true;
+    return DR_OK;
+}
+
+const struct dr_runner subject_runner = {
+    .name = SUBJECT_RUNNER,
+    .obeys_legal_holds = true,
+    .open = open_runner,
+    .close = dr_free,
+    .survey = survey,
+    .health = health,
+    .batch = run_batch,
+};

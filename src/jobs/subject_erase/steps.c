@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a search into the jobs of children, in their order, and has each one planned without
+ * running it, so that what would fail later is refused now. Runs on the planning thread. */
+#include <string.h>
+
+#include "base/array.h"
+#include "engine/operation/children.h"
+#include "jobs/subject_erase/kind_private.h"
+
+struct preparer {
+    struct dr_request *request;
+    struct subject_erasure *erasure;
+    struct subject_search *search;
+    const struct dr_context *context;
+    json_t *warnings; /* as keys */
+};
+
+/* ---- dry plans ---- */
+
+static void warn(struct preparer *p, const struct subject_site *site, const char *text)
+{
+    json_t *line = text == NULL ? NULL : json_sprintf("%s: %s", site->name, text);
+    if (line != NULL && json_object_get(p->warnings, text) == NULL) {
+        subject_put(p->search, p->warnings, text, json_true());
+        subject_push(p->search, p->search->warnings, json_incref(line));
+    }
+    json_decref(line);
+}
+
+/* A line of the tree of "sql.purge-family". */
+static void count_child(struct preparer *p, const struct subject_site *head, const json_t *line)
+{
+    struct subject_search *s = p->search;
+    const char *table = json_string_value(json_object_get(line, "table"));
+    const char *action = json_string_value(json_object_get(line, "action"));
+    const uint64_t rows = (uint64_t)json_integer_value(json_object_get(line, "rows"));
+    bool is_masked = false;
+    for (size_t i = 0; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->db != head->db || strcmp(subject_shown_name(s, head, site->table), table) != 0) {
+            continue;
+        }
+        is_masked = is_masked || site->is_releasing;
+        if (site->root == head->root && !site->is_read && strcmp(action, "delete") == 0) {
+            site->count += rows;
+        }
+    }
+    p->erasure->cleared += strncmp(action, "set ", strlen("set ")) == 0 && !is_masked ? rows : 0;
+}
+
+static void take_summary(struct preparer *p, struct subject_site *site, const struct dr_plan *plan,
+                         const json_t *summary)
+{
+    const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
+    const json_t *scope = dr_plan_scope(plan);
+    const uint64_t held = (uint64_t)json_integer_value(json_object_get(summary, "held"));
+    site->held += held;
+    site->count += site->is_read ? 0 : dr_plan_estimated(plan) + held;
+    for (size_t i = 1; site->table != NULL && i < json_array_size(tree); i++) {
+        count_child(p, site, json_array_get(tree, i));
+    }
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        const json_t *line = json_array_get(scope, i);
+        if (strcmp(json_string_value(json_object_get(line, "label")), "warning") == 0) {
+            warn(p, site, json_string_value(json_object_get(line, "text")));
+        }
+    }
+}
+
+/* Returns the number of items. */
+static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *job)
+{
+    struct subject_search *s = p->search;
+    struct dr_prepared child = {0};
+    json_t *summary = NULL;
+    uint64_t estimated = 0;
+    if (p->request->irreversible) {
+        subject_put(s, job, "irreversible", json_true());
+    }
+    if (subject_ok(s) &&
+        subject_check(s, site, dr_child_preview(p->context, job, &child, &s->err)) &&
+        subject_check(s, site, dr_plan_to_json(child.plan, false, &summary, &s->err))) {
+        take_summary(p, site, child.plan, summary);
+        estimated = dr_plan_estimated(child.plan);
+    }
+    json_decref(summary);
+    dr_prepared_fini(&child);
+    return estimated;
+}
+
+/* ---- order ---- */
+
+static bool gives_values(const struct subject_search *s, const struct subject_site *site)
+{
+    bool is_source = json_object_size(site->wanted) > 0;
+    for (size_t i = 0; !is_source && i < s->link_count; i++) {
+        is_source = s->link[i]->parent == site && s->link[i]->child != NULL;
+    }
+    return is_source;
+}
+
+/* A row that the identity leads to goes last, so that a stopped erasure can be asked for again. */
+static bool holds_identity(const struct subject_search *s, const struct subject_site *site)
+{
+    return subject_site_starts_at_identity(site) && !site->is_releasing &&
+           (site->index == 0 || gives_values(s, site));
+}
+
+/* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
+static bool must_follow(const struct subject_search *s, const struct subject_site *site,
+                        const struct subject_site *other)
+{
+    for (size_t i = 0; site != other && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->parent->root == site && l->table == other->table && l->rule == SUBJECT_GONE_BEFORE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_steps(struct preparer *p, struct subject_site *site, enum subject_stage stage)
+{
+    struct subject_erasure *e = p->erasure;
+    struct subject_search *s = p->search;
+    const bool is_again = stage == SUBJECT_STAGE_LOOK_AGAIN;
+    json_t *jobs = subject_jobs(s, site, is_again ? SUBJECT_LOOK_AGAIN : SUBJECT_ERASE);
+    json_t *previews = is_again ? NULL : subject_jobs(s, site, SUBJECT_PREVIEW);
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
+        const uint64_t estimated = is_again ? 0 : preview(p, site, json_array_get(previews, i));
+        if ((is_again || estimated > 0 || site->count > site->held) &&
+            subject_have(s, DR_ARRAY_GROW(e->step, e->step_count, e->step_room))) {
+            e->step[e->step_count++] =
+                (struct subject_step){site, stage, json_incref(json_array_get(jobs, i)), estimated};
+        }
+    }
+    json_decref(previews);
+    json_decref(jobs);
+}
+
+/* Masks come first, because they let go of rows. A place comes before those that it was found
+ * from, unless their rows refer to it. Returns the number of sites in `order`. */
+static size_t sort_sites(const struct subject_search *s, struct subject_site **order,
+                         bool *is_last)
+{
+    size_t count = 0;
+    for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+        for (size_t i = s->map->place_count; i-- > 0;) {
+            struct subject_site *site = s->site[i];
+            if (site->has_own_job && (site->action == DR_SUBJECT_DELETE) == is_deleted) {
+                order[count++] = site;
+                is_last[i] = holds_identity(s, site);
+            }
+        }
+    }
+    for (size_t i = 0, moves = 0; i < count; i++) {
+        struct subject_site *site = order[i];
+        size_t after = i;
+        for (size_t k = 0; k < count; k++) {
+            if (must_follow(s, site, order[k])) {
+                is_last[site->index] = is_last[site->index] || is_last[order[k]->index];
+                after = k > after ? k : after;
+            }
+        }
+        if (after > i && moves++ < count * count) { /* keys may form a ring */
+            for (size_t k = i--; k < after; k++) {
+                order[k] = order[k + 1];
+            }
+            order[after] = site;
+        }
+    }
+    return count;
+}
+
+static void add_all_steps(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    struct subject_site **order = dr_calloc(s->map->place_count, sizeof(struct subject_site *));
+    bool *is_last = dr_calloc(s->map->place_count, sizeof *is_last);
+    const size_t count =
+        subject_have(s, order != NULL && is_last != NULL) ? sort_sites(s, order, is_last) : 0;
+    for (int round = 0; round < 4; round++) { /* the others, the identities, and both again */
+        const bool is_again = round >= 2;
+        for (size_t i = 0; i < count; i++) {
+            if (is_last[order[i]->index] == (round % 2 == 1)) {
+                add_steps(p, order[i], is_again ? SUBJECT_STAGE_LOOK_AGAIN : (enum subject_stage)round);
+            }
+        }
+    }
+    dr_free(order);
+    dr_free(is_last);
+}
+
+enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
+                                     struct dr_err *err)
+{
+    struct subject_erasure *e = r->details;
+    struct subject_search *s = &e->search;
+    struct preparer p = {r, e, s, context, json_object()};
+    *s = (struct subject_search){
+        .map = e->map, .people = e->people, .known = e->known, .is_erasing = true};
+    subject_search_run(s);
+    if (subject_ok(s)) {
+        add_all_steps(&p);
+    }
+    if (subject_ok(s)) {
+        r->erasure = subject_record(s);
+    }
+    if (subject_ok(s) && e->received_ms != 0) {
+        subject_put(s, r->erasure, "received_ms", json_integer(e->received_ms));
+    }
+    json_decref(p.warnings);
+    if (!subject_ok(s) && err != NULL) {
+        *err = s->err;
+    }
+    return s->rc;
+}

@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Requests to the S3 server that the AWS_* variables name."""
+import datetime
+import hashlib
+import hmac
+import http.client
+import os
+import urllib.parse
+
+
+def quote(text):
+    return urllib.parse.quote(text, safe="")
+
+
+def send(method, path, body=b"", headers=None, **query):
+    """Signs by itself, so that the tests do not share a mistake with drover's client."""
+    host = os.environ["AWS_ENDPOINT_URL"].removeprefix("http://")
+    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
+    headers = {"host": host, "x-amz-date": now, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", **(headers or {})}
+    path, names = urllib.parse.quote(path), sorted(headers)
+    text = "&".join(f"{key.replace('_', '-')}={quote(value)}" for key, value in sorted(query.items()))
+    lines = "".join(f"{name}:{' '.join(headers[name].split())}\n" for name in names)
+    request = "\n".join((method, path, text, lines, ";".join(names), "UNSIGNED-PAYLOAD"))
+    scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", b"AWS4" + os.environb[b"AWS_SECRET_ACCESS_KEY"]
+    digest = hashlib.sha256(request.encode()).hexdigest()
+    for part in (*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{digest}"):
+        key = hmac.digest(key, part.encode(), "sha256")
+    headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={os.environ['AWS_ACCESS_KEY_ID']}/{scope}, "
+                                f"SignedHeaders={';'.join(names)}, Signature={key.hex()}")
+    connection = http.client.HTTPConnection(host, timeout=120)
+    connection.request(method, f"{path}?{text}", body, headers)
+    reply = connection.getresponse()
+    data = reply.read()
+    connection.close()
+    assert reply.status < 300, (method, path, data)
+    return {name.lower(): value for name, value in reply.getheaders()}, data
