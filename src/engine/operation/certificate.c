@@ -62,7 +62,7 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     json_object_foreach(row, key, value)
     {
         dr_html_add_element(out, is_head ? "th" : "td",
-                    is_head ? label_of(key, word) : text_of(value, word));
+                            is_head ? label_of(key, word) : text_of(value, word));
     }
     dr_str_add(out, "</tr>\n");
 }

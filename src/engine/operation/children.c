@@ -36,7 +36,7 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
                                       .rollback_query =
                                           p->request->irreversible ? NULL : UNDO_COMMAND,
                                       .stage = child->stage,
-.wait_for = child->wait_for,
+                                      .wait_for = child->wait_for,
                                       .estimated = child->estimated,
                                       .is_estimate_known = true,
                                       .title = child->title};

@@ -96,7 +96,8 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     }
     enum dr_code rc = dr_rows_open_items(batch->schema, item, batch->count, &rows, err);
     if (rc == DR_OK) {
-        rc = s->visit != NULL ? s->visit(s->arg, batch, rows, err) : dr_sample_add_rows(s, rows, err);
+        rc = s->visit != NULL ? s->visit(s->arg, batch, rows, err)
+                              : dr_sample_add_rows(s, rows, err);
     }
     dr_rows_close(rows);
     dr_free(item);
@@ -134,7 +135,7 @@ static enum dr_code add_range(struct dr_sample *s, struct dr_store *store, struc
                                          .bytes_max = SCAN_BYTES,
                                          .ms_max = SCAN_MS,
                                          .is_sample = !s->skips_values,
- .with_values = !s->skips_values};
+                                         .with_values = !s->skips_values};
         rc = dr_store_scan(store, &range, &budget, &cursor, batch, err);
         if (rc == DR_OK) {
             cursor = batch->after;

@@ -259,7 +259,8 @@ static enum dr_code add_word(const char *word, json_t *people, struct dr_err *er
     const size_t len = strcspn(word, "=");
     json_t *last = json_array_get(people, json_array_size(people) - 1);
     if (word[len] == '\0' || len == 0) {
-        return dr_fail(err, DR_USAGE, "name a person as IDENTITY=VALUE, such as email=ann@example.com");
+        return dr_fail(err, DR_USAGE,
+                       "name a person as IDENTITY=VALUE, such as email=ann@example.com");
     }
     if (last == NULL || json_object_getn(last, word, len) != NULL) {
         last = json_object();
@@ -279,8 +280,9 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
     char *text = NULL;
     *out = NULL;
     if ((count == 0) == (path == NULL)) {
-        return dr_fail(err, DR_USAGE,
-                       "name a person, as in email=ann@example.com, or else give --people-from FILE");
+        return dr_fail(
+            err, DR_USAGE,
+            "name a person, as in email=ann@example.com, or else give --people-from FILE");
     }
     enum dr_code rc = path != NULL ? dr_draft_load_list(path, &text, err) : DR_OK;
     json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;

@@ -13,7 +13,7 @@ enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
 enum dr_subject_detail {
     DR_SUBJECT_COUNTS,
     DR_SUBJECT_RECORD, /* adds "record", as engine/erasure/erasure.h describes it */
-    DR_SUBJECT_ITEMS,       /* adds "items" to each place */
+    DR_SUBJECT_ITEMS,  /* adds "items" to each place */
 };
 
 struct dr_subject_service {
@@ -44,7 +44,8 @@ DR_MUST enum dr_code dr_subject_people_given(const json_t *words, const char *pa
 /* These show an answer of `find`. The second writes one line without its end, or nothing. */
 void dr_subject_print_places(const json_t *found, struct dr_str *out);
 void dr_subject_print_not_found(const json_t *found, struct dr_str *out);
-/* {"about": PERSON, "created_at", "places"} as an HTML page, which has no script and loads nothing. */
+/* {"about": PERSON, "created_at", "places"} as an HTML page, which has no script and loads nothing.
+ */
 void dr_subject_print_page(const json_t *report, struct dr_str *out);
 
 #endif

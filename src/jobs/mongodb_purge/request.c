@@ -94,6 +94,8 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
 {
     struct dr_mongodb_drop *d = r->details;
     const json_t *ignored = NULL;
+    bool is_exact = false;
+    (void)dr_jr_bool(jr, "exact_types", false, &is_exact);
     (void)dr_jr_object(jr, "selections", false, &ignored); /* every survey replaces it */
     enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
     if (rc == DR_OK && r->json == NULL) {

@@ -59,7 +59,8 @@ static bool is_temporary(const char *key, size_t bytes)
 static bool has_key(const void *state, const char *key, size_t bytes)
 {
     const struct selection *s = state;
-    return (s->index != NULL ? dr_redis_patterns_match(s->index, key, bytes) : s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
+    return (s->index != NULL ? dr_redis_patterns_match(s->index, key, bytes)
+                             : s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
            !matches_any(&s->except, key, bytes) && !is_temporary(key, bytes);
 }
 

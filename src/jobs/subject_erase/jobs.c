@@ -78,13 +78,13 @@ static json_t *relations_json(const struct writer *w)
         const struct subject_link *l = w->search->link[i];
         const struct dr_sql_foreign_key *k = l->key;
         if (l->parent->root == w->site->root && l->rule != SUBJECT_AS_DECLARED) {
-            dr_json_push(
-                &list,
-                json_pack("{s:s++, s:o, s:s++, s:o, s:s}", "table", k->child_schema, ".",
-                          k->child_table, "column", names_json(k->child_column, k->columns.count),
-                          "of", l->parent->table->schema, ".", l->parent->table->listed_name,
-                          "references", names_json(k->parent_column, k->columns.count), "on_delete",
-                          rule_name(w, l)));
+            dr_json_push(&list,
+                         json_pack("{s:s++, s:o, s:s++, s:o, s:s}", "table", k->child_schema, ".",
+                                   k->child_table, "column",
+                                   names_json(k->child_column, k->columns.count), "of",
+                                   l->parent->table->schema, ".", l->parent->table->listed_name,
+                                   "references", names_json(k->parent_column, k->columns.count),
+                                   "on_delete", rule_name(w, l)));
         }
     }
     return list;
@@ -222,10 +222,9 @@ static json_t *mongodb_filter(const struct selection *sel)
         }
         dr_json_push(&list, all);
     }
-    json_t *filter =
-        varying > 1
-            ? json_pack("{s:O}", "$or", list)
-            : json_pack("{s:o}", l->term[0].field, mongodb_condition(sel, 0, sel->from, sel->upto));
+    json_t *filter = varying > 1 ? json_pack("{s:O}", "$or", list)
+                                 : json_pack("{s:o}", l->term[0].field,
+                                             mongodb_condition(sel, 0, sel->from, sel->upto));
     for (uint32_t i = varying; i < l->term_count; i++) {
         dr_json_put(&filter, l->term[i].field, mongodb_condition(sel, i, 0, 1));
     }
@@ -234,7 +233,8 @@ static json_t *mongodb_filter(const struct selection *sel)
 }
 
 /* Qdrant takes a list of numbers or one of strings. A point's id is a number or a UUID. */
-static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size_t from, size_t upto)
+static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size_t from,
+                                size_t upto)
 {
     const struct dr_subject_term *t = &sel->lookup->term[term];
     json_t *lists[] = {json_array(), json_array()};
@@ -326,12 +326,13 @@ static json_t *make_job(const struct writer *w, const struct selection *sel)
     case DR_SUBJECT_SQL:
         return sql_job(w, sel);
     case DR_SUBJECT_MONGODB:
-        return json_pack("{s:s, s:s, s:[s], s:o}", "kind",
+        return json_pack("{s:s, s:s, s:[s], s:o, s:b}", "kind",
                          is_masking(w) ? "mongodb.mask" : "mongodb.purge", "database", p->database,
-                         "collections", p->table, "filter", mongodb_filter(sel));
+                         "collections", p->table, "filter", mongodb_filter(sel), "exact_types",
+                         true);
     case DR_SUBJECT_QDRANT:
-        return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", p->table, "filter",
-                         qdrant_filter(sel));
+        return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", p->table,
+                         "filter", qdrant_filter(sel));
     case DR_SUBJECT_REDIS:
     case DR_SUBJECT_OBJECTS:
         break;
@@ -393,9 +394,11 @@ static void add_by_values(struct writer *w)
         const uint32_t count = l->key->columns.count;
         if (l->child == site && !l->is_repeated &&
             (site->action == DR_SUBJECT_MASK || l->parent->action != DR_SUBJECT_DELETE)) {
-            json_t *tuples = subject_rows_tuples(w->search, l->parent, 0, l->key->parent_column, count);
-            add_jobs(w, (struct selection){
-                            .column = l->key->child_column, .column_count = count, .tuples = tuples});
+            json_t *tuples =
+                subject_rows_tuples(w->search, l->parent, 0, l->key->parent_column, count);
+            add_jobs(w, (struct selection){.column = l->key->child_column,
+                                           .column_count = count,
+                                           .tuples = tuples});
             json_decref(tuples);
         }
     }
@@ -413,7 +416,8 @@ static void add_by_keys(struct writer *w)
         column[i] = t->column[t->key.at[i]].name;
     }
     json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
-    add_jobs(w, (struct selection){.column = column, .column_count = t->key.count, .tuples = tuples});
+    add_jobs(w,
+             (struct selection){.column = column, .column_count = t->key.count, .tuples = tuples});
     json_decref(tuples);
 }
 

@@ -18,7 +18,8 @@ static const struct dr_option options[] = {
      .key = "note"},
     {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG,
      .key = "irreversible"},
-    {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, .key = "max_items"},
+    {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
+     .key = "max_items"},
     DR_OPTIONS_SPEED,
     {0},
 };

@@ -61,11 +61,11 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e)
     json_t *steps = json_array();
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        dr_json_push(&sites, json_pack("{s:s, s:s, s:s, s:s?, s:I, s:b, s:I}", "place", site->name,
-                                       "store", site->place->store, "action",
-                                       dr_subject_action_name(site->action), "reason", site->reason,
-                                       "count", (json_int_t)site->count, "searched",
-                                       site->is_searched, "root", (json_int_t)site->root->index));
+        dr_json_push(&sites,
+                     json_pack("{s:s, s:s, s:s, s:s?, s:I, s:b, s:I}", "place", site->name, "store",
+                               site->place->store, "action", dr_subject_action_name(site->action),
+                               "reason", site->reason, "count", (json_int_t)site->count, "searched",
+                               site->is_searched, "root", (json_int_t)site->root->index));
     }
     for (size_t i = 0; i < e->step_count; i++) {
         dr_json_push(&steps, step_json(s, &e->step[i]));
@@ -76,16 +76,16 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e)
                   json_object_get(p->facts, "found"), "note", p->request->note, "undo_days",
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
-    (void)dr_plan_add_step(
-        p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
-                                  .node = "drover",
-                                  .query = dr_plan_json_text(p, command),
-                                  .rollback_query = p->request->irreversible
-                                                        ? NULL
-                                                        : "{\"" SUBJECT_RUNNER "\":\"withdraw\"}",
-                                  .stage = SUBJECT_STAGE_CERTIFY,
-                                  .is_estimate_known = true,
-                                  .title = "write the certificate"});
+    (void)dr_plan_add_step(p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
+                                                     .node = "drover",
+                                                     .query = dr_plan_json_text(p, command),
+                                                     .rollback_query = p->request->irreversible
+                                                                           ? NULL
+                                                                           : "{\"" SUBJECT_RUNNER
+                                                                             "\":\"withdraw\"}",
+                                                     .stage = SUBJECT_STAGE_CERTIFY,
+                                                     .is_estimate_known = true,
+                                                     .title = "write the certificate"});
 }
 
 static void add_scope(struct dr_plan *p, const struct subject_erasure *e)

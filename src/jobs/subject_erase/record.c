@@ -119,7 +119,8 @@ static void add_combinations(struct recorder *r, const json_t *item, size_t n, j
     json_t *texts = json_array();
     subject_extract(r->search, item, json_string_value(json_array_get(r->paths, n)), texts);
     for (size_t i = 0; i < json_array_size(texts); i++) {
-        dr_str_addf(&r->text, "%s%s", n > 0 ? "\n" : "", json_string_value(json_array_get(texts, i)));
+        dr_str_addf(&r->text, "%s%s", n > 0 ? "\n" : "",
+                    json_string_value(json_array_get(texts, i)));
         add_combinations(r, item, n + 1, set);
         r->text.len = len;
     }
@@ -131,7 +132,8 @@ static void add_together(struct recorder *r, const json_t *items, json_t **place
 {
     dr_str_clear(&r->name);
     for (size_t i = 0; i < json_array_size(r->names); i++) {
-        dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "", json_string_value(json_array_get(r->names, i)));
+        dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "",
+                    json_string_value(json_array_get(r->names, i)));
     }
     json_t *set = json_object();
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -217,8 +219,12 @@ static json_t *identifiers_json(const struct recorder *r)
 
 json_t *subject_record(struct subject_search *s)
 {
-    struct recorder r = {
-        .search = s, .identifiers = json_object(), .gives = json_array(), .places = json_array(), .names = json_array(), .paths = json_array()};
+    struct recorder r = {.search = s,
+                         .identifiers = json_object(),
+                         .gives = json_array(),
+                         .places = json_array(),
+                         .names = json_array(),
+                         .paths = json_array()};
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
     }
@@ -232,11 +238,11 @@ json_t *subject_record(struct subject_search *s)
             add_link(&r, s->link[i]);
         }
     }
-    json_t *record = !subject_ok(s) ? NULL
-                                    : json_pack("{s:I, s:o, s:O}", "people",
-                                                (json_int_t)json_array_size(s->people),
-                                                "identifiers", identifiers_json(&r), "places",
-                                                r.places);
+    json_t *record =
+        !subject_ok(s)
+            ? NULL
+            : json_pack("{s:I, s:o, s:O}", "people", (json_int_t)json_array_size(s->people),
+                        "identifiers", identifiers_json(&r), "places", r.places);
     (void)subject_have(s, record != NULL);
     json_decref(r.identifiers);
     json_decref(r.gives);

@@ -117,9 +117,9 @@ static json_t *output_json(struct query *q, const struct output *o, const struct
     }
     read_text(q, o->column, v);
     json_t *parsed = o->is_parsed ? json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL) : NULL;
-    return parsed != NULL      ? parsed
+    return parsed != NULL     ? parsed
            : q->text.is_short ? NULL
-                               : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
+                              : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
 }
 
 /* ---- rows ---- */
@@ -344,7 +344,8 @@ static void run_query(struct query *q, const json_t *tuples)
     q->archived = (struct dr_archived_table){
         .engine = engines[t->dialect],
         .shown = t->name,
-        .shape = {.schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
+        .shape = {
+            .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
     q->whole_count = s->wants_items || t->key.count == 0 ? shown : 0;
     q->twins = json_object();
     dr_cells_init(&q->cells, &q->archived);
@@ -355,7 +356,8 @@ static void run_query(struct query *q, const json_t *tuples)
         done += add_condition(q, tuples, done, &sql);
         if (subject_have(s, !sql.is_short) &&
             dr_sqldb_query(q->site->db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
-            subject_fail(s, err.code, "%s: reading %s: %s", q->site->place->where, t->name, err.msg);
+            subject_fail(s, err.code, "%s: reading %s: %s", q->site->place->where, t->name,
+                         err.msg);
         }
     }
     dr_cells_fini(&q->cells);

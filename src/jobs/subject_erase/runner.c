@@ -54,10 +54,12 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
     enum dr_code rc = dr_child_batch(context, env, lease, report, &summary, err);
     json_t *left = left_json(summary);
     char *text = left == NULL ? NULL : dr_json_text(left);
-    if (rc == DR_OK && (text == NULL || number_in(left, "held") + number_in(left, "remaining") > 0)) {
-        rc = text == NULL ? dr_fail_nomem(err)
-                          : dr_queue_save_document(
-                                env->queue, left_name(lease->op_id, lease->step_id, name), text, err);
+    if (rc == DR_OK &&
+        (text == NULL || number_in(left, "held") + number_in(left, "remaining") > 0)) {
+        rc = text == NULL
+                 ? dr_fail_nomem(err)
+                 : dr_queue_save_document(env->queue, left_name(lease->op_id, lease->step_id, name),
+                                          text, err);
     }
     dr_free(text);
     json_decref(left);
@@ -86,7 +88,8 @@ static json_t *row_json(const char *place, const char *store)
 static enum dr_code add_child(struct certifier *c, const json_t *step, const struct dr_op *child)
 {
     const size_t site = (size_t)number_in(step, "site");
-    const char *action = json_string_value(json_object_get(json_array_get(c->sites, site), "action"));
+    const char *action =
+        json_string_value(json_object_get(json_array_get(c->sites, site), "action"));
     json_t *own = NULL;
     const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
     const json_t *tables = json_object_get(own, "tables");
@@ -102,7 +105,8 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
             rest -= number_in(table, "deleted");
         }
     }
-    add_to(json_array_get(c->places, site), strcmp(action, "mask") == 0 ? "masked" : "deleted", rest);
+    add_to(json_array_get(c->places, site), strcmp(action, "mask") == 0 ? "masked" : "deleted",
+           rest);
     json_decref(own);
     return rc;
 }
@@ -118,9 +122,7 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
         dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, c->err);
     if (rc == DR_OK && left == NULL && last->id != 0 && last->items_done == 0) {
         rc = dr_job_read_summary(c->queue, last->id, &summary, c->err);
-        if (rc == DR_OK) {
-            rc = dr_legal_hold_count_left(c->queue, last->id, &held, c->err);
-        }
+        held = (uint64_t)number_in(summary, "held");
         left = left_json(summary);
         add_to(left, "held", (json_int_t)held - number_in(left, "held"));
     }
@@ -189,10 +191,10 @@ static json_t *finish_places(const struct certifier *c, json_int_t *unsearched_o
             add_to(row, "kept", number_in(site, "count"));
         }
         if (json_is_string(json_object_get(site, "reason")) && number_in(site, "count") > 0) {
-            dr_json_push(&reasons, json_pack("{s:O, s:O, s:O}", "place",
-                                             json_object_get(site, "place"), "action",
-                                             json_object_get(site, "action"), "reason",
-                                             json_object_get(site, "reason")));
+            dr_json_push(&reasons,
+                         json_pack("{s:O, s:O, s:O}", "place", json_object_get(site, "place"),
+                                   "action", json_object_get(site, "action"), "reason",
+                                   json_object_get(site, "reason")));
         }
         if (!is_searched || json_is_false(json_object_get(root, "verified"))) {
             (void)json_object_set(row, "verified", json_false());
@@ -234,13 +236,13 @@ static json_t *facts_json(const struct certifier *c, const json_t *command,
     const dr_wall_ms now = dr_wall_now();
     json_int_t unsearched = 0;
     json_t *reasons = finish_places(c, &unsearched);
-    json_t *facts = json_pack(
-        "{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
-        (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
-        json_object_get(command, "people"), "people_found", json_object_get(command, "found"),
-        "received_on", day_json(record->received_at), "due_on", day_json(record->due_at), "ended",
-        dr_wall_text(now, when, sizeof when), "final_on",
-        day_json(now + number_in(command, "undo_days") * DR_DAY_MS));
+    json_t *facts =
+        json_pack("{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
+                  (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
+                  json_object_get(command, "people"), "people_found",
+                  json_object_get(command, "found"), "received_on", day_json(record->received_at),
+                  "due_on", day_json(record->due_at), "ended", dr_wall_text(now, when, sizeof when),
+                  "final_on", day_json(now + number_in(command, "undo_days") * DR_DAY_MS));
     for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
         json_int_t sum = 0;
         for (size_t i = 0; i < json_array_size(c->places); i++) {

@@ -142,9 +142,9 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                   site->name, site->misfits));
     }
     if (!site->is_searched && site->root == site) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s was not searched, because it needs another identity",
-                                  site->name));
+        subject_push(
+            s, s->warnings,
+            json_sprintf("%s was not searched, because it needs another identity", site->name));
     }
 }
 

@@ -50,7 +50,8 @@ enum subject_rule {
     SUBJECT_AS_DECLARED,
     SUBJECT_DELETE,
     SUBJECT_SET_NULL,
-    SUBJECT_GONE_BEFORE, /* an earlier job has deleted or masked them; otherwise their parent stays */
+    SUBJECT_GONE_BEFORE, /* an earlier job has deleted or masked them; otherwise their parent stays
+                          */
 };
 
 struct subject_link {

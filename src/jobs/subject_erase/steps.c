@@ -140,8 +140,7 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
 
 /* Masks come first, because they let go of rows. A place comes before those that it was found
  * from, unless their rows refer to it. Returns the number of sites in `order`. */
-static size_t sort_sites(const struct subject_search *s, struct subject_site **order,
-                         bool *is_last)
+static size_t sort_sites(const struct subject_search *s, struct subject_site **order, bool *is_last)
 {
     size_t count = 0;
     for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
@@ -183,7 +182,8 @@ static void add_all_steps(struct preparer *p)
         const bool is_again = round >= 2;
         for (size_t i = 0; i < count; i++) {
             if (is_last[order[i]->index] == (round % 2 == 1)) {
-                add_steps(p, order[i], is_again ? SUBJECT_STAGE_LOOK_AGAIN : (enum subject_stage)round);
+                add_steps(p, order[i],
+                          is_again ? SUBJECT_STAGE_LOOK_AGAIN : (enum subject_stage)round);
             }
         }
     }

@@ -240,11 +240,11 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
         site->table = l->table;
         site->name = subject_shown_name(s, parent->root, l->table);
         site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
-        site->reason = is_deleted ? NULL
-                       : parent->reason != NULL
-                           ? parent->reason
-                           : dr_arena_printf(s->arena, "they belong to rows of %s, which stay",
-                                             parent->name);
+        site->reason =
+            is_deleted ? NULL
+            : parent->reason != NULL
+                ? parent->reason
+                : dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
     }
     return site;
 }

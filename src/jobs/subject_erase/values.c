@@ -124,7 +124,8 @@ void subject_extract(struct subject_search *s, const json_t *item, const char *p
         subject_extract(s, inner, path, texts);
         json_decref(inner);
     }
-    for (size_t len = strlen(path); json_is_object(item) && len > 0; len--) { /* a key may have dots */
+    for (size_t len = strlen(path); json_is_object(item) && len > 0;
+         len--) { /* a key may have dots */
         const bool has_brackets = len > 2 && memcmp(path + len - 2, "[]", 2) == 0;
         const json_t *member = path[len] == '\0' || path[len] == '.'
                                    ? json_object_getn(item, path, has_brackets ? len - 2 : len)
@@ -172,7 +173,8 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
     }
     for (size_t k = 0; k < 2; k++) {
         const char c = *beside[k];
-        const bool is_bound = by == DR_SUBJECT_BY_PATTERN && k == 0 && strpbrk(after, "*?[") != NULL;
+        const bool is_bound =
+            by == DR_SUBJECT_BY_PATTERN && k == 0 && strpbrk(after, "*?[") != NULL;
         if ((is_bound || c == ':' || c == '/') && strchr(dr_str_text(&m->value), c) != NULL) {
             subject_fail(m->search, DR_REFUSED,
                          "%s: a value of %s contains the separator \"%c\", so it could name what "

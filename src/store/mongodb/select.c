@@ -70,6 +70,9 @@ static enum dr_code add_filter(struct selector *w, struct mg_scope *c, const jso
     struct dr_collection fitted = {.name = w->s->coll.ns};
     bson_t *unused = NULL;
     json_t *query = NULL;
+    if (json_is_true(json_object_get(w->job, "exact_types"))) {
+        return mg_scope_require(c, json_deep_copy(filter), err);
+    }
     enum dr_code rc = mg_fit_native(w->s, filter, w->arena, &fitted, &unused, err);
     bson_destroy(unused);
     if (rc == DR_OK && fitted.filter_error != NULL) {

@@ -61,7 +61,8 @@ static enum dr_logical_type type_of(const struct dr_sql_table *t, const struct d
     return is_known ? c->logical : DR_LOGICAL_OTHER;
 }
 
-const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c, const char *cell)
+const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                             const char *cell)
 {
     if (is_scientific(cell)) {
         return "has lost digits in a spreadsheet; export the ids again, with the column formatted "
