@@ -22,6 +22,10 @@ enum {
 #define DR_TIME_PLAUSIBLE_FROM_S INT64_C(946684800)
 #define DR_TIME_PLAUSIBLE_UPTO_S INT64_C(4102444800)
 
+/* ISO 8601 up to its zone, for the regular expressions of every store. */
+#define DR_TIME_DAY_FORM "^[0-9]{4}-[0-9]{2}-[0-9]{2}"
+#define DR_TIME_MOMENT_FORM DR_TIME_DAY_FORM "[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+){0,1} {0,1}"
+
 enum dr_time_type {
     DR_TIME_UNKNOWN,
     DR_TIME_DATE, /* the store's own type */

@@ -8,6 +8,7 @@ static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collections", .holds_names = true},
     {.name = "older_than"},
+    {.name = "keep_newest"},
     {.name = "field", .holds_names = true},
     {.name = "field_type"},
     {.name = "tenant_field", .holds_names = true},

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "engine/option_shared.h"
+#include "engine/request/age.h"
 #include "jobs/mongodb_drop/config.h"
 
 static const struct dr_option options[] = {
@@ -12,12 +13,7 @@ static const struct dr_option options[] = {
     {"database", "NAME", "the database", DR_OPT_TEXT, .key = "database", .is_required = true},
     {"collection", "NAME", "the collection; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "collections", .is_many = true},
-    {"older-than", "DURATION", "only documents whose --field is older, such as 30d", DR_OPT_TEXT,
-     .key = "older_than"},
-    {"field", "NAME", "the field with the time; _id for the time in an ObjectId", DR_OPT_TEXT,
-     .key = "field"},
-    {"field-type", "TYPE", "date, seconds, milliseconds or objectid (default: from a sample)",
-     DR_OPT_TEXT, .key = "field_type"},
+    DR_OPTIONS_AGE,
     {"tenant-field", "FIELD=VALUE", "one customer, in every collection that has the field",
      .type = DR_OPT_TEXT},
     {"filter", "QUERY", "only documents that match; needs one --collection", DR_OPT_QUERY,
@@ -46,6 +42,20 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
     return DR_OK;
 }
 
+/* An age with only its field and type is written with "field" beside "older_than". */
+static enum dr_code separate_age(json_t *job, struct dr_err *err)
+{
+    json_t *given = json_object_get(job, "older_than");
+    json_t *keys =
+        json_pack("{s:O*, s:O*, s:O*}", "older_than", json_object_get(given, "age"), "field",
+                  json_object_get(given, "column"), "field_type", json_object_get(given, "type"));
+    const bool is_plain =
+        json_object_get(given, "age") != NULL && json_object_size(keys) == json_object_size(given);
+    const bool is_done = keys != NULL && (!is_plain || json_object_update(job, keys) == 0);
+    json_decref(keys);
+    return is_done ? DR_OK : dr_fail_nomem(err);
+}
+
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *tenant = json_string_value(json_object_get(d->given, "tenant-field"));
@@ -56,6 +66,9 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     enum dr_code rc =
         o.uri == NULL ? dr_fail_nomem(err) : dr_mongodb_order_finish(&o, "options", err);
     dr_mongodb_order_fini(&o);
+    if (rc == DR_OK) {
+        rc = separate_age(d->job, err);
+    }
     return rc == DR_OK && tenant != NULL ? split_tenant(d, tenant, err) : rc;
 }
 
@@ -64,7 +77,8 @@ const struct dr_form dr_mongodb_purge_form = {
     .summary = "erase old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
-        "--field and --collection, or --tenant-field, or --filter. Conditions add up. "
+        "--field and --collection, or --keep-newest (docs/ages.md), or --tenant-field, or "
+        "--filter. Conditions add up. "
         "Documents without the field stay. GridFS files go with their chunks "
         "(docs/mongodb-purge.md).",
     .options = options,

@@ -1,25 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says what a "mongodb.purge" job selects, and leaves the steps to "mongodb.drop". Pure. */
-#include <time.h>
-
 #include "engine/plan/builder.h"
 #include "jobs/mongodb_purge/kind.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
-}
-
-static void describe_cutoff(struct dr_plan *p, const json_t *selection)
-{
-    char text[32];
-    struct tm parts;
-    const char *field = text_of(p->request->json, "field");
-    time_t cutoff = (time_t)json_integer_value(json_object_get(selection, "cutoff"));
-    if (field != NULL && gmtime_r(&cutoff, &parts) != NULL &&
-        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &parts) > 0) {
-        dr_plan_add_scope(p, "older than", "%s UTC, by %s", text, field);
-    }
 }
 
 static void describe_collection(struct dr_plan *p, const char *name, const json_t *facts)
@@ -45,13 +31,12 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
 enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     /* Without the cut-off, so that a plan can be confirmed by its hash a moment later. */
-    static const char *const keys[] = {"older_than", "field",  "field_type", "tenant_field",
-                                       "tenant",     "filter", "mask", NULL};
+    static const char *const keys[] = {"older_than", "field",  "field_type",  "tenant_field",
+                                       "tenant",     "filter", "keep_newest", "mask", NULL};
     const json_t *selection = json_object_get(p->extra, "selection");
     const char *name = NULL;
     json_t *facts = NULL;
     dr_plan_select_by(p, keys);
-    describe_cutoff(p, selection);
     json_object_foreach(json_object_get(selection, "facts"), name, facts)
     {
         describe_collection(p, name, facts);

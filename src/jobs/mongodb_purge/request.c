@@ -2,10 +2,12 @@
 /* Parses and guards a "mongodb.purge" job, and stores the queries that the survey has settled. */
 #include <string.h>
 
+#include "base/json_build.h"
+#include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/mongodb_purge/kind.h"
 
-enum { AGE_DAYS_MAX = 50 * 365, TENANT_BYTES_MAX = 1000 };
+enum { TENANT_BYTES_MAX = 1000 };
 
 static bool has(const struct dr_request *r, const char *key)
 {
@@ -27,41 +29,34 @@ static enum dr_code check_field(const struct dr_jr *jr, const char *key, const c
                    jr->path, key, DR_REQUEST_NAME_BYTES_MAX);
 }
 
-static bool is_field_type(const char *name)
-{
-    return strcmp(name, "date") == 0 || strcmp(name, "seconds") == 0 ||
-           strcmp(name, "milliseconds") == 0 || strcmp(name, "objectid") == 0;
-}
-
 static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *field = NULL, *type = NULL;
-    uint64_t seconds = 0;
-    bool has_age = dr_jr_span(jr, "older_than", false, DR_SECOND_MS, 1,
-                              (uint64_t)AGE_DAYS_MAX * DR_DAY_MS / DR_SECOND_MS, &seconds);
-    (void)dr_jr_string(jr, "field", false, &field);
-    (void)dr_jr_string(jr, "field_type", false, &type);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
+    enum dr_code rc = dr_age_read(
+        jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST | DR_AGE_SEPARATE_KEYS, err);
+    const struct dr_age *age = r->age;
+    if (rc != DR_OK || age == NULL) {
+        return rc;
     }
-    if (has_age != (field != NULL) || (type != NULL && !has_age)) {
-        return dr_fail(err, DR_INPUT, "%s: \"older_than\" and \"field\" are needed together",
-                       jr->path);
-    }
-    if (type != NULL && !is_field_type(type)) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.field_type: expected date, seconds, milliseconds or objectid", jr->path);
-    }
-    const char *text = json_string_value(json_object_get(jr->object, "older_than"));
-    if (text != NULL && text[strspn(text, "0123456789")] == '\0') {
-        return dr_fail(err, DR_INPUT, "%s.older_than: add a unit, such as %.20sd for days",
-                       jr->path, text);
-    }
-    if (has_age &&
-        json_object_set_new(r->json, "older_than", json_integer((json_int_t)seconds)) != 0) {
+    if (has(r, "field") && age->span.months == 0 && age->span.ms % DR_SECOND_MS == 0 &&
+        !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit &&
+        json_object_set_new(r->json, "older_than",
+                            json_integer((json_int_t)(age->span.ms / DR_SECOND_MS))) != 0) {
         return dr_fail_nomem(err);
     }
-    return check_field(jr, "field", field, err);
+    const struct {
+        const char *key, *name;
+    } fields[] = {{has(r, "field") ? "field" : "older_than.column", age->column},
+                  {"older_than.tenant", age->tenant},
+                  {"keep_newest.by", age->newest.by}};
+    for (size_t i = 0; rc == DR_OK && i < sizeof fields / sizeof fields[0]; i++) {
+        rc = check_field(jr, fields[i].key, fields[i].name, err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < age->newest.per_count; i++) {
+        rc = check_field(jr, "keep_newest.per", age->newest.per[i], err);
+    }
+    r->allow_scan |=
+        age->newest.count > 0; /* it ranks all documents; the survey asks for an index */
+    return rc;
 }
 
 static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -97,6 +92,7 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     bool is_exact = false;
     (void)dr_jr_bool(jr, "exact_types", false, &is_exact);
     (void)dr_jr_object(jr, "selections", false, &ignored); /* every survey replaces it */
+    (void)dr_jr_object(jr, "among", false, &ignored);
     enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
     if (rc == DR_OK && r->json == NULL) {
         r->json = json_deep_copy(jr->object);
@@ -117,9 +113,10 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     if (rc != DR_OK) {
         return rc;
     }
-    if (!has(r, "older_than") && !has(r, "tenant_field") && !has(r, "filter")) {
+    if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
-                       "%s: say what to erase with \"older_than\", \"tenant_field\" or \"filter\"",
+                       "%s: say what to erase with \"older_than\", \"keep_newest\", "
+                       "\"tenant_field\" or \"filter\"",
                        jr->path);
     }
     if (json_equal(json_object_get(r->json, "field"), json_object_get(r->json, "tenant_field"))) {
@@ -127,7 +124,7 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     }
     return r->collections.count > 0 || has(r, "tenant_field")
                ? DR_OK
-               : dr_fail(err, DR_INPUT, "%s: \"older_than\" needs \"collections\"", jr->path);
+               : dr_fail(err, DR_INPUT, "%s: an age needs \"collections\"", jr->path);
 }
 
 enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *err)
@@ -145,6 +142,35 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
         }
     }
     return has(r, "filter") ? dr_mongodb_drop_guard(r, err) : DR_OK;
+}
+
+/* Takes the moment, the oldest document, and the queries of "keep_newest". */
+static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    json_t *extra = NULL;
+    json_t *facts = NULL;
+    const char *name = NULL;
+    struct dr_age *age = r->age;
+    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    const json_t *selection = json_object_get(extra, "selection");
+    json_t *among = json_object();
+    dr_age_fix(age, json_integer_value(json_object_get(selection, "now_ms")), 0);
+    json_object_foreach(json_object_get(selection, "facts"), name, facts)
+    {
+        const int64_t overdue_s = json_integer_value(json_object_get(facts, "overdue_s"));
+        dr_age_note_oldest(age, json_integer_value(json_object_get(facts, "oldest_ms")),
+                           (struct dr_age_span){.is_forever = true});
+        age->overdue_s = overdue_s > age->overdue_s ? overdue_s : age->overdue_s;
+        if (json_object_get(facts, "among") != NULL) {
+            dr_json_put(&among, name, json_incref(json_object_get(facts, "among")));
+        }
+    }
+    if (rc == DR_OK && age->newest.count > 0 && json_object_set(r->json, "among", among) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(among);
+    json_decref(extra);
+    return rc;
 }
 
 /* The surveyed collections become the named ones, so that protected names are checked. */
@@ -182,5 +208,5 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
         }
     }
     r->collections = (struct dr_names){.count = s->collection_count, .name = names};
-    return DR_OK;
+    return r->age == NULL ? DR_OK : resolve_age(r, s, err);
 }

@@ -12,7 +12,8 @@ struct selector {
     const json_t *job;
     struct dr_arena *arena;
     const char *database;
-    int64_t now_s, cutoff_s;
+    struct dr_age *age; /* or NULL */
+    int64_t now_s;
     char **names; /* of all collections, ending with NULL */
     json_t *queries, *facts;
     uint32_t fitting;         /* collections in which the tenant's value can occur */
@@ -110,10 +111,32 @@ static enum dr_code add_conditions(struct selector *w, struct mg_scope *c, struc
     } else {
         w->fitting++;
     }
-    if (json_object_get(w->job, "older_than") != NULL) {
-        rc = mg_scope_age(c, w->cutoff_s, err);
+    /* The ranking needs the filter without the age. Otherwise the age is first, as the best field
+     * for a temporary index. */
+    const bool is_ranked = w->age != NULL && w->age->newest.count > 0;
+    if (w->age != NULL && !is_ranked) {
+        rc = mg_scope_age(c, err);
     }
-    return rc == DR_OK && filter != NULL ? add_filter(w, c, filter, err) : rc;
+    if (rc == DR_OK && filter != NULL) {
+        rc = add_filter(w, c, filter, err);
+    }
+    if (rc == DR_OK && is_ranked) {
+        rc = mg_scope_newest(c, err);
+    }
+    return rc == DR_OK && is_ranked && w->age->has_limit ? mg_scope_age(c, err) : rc;
+}
+
+static json_t *shown_query(const struct mg_scope *c)
+{
+    const json_t *terms = json_object_get(c->query, "$and");
+    json_t *shown = json_deep_copy(c->query);
+    for (size_t i = 0; i < json_array_size(terms); i++) {
+        if (json_array_get(terms, i) == c->unshown) {
+            (void)json_array_set_new(json_object_get(shown, "$and"), i,
+                                     json_string("the ages by tenant"));
+        }
+    }
+    return shown;
 }
 
 static enum dr_code choose(struct selector *w, const char *name, bool is_named, struct dr_err *err)
@@ -121,6 +144,8 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
     char chunks[MG_NS_BYTES];
     struct mg_scope c = {.s = w->s,
                          .job = w->job,
+                         .arena = w->arena,
+                         .age = w->age,
                          .now_s = w->now_s,
                          .is_named = is_named,
                          .query = json_object(),
@@ -135,7 +160,7 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
         rc = dr_fail(err, DR_REFUSED, "%s: the job has no condition", w->s->coll.ns);
         goto out;
     }
-    if (json_object_set_new(c.facts, "where", json_deep_copy(c.query)) != 0 ||
+    if (json_object_set_new(c.facts, "where", shown_query(&c)) != 0 ||
         json_object_set(w->queries, name, c.query) != 0) {
         rc = dr_fail_nomem(err);
         goto out;
@@ -206,7 +231,6 @@ static enum dr_code visit_all(struct selector *w, struct dr_err *err)
                    w->database, w->misfit, json_string_value(json_array_get(notes, 0)));
 }
 
-/* By the server's clock, which a wrong clock on this host cannot move forward. */
 static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
 {
     bson_t reply;
@@ -216,10 +240,13 @@ static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
         w->now_s = bson_iter_date_time(&it) / 1000;
     }
     bson_destroy(&reply);
-    w->cutoff_s = w->now_s - json_integer_value(json_object_get(w->job, "older_than"));
-    return rc != DR_OK || w->cutoff_s > 0
-               ? rc
-               : dr_fail(err, DR_REFUSED, "by the server's clock, \"older_than\" is before 1970");
+    if (rc == DR_OK) {
+        rc = dr_age_of_job(w->job, w->arena, &w->age, err);
+    }
+    if (w->age != NULL) {
+        dr_age_fix(w->age, dr_wall_now(), w->now_s * DR_SECOND_MS);
+    }
+    return rc;
 }
 
 static enum dr_code list_names(struct selector *w, struct dr_err *err)
@@ -252,9 +279,10 @@ enum dr_code mg_select(struct mg_store *s, const json_t *job, struct dr_arena *a
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](&w, err);
     }
-    *out = rc != DR_OK ? NULL
-                       : json_pack("{s:O, s:O, s:I}", "queries", w.queries, "facts", w.facts,
-                                   "cutoff", (json_int_t)w.cutoff_s);
+    *out = rc != DR_OK
+               ? NULL
+               : json_pack("{s:O, s:O, s:O, s:I}", "queries", w.queries, "facts", w.facts, "job",
+                           job, "now_ms", (json_int_t)(w.age == NULL ? 0 : w.age->now));
     bson_strfreev(w.names);
     json_decref(w.queries);
     json_decref(w.facts);
@@ -277,7 +305,7 @@ bool mg_selection_describe(const json_t *selection, json_t *extra)
 {
     return json_object_set_new(extra, "selection",
                                json_pack("{s:O, s:O}", "facts", json_object_get(selection, "facts"),
-                                         "cutoff", json_object_get(selection, "cutoff"))) == 0;
+                                         "now_ms", json_object_get(selection, "now_ms"))) == 0;
 }
 
 enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char *ns, bson_t **out,

@@ -1,156 +1,295 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns "older_than" into a query. Reads only, on the handle's thread.
- *
- * The query has a lower end too, which keeps 0 and other placeholders. That end also makes a wrong
- * unit harmless: seconds are below every accepted number of milliseconds, and milliseconds are
- * above every cut-off in seconds. */
+/* Turns "older_than" into a query. Reads only, on the handle's thread. */
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/json_build.h"
 #include "store/mongodb/select_private.h"
 
 enum {
-    UNCLEAR_PART = 10,      /* at most one sampled value in ten may lack a plausible time */
-    YEAR_1973_S = 100000000 /* smaller numbers are more likely codes, or days such as 20240131 */
+    UNCLEAR_PART = 10,       /* at most one sampled value in ten may lack a plausible time */
+    YEAR_1973_S = 100000000, /* smaller numbers are more likely codes, or days such as 20240131 */
+    DAY_S = 86400,
+    DAY_BYTES = 10,
 };
 
-static const struct reading {
-    const char *name; /* as in "field_type" */
-    const char *words;
-} readings[] = {
-    [MG_IS_DATE] = {"date", "a date"},
-    [MG_IS_SECONDS] = {"seconds", "epoch seconds"},
-    [MG_IS_MILLISECONDS] = {"milliseconds", "epoch milliseconds"},
-    [MG_IS_OBJECT_ID] = {"objectid", "the time in an ObjectId"},
-};
-enum { READINGS = sizeof readings / sizeof readings[0] };
+/* ---- how the field is read ---- */
 
-/* MG_SHAPES if the sample is not clear. */
-static enum mg_shape detect(const struct mg_sample *sample, bool is_id)
+static uint32_t count_of(const struct mg_sample *sample, enum dr_time_type type)
+{
+    const uint32_t counts[DR_TIME_TYPES] = {
+        [DR_TIME_DATE] = sample->count[MG_IS_DATE],
+        [DR_TIME_TEXT] = sample->times_in_text,
+        [DR_TIME_OBJECT_ID] = sample->count[MG_IS_OBJECT_ID],
+        [DR_TIME_SECONDS] = sample->count[MG_IS_SECONDS],
+        [DR_TIME_MILLISECONDS] = sample->count[MG_IS_MILLISECONDS],
+        [DR_TIME_MICROSECONDS] = sample->microseconds,
+    };
+    return counts[type];
+}
+
+/* DR_TIME_UNKNOWN if the sample is not clear. */
+static enum dr_time_type detect(const struct mg_sample *sample, bool is_id)
 {
     const uint32_t *n = sample->count;
     uint32_t times = n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS];
     if (n[MG_IS_DATE] > 0 && n[MG_IS_DATE] >= times + n[MG_IS_OBJECT_ID]) {
-        return MG_IS_DATE;
+        return DR_TIME_DATE;
     }
     if (n[MG_IS_OBJECT_ID] > times) {
-        return n[MG_IS_RANDOM_ID] <= n[MG_IS_OBJECT_ID] / UNCLEAR_PART ? MG_IS_OBJECT_ID
-                                                                       : MG_SHAPES;
+        return n[MG_IS_RANDOM_ID] <= n[MG_IS_OBJECT_ID] / UNCLEAR_PART ? DR_TIME_OBJECT_ID
+                                                                       : DR_TIME_UNKNOWN;
     }
     /* A number in _id may be a counter, however much it looks like a time. */
     if (is_id || times == 0 || (n[MG_IS_SECONDS] > 0 && n[MG_IS_MILLISECONDS] > 0) ||
         n[MG_IS_NUMBER] > times / UNCLEAR_PART) {
-        return MG_SHAPES;
+        return DR_TIME_UNKNOWN;
     }
-    return n[MG_IS_SECONDS] > 0 ? MG_IS_SECONDS : MG_IS_MILLISECONDS;
+    return n[MG_IS_SECONDS] > 0 ? DR_TIME_SECONDS : DR_TIME_MILLISECONDS;
 }
 
-static enum mg_shape find_reading(const char *name)
+/* The types that a job with "field" beside "older_than" has to name. */
+static enum dr_time_type detect_further(const struct mg_sample *sample)
 {
-    for (size_t i = 0; i < READINGS; i++) {
-        if (strcmp(readings[i].name, name) == 0) {
-            return (enum mg_shape)i;
-        }
+    const uint32_t most = sample->total - sample->count[MG_IS_ZERO];
+    if (most == 0) {
+        return DR_TIME_DATE; /* any type selects nothing */
     }
-    return MG_SHAPES;
+    if (sample->count[MG_IS_SECONDS] + sample->count[MG_IS_MILLISECONDS] > 0) {
+        return DR_TIME_UNKNOWN;
+    }
+    if (sample->microseconds >= most - most / UNCLEAR_PART) {
+        return DR_TIME_MICROSECONDS;
+    }
+    return sample->times_in_text > 0 && sample->microseconds == 0 ? DR_TIME_TEXT : DR_TIME_UNKNOWN;
 }
 
-static bool may_hold(const struct mg_sample *sample, enum mg_shape shape)
+static bool may_hold(const struct mg_sample *sample, enum dr_time_type type)
 {
     const uint32_t *n = sample->count;
-    bool is_number = shape == MG_IS_SECONDS || shape == MG_IS_MILLISECONDS;
-    return n[shape] > 0 || sample->total == n[MG_IS_ZERO] ||
-           (is_number && n[MG_IS_NUMBER] > 0 && n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS] == 0) ||
-           (shape == MG_IS_OBJECT_ID && n[MG_IS_RANDOM_ID] > 0);
+    return count_of(sample, type) > 0 || sample->total == n[MG_IS_ZERO] ||
+           (type >= DR_TIME_SECONDS && n[MG_IS_NUMBER] > sample->microseconds &&
+            n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS] == 0) ||
+           (type == DR_TIME_OBJECT_ID && n[MG_IS_RANDOM_ID] > 0);
 }
 
-static json_t *time_json(enum mg_shape shape, int64_t seconds)
-{
-    char text[32] = "";
-    struct tm parts;
-    if (shape == MG_IS_OBJECT_ID) {
-        return json_pack("{s:o}", "$oid", json_sprintf("%08" PRIx32 "%016d", (uint32_t)seconds, 0));
-    }
-    if (shape != MG_IS_DATE) {
-        return json_integer(shape == MG_IS_SECONDS ? seconds : seconds * 1000);
-    }
-    if (gmtime_r(&(time_t){(time_t)seconds}, &parts) == NULL ||
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0) {
-        return NULL;
-    }
-    return json_pack("{s:s}", "$date", text);
-}
-
-static enum dr_code settle(const struct mg_scope *c, const char *field,
-                           const struct mg_sample *sample, enum mg_shape *out, struct dr_err *err)
+static enum dr_code settle(const struct mg_scope *c, const struct mg_sample *sample,
+                           enum dr_time_type *out, struct dr_err *err)
 {
     char seen[256];
     const char *ns = c->s->coll.ns;
-    const char *given = json_string_value(json_object_get(c->job, "field_type"));
+    const char *field = c->age->column;
+    const bool is_separate = json_object_get(c->job, "field") != NULL;
+    const char *key = is_separate ? "field_type" : "older_than.type";
     bool is_id = strcmp(field, "_id") == 0;
     mg_sample_print(sample, seen, sizeof seen);
-    *out = given != NULL ? find_reading(given) : detect(sample, is_id);
-    if (given != NULL) {
-        return *out != MG_SHAPES && may_hold(sample, *out)
+    *out = c->age->type;
+    if (*out != DR_TIME_UNKNOWN) {
+        return *out != DR_TIME_JULIAN && may_hold(sample, *out)
                    ? DR_OK
-                   : dr_fail(err, DR_REFUSED,
-                             "%s: \"field_type\": %s does not fit a sample of %s (%s)", ns, given,
-                             field, seen);
+                   : dr_fail(err, DR_REFUSED, "%s: \"%s\": %s does not fit a sample of %s (%s)", ns,
+                             key, dr_time_type_name(*out), field, seen);
     }
-    if (sample->is_empty) {
-        *out = is_id ? MG_IS_OBJECT_ID : MG_IS_DATE;
-    } else if (sample->total == 0) {
+    if (sample->total == 0 && !sample->is_empty) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: no %sdocument has a value in %s; check the name, or set \"field_type\" "
-                       "if it is right",
-                       ns, sample->is_partial ? "sampled " : "", field);
+                       "%s: no %sdocument has a value in %s; check the name, or set \"%s\" if it "
+                       "is right",
+                       ns, sample->is_partial ? "sampled " : "", field, key);
     }
-    return *out != MG_SHAPES
+    *out = !sample->is_empty ? detect(sample, is_id) : is_id ? DR_TIME_OBJECT_ID : DR_TIME_DATE;
+    if (*out == DR_TIME_UNKNOWN && !is_id && !is_separate) {
+        *out = detect_further(sample);
+    }
+    return *out != DR_TIME_UNKNOWN
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "%s: a sample of %s does not show how to read it as a time (%s); set "
-                         "\"field_type\" to date, seconds, milliseconds or objectid, or select by "
-                         "\"filter\"",
-                         ns, field, seen);
+                         "\"%s\" to date, text, seconds, milliseconds, microseconds or objectid, "
+                         "or select by \"filter\"",
+                         ns, field, seen, key);
 }
 
-enum dr_code mg_scope_age(struct mg_scope *c, int64_t cutoff_s, struct dr_err *err)
+/* ---- the query ---- */
+
+static json_t *time_json(enum dr_time_type type, int64_t seconds)
+{
+    char text[DR_AGE_TEXT_BYTES];
+    if (type == DR_TIME_OBJECT_ID) {
+        return json_pack("{s:o}", "$oid", json_sprintf("%08" PRIx32 "%016d", (uint32_t)seconds, 0));
+    }
+    if (type >= DR_TIME_SECONDS) {
+        return json_integer(seconds * dr_time_per_second(type));
+    }
+    (void)dr_age_clock_text(seconds, 'T', text);
+    return type == DR_TIME_TEXT ? json_stringn(text, DAY_BYTES)
+                                : json_pack("{s:s+}", "$date", text, "Z");
+}
+
+static json_t *text_before(const char *field, const char *form, int64_t seconds)
+{
+    json_t *never = json_pack("{s:s}", "$date", "9999-01-01T00:00:00Z");
+    return json_pack("{s:{s:s}, s:{s:[{s:{s:s+, s:O, s:o}}, o]}}", field, "$regex", form, "$expr",
+                     "$lt", "$dateFromString", "dateString", "$", field, "onError", never, "onNull",
+                     never, time_json(DR_TIME_DATE, seconds));
+}
+
+static json_t *query_before(const struct dr_age *age, enum dr_time_type type, int64_t cutoff_s)
+{
+    if (type != DR_TIME_TEXT) {
+        return json_pack("{s:{s:o}}", age->column, "$lt", time_json(type, cutoff_s));
+    }
+    const int64_t local_s = dr_age_local_s(age, cutoff_s, dr_age_offset_here_s(age->now));
+    return json_pack("{s:[o, o, o]}", "$or",
+                     text_before(age->column, DR_TIME_DAY_FORM "$", local_s / DAY_S * DAY_S),
+                     text_before(age->column, DR_TIME_MOMENT_FORM "$", local_s),
+                     text_before(age->column,
+                                 DR_TIME_MOMENT_FORM "(Z|UTC|[+-][0-9]{2}(:?[0-9]{2})?)$",
+                                 cutoff_s));
+}
+
+static void add_branch(const struct dr_age *age, enum dr_time_type type, struct dr_age_span span,
+                       const char *operator, json_t * tenants, json_t **branches)
+{
+    if (!span.is_forever) {
+        json_t *branch = query_before(age, type, dr_age_cutoff_s(age, span));
+        dr_json_put(&branch, age->tenant, json_pack("{s:O}", operator, tenants));
+        dr_json_push(branches, branch);
+    }
+}
+
+/* A tenant that is not recognised would get the default age, which may be shorter. */
+static enum dr_code guard_tenants(const struct mg_scope *c, const struct mg_sample *sample,
+                                  bool can_match, struct dr_err *err)
 {
     char seen[256];
+    mg_sample_print(sample, seen, sizeof seen);
+    if (sample->is_empty || (can_match && sample->count[MG_IS_OTHER] == 0)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the tenants of \"older_than.ages\" cannot be compared with %s (in a "
+                   "sample, %s); check the name",
+                   c->s->coll.ns, c->age->tenant, sample->total == 0 ? "no values" : seen);
+}
+
+static enum dr_code add_tenants(struct mg_scope *c, enum dr_time_type type, struct dr_err *err)
+{
+    const struct dr_age *age = c->age;
     struct mg_sample sample;
-    enum mg_shape shape = MG_SHAPES;
-    const char *field = json_string_value(json_object_get(c->job, "field"));
-    enum dr_code rc = mg_sample_field(c->s, field, c->now_s, &sample, err);
+    struct mg_scope part = {0};
+    bool can_match = false;
+    enum dr_code rc = mg_sample_field(c->s, age->tenant, c->now_s, &sample, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *all = json_array();
+    json_t *branches = json_pack("[{s:{s:[]}}]", age->tenant, "$in"); /* $or must not be empty */
+    for (size_t g = 0; rc == DR_OK && g < age->group_count; g++) {
+        json_t *values = json_array();
+        for (size_t i = 0; rc == DR_OK && i < age->group[g].count; i++) {
+            uint32_t fitting = 0;
+            json_t *forms = mg_tenant_values(age->group[g].tenant[i], &sample, &fitting);
+            rc = json_array_extend(values, forms) == 0 && json_array_extend(all, forms) == 0
+                     ? DR_OK
+                     : dr_fail_nomem(err);
+            can_match = can_match || fitting > 0;
+            json_decref(forms);
+        }
+        add_branch(age, type, age->group[g].span, "$in", values, &branches);
+        json_decref(values);
+    }
+    add_branch(age, type, age->span, "$nin", all, &branches);
+    json_decref(all);
+    part.query = json_pack("{s:o}", "$or", branches);
     if (rc == DR_OK) {
-        rc = settle(c, field, &sample, &shape, err);
+        rc = guard_tenants(c, &sample, can_match, err);
     }
-    if (rc != DR_OK || shape > MG_IS_OBJECT_ID) {
-        return rc != DR_OK ? rc : dr_fail(err, DR_INTERNAL, "the field has no reading");
+    if (rc == DR_OK) {
+        rc = mg_scope_compare(&part, age->tenant, json_object(), err);
     }
-    bool is_given = json_object_get(c->job, "field_type") != NULL;
-    int64_t first_s =
-        shape == MG_IS_MILLISECONDS || (shape == MG_IS_SECONDS && !is_given) ? YEAR_1973_S : 1;
-    rc = mg_scope_compare(c, field,
-                          json_pack("{s:o, s:o}", "$gte", time_json(shape, first_s), "$lt",
-                                    time_json(shape, cutoff_s)),
-                          err);
-    if (rc == DR_OK &&
-        json_object_set_new(c->facts, "age", json_string(readings[shape].words)) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK) {
+        c->unshown = part.query;
+        rc = mg_scope_require(c, json_incref(part.query), err);
     }
-    sample.count[shape] = sample.count[MG_IS_ZERO] = 0;
-    if (shape == MG_IS_OBJECT_ID) {
-        sample.count[MG_IS_RANDOM_ID] = 0;
-    } else if (shape != MG_IS_DATE) {
-        sample.count[MG_IS_NUMBER] = 0;
+    json_decref(part.query);
+    return rc;
+}
+
+/* Dates and seconds keep the lower ends that they had before other stores had ages. */
+static int64_t first_s(const struct dr_age *age, enum dr_time_type type)
+{
+    if (type == DR_TIME_SECONDS && age->type == DR_TIME_UNKNOWN) {
+        return YEAR_1973_S;
     }
-    mg_sample_print(&sample, seen, sizeof seen);
-    return rc != DR_OK || seen[0] == '\0'
-               ? rc
+    return type == DR_TIME_DATE || type == DR_TIME_OBJECT_ID ? 1 : dr_age_first_s(age, type);
+}
+
+static enum dr_code add_range(struct mg_scope *c, enum dr_time_type type, struct dr_err *err)
+{
+    const struct dr_age *age = c->age;
+    const int64_t cutoff_s = age->cutoff < 0 ? 0 : age->cutoff / DR_SECOND_MS;
+    const int64_t slack_s = type == DR_TIME_TEXT ? 2 * DAY_S : 0; /* for its offset */
+    json_t *range = json_pack("{s:o, s:o}", "$gte", time_json(type, first_s(age, type)), "$lt",
+                              time_json(type, cutoff_s + slack_s));
+    json_t *earlier = json_object_get(c->query, age->column);
+    enum dr_code rc = earlier == NULL
+                          ? DR_OK
+                          : mg_scope_require(c, json_pack("{s:O}", age->column, earlier), err);
+    enum dr_code added = mg_scope_compare(c, age->column, range, rc == DR_OK ? err : NULL);
+    rc = rc == DR_OK ? added : rc;
+    if (rc != DR_OK || (age->group_count == 0 && type != DR_TIME_TEXT)) {
+        return rc;
+    }
+    return age->group_count > 0 ? add_tenants(c, type, err)
+                                : mg_scope_require(c, query_before(age, type, cutoff_s), err);
+}
+
+static enum dr_code note_others(struct mg_scope *c, struct mg_sample *sample,
+                                enum dr_time_type type, struct dr_err *err)
+{
+    static const enum mg_shape shapes[DR_TIME_TYPES] = {
+        [DR_TIME_DATE] = MG_IS_DATE,           [DR_TIME_TEXT] = MG_IS_TEXT,
+        [DR_TIME_OBJECT_ID] = MG_IS_OBJECT_ID, [DR_TIME_JULIAN] = MG_IS_NUMBER,
+        [DR_TIME_SECONDS] = MG_IS_SECONDS,     [DR_TIME_MILLISECONDS] = MG_IS_MILLISECONDS,
+        [DR_TIME_MICROSECONDS] = MG_IS_NUMBER, [DR_TIME_NANOSECONDS] = MG_IS_NUMBER};
+    char seen[256];
+    sample->count[shapes[type]] -= count_of(sample, type);
+    sample->count[MG_IS_ZERO] = 0;
+    if (type == DR_TIME_OBJECT_ID) {
+        sample->count[MG_IS_RANDOM_ID] = 0;
+    } else if (type >= DR_TIME_SECONDS) {
+        sample->count[MG_IS_NUMBER] = 0;
+    }
+    mg_sample_print(sample, seen, sizeof seen);
+    return seen[0] == '\0'
+               ? DR_OK
                : mg_scope_note(
                      c,
-                     json_sprintf("documents stay if %s is not %s (in a sample of %u, %s)", field,
-                                  readings[shape].words, sample.total, seen),
+                     json_sprintf("documents stay unless %s holds %s (in a sample of %u, %s)",
+                                  c->age->column, dr_time_type_words(type), sample->total, seen),
                      err);
+}
+
+enum dr_code mg_scope_age(struct mg_scope *c, struct dr_err *err)
+{
+    struct mg_sample sample;
+    enum dr_time_type type = DR_TIME_UNKNOWN;
+    enum dr_code rc = mg_sample_field(c->s, c->age->column, c->now_s, &sample, err);
+    if (rc == DR_OK) {
+        rc = settle(c, &sample, &type, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_range(c, type, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const char *words = dr_time_type_words(type);
+    if (type == DR_TIME_TEXT) {
+        words = dr_age_zone_words(c->age, words, dr_age_offset_here_s(c->age->now), c->arena);
+    }
+    return json_object_update_new(c->facts, json_pack("{s:s, s:i}", "age", words, "type", type)) ==
+                   0
+               ? note_others(c, &sample, type, err)
+               : dr_fail_nomem(err);
 }

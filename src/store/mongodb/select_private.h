@@ -3,6 +3,7 @@
 #ifndef DR_STORE_MONGODB_SELECT_PRIVATE_H
 #define DR_STORE_MONGODB_SELECT_PRIVATE_H
 
+#include "store/age.h"
 #include "store/mongodb/survey_private.h"
 
 /* What a sampled value can mean. Numbers are seconds or milliseconds if they lie in this century.
@@ -24,25 +25,30 @@ enum mg_shape {
 
 struct mg_sample {
     uint32_t count[MG_SHAPES];
-    uint32_t total;  /* values that are not null */
-    bool is_empty;   /* the collection has no documents */
-    bool is_partial; /* no value was found, but not every document was read */
+    uint32_t microseconds;  /* of MG_IS_NUMBER, the plausible ones */
+    uint32_t times_in_text; /* of MG_IS_TEXT */
+    uint32_t total;         /* values that are not null */
+    bool is_empty;          /* the collection has no documents */
+    bool is_partial;        /* no value was found, but not every document was read */
 };
 
 /* What is selected in one collection, which is s->coll. */
 struct mg_scope {
     struct mg_store *s;
     const json_t *job;
+    struct dr_arena *arena;
+    const struct dr_age *age; /* fixed; NULL: the job has none */
     int64_t now_s;
-    bool is_named;    /* the job names the collection */
-    json_t *query;    /* grows by each condition */
-    json_t *facts;    /* for the plan: "age", "notes" */
-    bool is_left_out; /* it lacks the tenant's field */
-    bool is_misfit;   /* the tenant's value cannot have the type of its field */
+    bool is_named;         /* the job names the collection */
+    json_t *query;         /* grows by each condition */
+    json_t *facts;         /* for the plan: "where", "age", "notes", "among" */
+    const json_t *unshown; /* a term of its $and that is too long for the plan, or NULL */
+    bool is_left_out;      /* it lacks the tenant's field */
+    bool is_misfit;        /* the tenant's value cannot have the type of its field */
 };
 
 /* ---- select.c ---- */
-/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "cutoff": seconds}. Reads only. */
+/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Reads only. */
 DR_MUST enum dr_code mg_select(struct mg_store *s, const json_t *job, struct dr_arena *a,
                                json_t **out, struct dr_err *err);
 /* Takes s->coll's query from the result of mg_select, in the way of mg_fit_native. */
@@ -70,12 +76,39 @@ DR_MUST enum dr_code mg_sample_field(struct mg_store *s, const char *field, int6
 /* Completes a partial sample by reading the whole collection, in windows. */
 DR_MUST enum dr_code mg_search_field(struct mg_store *s, const char *field, int64_t now_s,
                                      struct mg_sample *sample, struct dr_err *err);
+DR_MUST enum dr_code mg_is_indexed(struct mg_store *s, const char *field, bool *is_out,
+                                   struct dr_err *err);
 /* "dates: 900, strings: 3" */
 void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes);
 
 /* ---- select_age.c, select_tenant.c ---- */
-DR_MUST enum dr_code mg_scope_age(struct mg_scope *c, int64_t cutoff_s, struct dr_err *err);
+DR_MUST enum dr_code mg_scope_age(struct mg_scope *c, struct dr_err *err);
 DR_MUST enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err);
+
+/* Every value that is written as this text. Also counts the sampled values of their types. */
+json_t *mg_tenant_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out);
+
+/* ---- select_oldest.c ---- */
+/* Adds "oldest_ms" and "overdue_s" to s->coll's facts. With "keep_newest", corrects the count. */
+DR_MUST enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection,
+                                          struct dr_arena *a, const struct mg_count_wish *wish,
+                                          struct mg_use *use, struct dr_err *err);
+
+/* ---- newest.c ---- */
+struct mg_newest;
+/* Narrows the scope to the documents that are ranked, and notes that query as "among". */
+DR_MUST enum dr_code mg_scope_newest(struct mg_scope *c, struct dr_err *err);
+/* Aggregates {n, oldest} of the query's matches that are not kept. Always destroy the reply. */
+DR_MUST enum dr_code mg_newest_count(struct mg_store *s, const struct dr_age *age,
+                                     const json_t *among, const bson_t *query, bson_t *reply,
+                                     struct dr_err *err);
+/* For one batch of s->coll. *out is NULL without "keep_newest"; destroy it after a failure too. */
+DR_MUST enum dr_code mg_newest_open(const struct mg_store *s, const struct dr_range *r,
+                                    struct mg_newest **out, struct dr_err *err);
+/* `n` may be NULL, and then keeps nothing. */
+DR_MUST enum dr_code mg_newest_keeps(struct mg_store *s, struct mg_newest *n, const bson_t *doc,
+                                     bool *is_kept_out, struct dr_err *err);
+void mg_newest_destroy(struct mg_newest *n);
 
 /* ---- survey_expr.c ---- */
 /* Adds to `warning` how many matches lack a field that the query's $expr reads. */

@@ -4,24 +4,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/instant.h"
 #include "store/mongodb/select_private.h"
 
 enum {
     SAMPLE_DOCUMENTS = 1000,
     SEARCH_DOCUMENTS = 20000, /* read to find a field that neither the sample nor an index has */
+    TEXT_CHARACTERS = 40,
     CLOCK_SLACK_S = 366 * 86400,
 };
-static const double year_2000_s = 946684800.0, year_2100_s = 4102444800.0;
 
 static enum mg_shape shape_of_number(double n)
 {
-    if (n >= year_2000_s && n < year_2100_s) {
-        return MG_IS_SECONDS;
-    }
-    if (n >= year_2000_s * 1000 && n < year_2100_s * 1000) {
-        return MG_IS_MILLISECONDS;
-    }
-    return n > 0 ? MG_IS_NUMBER : MG_IS_ZERO;
+    const enum dr_time_type unit = dr_time_guess(n);
+    return unit == DR_TIME_SECONDS        ? MG_IS_SECONDS
+           : unit == DR_TIME_MILLISECONDS ? MG_IS_MILLISECONDS
+           : n > 0                        ? MG_IS_NUMBER
+                                          : MG_IS_ZERO;
 }
 
 static enum mg_shape shape_of(const bson_iter_t *v, int64_t now_s)
@@ -37,8 +36,9 @@ static enum mg_shape shape_of(const bson_iter_t *v, int64_t now_s)
     }
     if (BSON_ITER_HOLDS_OID(v)) {
         int64_t made_s = (int64_t)bson_oid_get_time_t(bson_iter_oid(v));
-        return (double)made_s >= year_2000_s && made_s <= now_s + CLOCK_SLACK_S ? MG_IS_OBJECT_ID
-                                                                                : MG_IS_RANDOM_ID;
+        return made_s >= DR_TIME_PLAUSIBLE_FROM_S && made_s <= now_s + CLOCK_SLACK_S
+                   ? MG_IS_OBJECT_ID
+                   : MG_IS_RANDOM_ID;
     }
     if (BSON_ITER_HOLDS_BINARY(v)) {
         bson_iter_t copy = *v;
@@ -60,11 +60,13 @@ static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *
     bson_t reply, doc;
     bson_iter_t it, v;
     (void)snprintf(path, sizeof path, "$%s", field);
-    bson_t *value = BCON_NEW(
-        "$switch", "{", "branches", "[", "{", "case", "{", "$isArray", BCON_UTF8(path), "}", "then",
-        "[", "]", "}", "{", "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}", "string",
-        "]", "}", "then", "", "}", "{", "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}",
-        "object", "]", "}", "then", BCON_BOOL(true), "}", "]", "default", BCON_UTF8(path), "}");
+    bson_t *value =
+        BCON_NEW("$switch", "{", "branches", "[", "{", "case", "{", "$isArray", BCON_UTF8(path),
+                 "}", "then", "[", "]", "}", "{", "case", "{", "$eq", "[", "{", "$type",
+                 BCON_UTF8(path), "}", "string", "]", "}", "then", "{", "$substrCP", "[",
+                 BCON_UTF8(path), BCON_INT32(0), BCON_INT32(TEXT_CHARACTERS), "]", "}", "}", "{",
+                 "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}", "object", "]", "}",
+                 "then", BCON_BOOL(true), "}", "]", "default", BCON_UTF8(path), "}");
     bson_t *command =
         BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", BCON_DOCUMENT(first), "{",
                  "$match", "{", field, "{", "$ne", BCON_NULL, "}", "}", "}", "{", "$limit",
@@ -78,6 +80,10 @@ static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *
         if (bson_iter_init_find(&v, &doc, "v")) {
             out->count[shape_of(&v, now_s)]++;
             out->total++;
+            out->microseconds += BSON_ITER_HOLDS_NUMBER(&v) &&
+                                 dr_time_guess(bson_iter_as_double(&v)) == DR_TIME_MICROSECONDS;
+            out->times_in_text += BSON_ITER_HOLDS_UTF8(&v) &&
+                                  dr_parse_instant(bson_iter_utf8(&v, NULL), &(dr_wall_ms){0});
         }
     }
     bson_destroy(&reply);
@@ -101,8 +107,7 @@ static enum dr_code has_more_than(struct mg_store *s, int32_t count, bool *has_o
     return rc;
 }
 
-static enum dr_code is_indexed(struct mg_store *s, const char *field, bool *is_out,
-                               struct dr_err *err)
+enum dr_code mg_is_indexed(struct mg_store *s, const char *field, bool *is_out, struct dr_err *err)
 {
     bson_t indexes = BSON_INITIALIZER, index;
     bson_iter_t it, key;
@@ -132,7 +137,7 @@ enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_
     if (rc != DR_OK || out->is_empty) {
         return rc;
     }
-    rc = is_indexed(s, field, &has_index, err);
+    rc = mg_is_indexed(s, field, &has_index, err);
     if (rc == DR_OK) {
         rc = count_values(s,
                           has_index ? BCON_NEW("$match", "{", "}")

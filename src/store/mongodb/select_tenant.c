@@ -29,8 +29,7 @@ static bool is_hex(const char *text, const char *pattern)
     return is_ok;
 }
 
-/* Also counts the sampled values that have the type of one in the list. */
-static json_t *list_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out)
+json_t *mg_tenant_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out)
 {
     const uint32_t *n = sample->count;
     json_int_t number = 0;
@@ -83,8 +82,8 @@ enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err)
         return dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
                        c->s->coll.ns, field);
     }
-    rc = mg_scope_compare(c, field, json_pack("{s:o}", "$in", list_values(text, &sample, &fitting)),
-                          err);
+    rc = mg_scope_compare(
+        c, field, json_pack("{s:o}", "$in", mg_tenant_values(text, &sample, &fitting)), err);
     c->is_misfit = sample.total > 0 && fitting == 0;
     mg_sample_print(&sample, seen, sizeof seen);
     return rc != DR_OK || fitting == sample.total

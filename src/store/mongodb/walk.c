@@ -15,6 +15,7 @@
  * differ from the server's, and a position made from it could skip documents. */
 #include <string.h>
 
+#include "store/mongodb/select_private.h"
 #include "store/mongodb/series_private.h"
 #include "store/mongodb/walk_private.h"
 
@@ -34,6 +35,7 @@ static void walk_destroy(struct mg_walk *w)
     if (w != NULL) {
         close_cursor(w);
         mg_sieve_destroy(w->sieve);
+        mg_newest_destroy(w->newest);
         mg_clear_doc(&w->indexes);
         mg_clear_doc(&w->pattern);
         mg_position_fini(&w->at);
@@ -194,7 +196,7 @@ static enum dr_code give_doc(struct mg_walk *w, const bson_t *doc, struct dr_bat
                              struct dr_err *err)
 {
     bson_t index_key = BSON_INITIALIZER, key = BSON_INITIALIZER;
-    bool is_single = true;
+    bool is_single = true, is_kept = false;
     enum dr_code rc = DR_OK;
     uint64_t id_hash = mg_id_hash(doc);
     *is_given_out = *is_full_out = false;
@@ -204,6 +206,16 @@ static enum dr_code give_doc(struct mg_walk *w, const bson_t *doc, struct dr_bat
         rc = check_place(w, doc, &index_key, err);
     }
     if (rc != DR_OK || mg_position_has(&w->at, &index_key, id_hash)) {
+        goto out;
+    }
+    rc = mg_newest_keeps(w->s, w->newest, doc, &is_kept, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    if (is_kept) {
+        const bool must_find = w->must_find;
+        rc = advance(w, &index_key, is_single, id_hash, err);
+        w->must_find = must_find;
         goto out;
     }
     if (batch != NULL) {
@@ -335,6 +347,9 @@ static enum dr_code walk_create(struct mg_store *s, const struct dr_range *range
     w->reply_items = REPLY_ITEMS_MAX;
     rc = mg_filter_use(s, range, &w->query, err);
     if (rc == DR_OK) {
+        rc = mg_newest_open(s, range, &w->newest, err);
+    }
+    if (rc == DR_OK) {
         rc = mg_walk_choose(w, err);
     }
     if (rc != DR_OK) {
@@ -364,7 +379,9 @@ static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget
             mg_reader_unread(w->reader);
             w->looked -= w->sieve == NULL ? 1 : 0;
         }
-        if (batch->count > 0 && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
+        const bool has_moved = batch->count > 0 || (w->newest != NULL && !mg_walk_is_sieved(w) &&
+                                                    w->looked > w->at.id_count);
+        if (has_moved && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
             break;
         }
     }

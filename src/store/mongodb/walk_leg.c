@@ -352,7 +352,7 @@ mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool
     /* Secondaries, and the read concern "available", would show orphans. */
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     BCON_APPEND(opts, "readConcern", "{", "level", "local", "}");
-    if (!with_values) {
+    if (!with_values && w->newest == NULL) {
         append_projection(w, opts);
     }
     mg_append_collation(c, opts);

@@ -24,8 +24,9 @@ struct mg_walk {
     bool is_window;              /* leg_upto is where the window ends, the chunk or range goes on */
     dr_mono_ms until;            /* between two windows: time to give back what there is */
     struct mg_reader *reader;
-    bson_t *indexes;        /* DR_BY_INDEX: all of the collection's */
-    struct mg_sieve *sieve; /* the candidates of a filtered index walk, or NULL */
+    bson_t *indexes;          /* DR_BY_INDEX: all of the collection's */
+    struct mg_sieve *sieve;   /* the candidates of a filtered index walk, or NULL */
+    struct mg_newest *newest; /* leaves out matches, or NULL */
     bool must_find; /* the position cannot resume a search, so an empty batch is no progress */
     bool is_end;
     uint64_t looked;

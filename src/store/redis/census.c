@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts a job's keys and their memory for the plan. Each server is read up to a limit, and the
  * rest is estimated: SCAN's order is that of a hash, so its start is a fair sample. No value is
- * read. */
+ * read but the time of a job with an age. */
 #include "store/redis/redis_private.h"
 
 #include <ctype.h>
@@ -199,7 +199,7 @@ static json_t *commonest_prefixes(const struct census *c)
 static dr_wall_ms read_clock(struct rd_store *s)
 {
     dr_wall_ms now = 0;
-    for (uint32_t i = 0; now == 0 && s->spec->expiry_from_ms > 0 && i < s->node_count; i++) {
+    for (uint32_t i = 0; now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != NULL) && i < s->node_count; i++) {
         struct dr_err ignored;
         redisReply *r = NULL;
         uint64_t seconds = 0;
@@ -214,10 +214,21 @@ static dr_wall_ms read_clock(struct rd_store *s)
     return now != 0 ? now : dr_wall_now();
 }
 
+static json_t *describe_age(const struct dr_age *age)
+{
+    return age == NULL ? json_null()
+                       : json_pack("{s:I, s:I}", "now_ms", (json_int_t)age->now, "oldest_ms",
+                                   (json_int_t)age->oldest_overdue);
+}
+
 static enum dr_code count_servers(struct census *c, const struct dr_collection *all,
                                   uint64_t servers, uint64_t keys_max, struct dr_err *err)
 {
+    struct rd_spec *p = c->s->spec;
     enum dr_code rc = DR_OK;
+    if (p->age != NULL) {
+        dr_age_fix(p->age, p->age->now, read_clock(c->s) - 1); /* which rounds up */
+    }
     for (uint64_t i = 0; rc == DR_OK && i < servers; i++) {
         c->range.node = all->chunk[i].node;
         rc = count_server(c, keys_max / servers + 1, CENSUS_MS_MAX / servers, err);
@@ -227,7 +238,7 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
             rc = DR_OK;
         }
     }
-    return rc;
+    return rc == DR_OK && c->s->spec->age != NULL ? rd_age_guard(c->s->spec, err) : rc;
 }
 
 enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
@@ -255,11 +266,11 @@ enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
                            (uint64_t)json_integer_value(json_object_get(wish, "keys")), err);
     }
     if (rc == DR_OK) {
-        *out = json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I}", "exact", c.is_exact,
+        *out = json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c.is_exact,
                          "keys", (json_int_t)c.keys, "bytes", (json_int_t)c.bytes, "asked",
                          (json_int_t)c.range.length, "share", c.shares / (double)servers,
                          "by_server", c.by_server, "largest", c.largest, "prefixes",
-                         commonest_prefixes(&c), "now_ms", (json_int_t)read_clock(s));
+                         commonest_prefixes(&c), "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec->age));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_batch_destroy(c.batch);

@@ -91,6 +91,8 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
     struct trial trials[] = {
         {needs_eval, "eval", {"EVAL", "return 1", "0"}},
         {p->no_ttl, "pttl", {"PTTL", key}},
+        {p->age != NULL && p->age->column != NULL, "hget", {"HGET", key, "field"}},
+        {p->age != NULL && p->age->column == NULL, "getrange", {"GETRANGE", key, "0", "0"}},
         {p->idle_s > 0, "object|idletime", {"OBJECT", "IDLETIME", key}},
         {p->larger_than > 0, "memory|usage", {"MEMORY", "USAGE", key}},
         {p->expiry_from_ms > 0, "pexpiretime (Redis 7.0 or later)", {"PEXPIRETIME", key}},

@@ -7,6 +7,7 @@
 #include <hiredis/hiredis.h>
 
 #include "base/str.h"
+#include "store/age.h"
 #include "store/key_selection.h"
 #include "store/redis/redis_store.h"
 
@@ -34,15 +35,39 @@ enum {
 #define RD_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
 #define RD_THE_KEY "<key>"        /* stands for the key in a list of words */
 #define RD_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Defines old(key), as age.c decides it. */
+#define RD_LUA_OLD \
+    "local function old(k)\n" \
+    " local v = field == '' and redis.pcall('GETRANGE', k, 0, 40) or redis.pcall('HGET', k, field)\n" \
+    " if type(v) ~= 'string' or #v > 40 then return false end\n" \
+    " for u in (v:find('^[1-9]%d*%.?%d*$') and forms or ''):gmatch('%d+') do\n" \
+    "  if v + 0 >= first * u and v + 0 < cutoff * u then return true end\n" \
+    " end\n" \
+    " local y, m, d, rest = v:match('^(%d%d%d%d)%-(%d%d)%-(%d%d)(.*)$')\n" \
+    " if not y or not forms:find('text') then return false end\n" \
+    " if m + 0 < 3 then y, m = y - 1, m + 12 end\n" \
+    " local f = math.floor\n" \
+    " local t = 365 * y + f(y / 4) - f(y / 100) + f(y / 400) + f((153 * m - 457) / 5) + d\n" \
+    " t = (t - 719469) * 86400\n" \
+    " if rest == '' then return t >= 86400 and t + 86400 <= clock + 0 end\n" \
+    " local h, i, s, z = rest:match('^[T ](%d%d):(%d%d):(%d%d)%.?%d* ?(.*)$')\n" \
+    " if not h then return false end\n" \
+    " local sign, zh, zi = z:match('^([+-])(%d%d):?(%d?%d?)$')\n" \
+    " t = t + h * 3600 + i * 60 + s - (sign and (sign .. 60) * (zh * 60 + ('0' .. zi)) or 0)\n" \
+    " return t >= 86400 and t < (z == '' and clock or (sign or z == 'Z' or z == 'UTC') and cutoff\n" \
+    "  or 0) + 0\n" \
+    "end\n"
 /* Starts a script: defines fits(key) by the argument number `n`, a text of rd_conditions_text. */
-#define RD_LUA_FITS(n)                                                                             \
-    "local call, K, A = redis.call, KEYS, ARGV\n"                                                  \
-    "local no_ttl, idle, size, types = A[" n "]:match('(%d) (%d+) (%d+) (.*)')\n"                  \
-    "local function fits(k)\n"                                                                     \
-    " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n"             \
-    "  and (no_ttl == '0' or call('PTTL', k) == -1)\n"                                             \
-    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n"                   \
-    "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n"         \
+#define RD_LUA_FITS(n) \
+    "local call, K, A = redis.call, KEYS, ARGV\n" \
+    "local no_ttl, idle, size, types, forms, first, cutoff, clock, field =\n" \
+    " A[" n "]:match('(%d) (%d+) (%d+) (%S*) (%S+) (%d+) (%d+) (%S+) (.*)')\n" RD_LUA_OLD \
+    "local function fits(k)\n" \
+    " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n" \
+    "  and (no_ttl == '0' or call('PTTL', k) == -1)\n" \
+    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n" \
+    "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n" \
+    "  and (forms == '-' or old(k))\n" \
     "end\n"
 #define RD_MARKED_SET "set_with_services_marked_for_deletion"
 
@@ -135,6 +160,12 @@ struct rd_spec {
     uint64_t idle_s, larger_than; /* 0: no such condition */
     int64_t expiry_from_ms;       /* above 0: keys get an expiry instead of being erased */
     uint64_t expiry_spread_ms;
+    struct dr_arena *arena; /* of `age` */
+    struct dr_age *age;     /* fixed, or NULL */
+    int32_t usual_s;        /* see dr_age_local_s */
+    uint64_t times_asked;   /* what rd_age_check has seen so far */
+    unsigned forms_seen;    /* as dr_age_choose_type takes it */
+    bool has_placeholder;
     uint32_t type_count;
     char *type[RD_TYPES_MAX];
 };
@@ -340,6 +371,15 @@ DR_MUST enum dr_code rd_check_conditions(struct rd_store *s, const char *node, u
 /* `was_read`: the batch has values. The text is in the scratch arena; NULL when memory is short. */
 uint64_t rd_idle_at_erase(const struct rd_store *s, bool was_read);
 const char *rd_conditions_text(struct rd_store *s, bool was_read);
+
+/* ---- age.c ---- */
+DR_MUST enum dr_code rd_age_read(struct rd_spec *p, const json_t *job, struct dr_err *err);
+/* Clears `fits` for the keys that are not old enough. */
+DR_MUST enum dr_code rd_age_check(struct rd_store *s, const char *node, const struct dr_item *item,
+                                  size_t count, bool *fits, struct dr_err *err);
+const char *rd_age_text(struct rd_store *s); /* for RD_LUA_OLD; NULL when memory is short */
+/* After a census: DR_REFUSED if the keys do not hold what the job expects. */
+DR_MUST enum dr_code rd_age_guard(const struct rd_spec *p, struct dr_err *err);
 int64_t rd_planned_expiry(const struct rd_spec *p, const struct dr_item *key);
 
 /* ---- expire.c ---- */

@@ -16,6 +16,7 @@ void rd_spec_destroy(struct rd_spec *p)
     for (uint32_t i = 0; i < p->type_count; i++) {
         dr_free(p->type[i]);
     }
+    dr_arena_destroy(p->arena);
     dr_free(p->log_path);
     dr_free(p->text);
     dr_free(p);
@@ -106,7 +107,7 @@ static enum dr_code read_conditions(struct rd_spec *p, const json_t *job, struct
         return dr_fail(err, DR_CORRUPT,
                        "redis: the job sets an expiry, but its plan names no time");
     }
-    return DR_OK;
+    return rd_age_read(p, job, err);
 }
 
 static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_err *err)

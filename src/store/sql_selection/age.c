@@ -14,8 +14,8 @@ enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPE
 
 static const double julian_day_of_1970 = 2440587.5;
 
-#define DAY "^[0-9]{4}-[0-9]{2}-[0-9]{2}"
-#define MOMENT DAY "[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+){0,1} {0,1}"
+#define DAY DR_TIME_DAY_FORM
+#define MOMENT DR_TIME_MOMENT_FORM
 #define IN_UTC "(Z|UTC|[+]00|[+]0000)"
 #define WITH_OFFSET "[+-](0[0-9]|1[0-2]):[0-5][0-9]"
 #define SQLITE_DAY "[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]*"
