@@ -86,6 +86,7 @@ enum dr_age_ability {
     DR_AGE_BY_TENANT = 4,      /* "tenant" and "ages" */
     DR_AGE_NEWEST = 8,         /* "keep_newest" */
     DR_AGE_SEPARATE_KEYS = 16, /* also "older_than": SPAN with "field" and "field_type" */
+    DR_AGE_PLAIN_TYPES = 32,   /* neither ObjectIds nor Julian days */
     DR_AGE_ANY = DR_AGE_MAYBE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST | DR_AGE_SEPARATE_KEYS,
 };
 

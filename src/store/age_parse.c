@@ -297,6 +297,11 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
     if (rc == DR_OK && age->column == NULL && (abilities & DR_AGE_COLUMN) != 0) {
         return dr_fail(err, DR_INPUT, "%s.column: missing; name the column with the time", path);
     }
+    if (rc == DR_OK && (abilities & DR_AGE_PLAIN_TYPES) != 0 &&
+        (age->type == DR_TIME_OBJECT_ID || age->type == DR_TIME_JULIAN)) {
+        return dr_fail(err, DR_INPUT, "%s.type: %s does not apply to this kind of job", path,
+                       dr_time_type_name(age->type));
+    }
     if (rc == DR_OK && age->tenant != NULL && age->column != NULL &&
         strcmp(age->tenant, age->column) == 0) {
         return dr_fail(err, DR_INPUT, "%s.tenant: must differ from the column with the time", path);

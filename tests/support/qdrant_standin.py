@@ -34,6 +34,11 @@ def values_at(payload, key):
     return values
 
 
+def is_within(value, test, bound):
+    """Times are compared as texts, so both need the same form."""
+    return type(value) in ((str,) if isinstance(bound, str) else (int, float)) and TESTS[test](value, bound)
+
+
 def holds(condition, point):
     if "has_id" in condition:
         return point["id"] in condition["has_id"]
@@ -44,10 +49,10 @@ def holds(condition, point):
         return (all(holds(c, point) for c in must) and not any(holds(c, point) for c in must_not)
                 and (not should or any(holds(c, point) for c in should)))
     values = values_at(point["payload"], condition["key"])
+    if "values_count" in condition:
+        return all(TESTS[name](len(values), bound) for name, bound in condition["values_count"].items())
     if "range" in condition:
-        return any(type(value) in (int, float) and all(TESTS[name](value, bound)
-                                                       for name, bound in condition["range"].items())
-                   for value in values)
+        return any(all(is_within(value, name, bound) for name, bound in condition["range"].items()) for value in values)
     wanted = condition["match"]["any"] if "any" in condition["match"] else [condition["match"]["value"]]
     return any(type(value) is type(one) and value == one for value in values for one in wanted)
 

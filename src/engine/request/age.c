@@ -12,6 +12,14 @@ enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilit
     return dr_age_parse(jr, abilities, r->arena, &r->age, err);
 }
 
+enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err)
+{
+    return json_object_get(d->job, "filter") != NULL ||
+                   json_object_get(d->job, "older_than") != NULL
+               ? DR_OK
+               : dr_fail(err, DR_USAGE, "this command needs --filter or --older-than");
+}
+
 bool dr_age_is_key(const char *name)
 {
     return strcmp(name, "older_than") == 0 || strcmp(name, "keep_newest") == 0 ||

@@ -6,6 +6,7 @@
 #ifndef DR_ENGINE_REQUEST_AGE_H
 #define DR_ENGINE_REQUEST_AGE_H
 
+#include "engine/option.h"
 #include "engine/request/request.h"
 #include "store/age.h"
 
@@ -39,6 +40,9 @@
  * dr_age_ability. */
 DR_MUST enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilities,
                                  struct dr_err *err);
+
+/* A form's `finish`: DR_USAGE unless the job has "filter" or "older_than". */
+DR_MUST enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err);
 
 /* Whether the job key is one that dr_age_can_select_more judges. */
 bool dr_age_is_key(const char *name);

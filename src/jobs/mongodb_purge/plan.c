@@ -31,8 +31,9 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
 enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     /* Without the cut-off, so that a plan can be confirmed by its hash a moment later. */
-    static const char *const keys[] = {"older_than", "field",  "field_type",  "tenant_field",
-                                       "tenant",     "filter", "keep_newest", "mask", NULL};
+    static const char *const keys[] = {"older_than",   "field",  "field_type",
+                                       "tenant_field", "tenant", "filter",
+                                       "keep_newest",  "mask",   NULL};
     const json_t *selection = json_object_get(p->extra, "selection");
     const char *name = NULL;
     json_t *facts = NULL;

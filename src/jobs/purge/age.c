@@ -90,12 +90,13 @@ enum dr_code dr_purge_survey(const struct dr_request *r, struct dr_store *store,
     if (r->age == NULL) {
         return dr_store_survey_of(store, r->database, p->collection, r->filter, out, err);
     }
-    dr_age_fix(r->age, r->planned_at, 0);
+    /* The cutoff is a part of the steps, and a plan must keep its hash until it is confirmed. */
+    dr_age_fix(r->age, r->planned_at - r->planned_at % DR_MINUTE_MS, 0);
     enum dr_code rc = choose_type(r, store, &type, err);
     const bool is_number = type >= DR_TIME_SECONDS;
     const int64_t due[] = {dr_age_first_s(r->age, type),
                            r->age->cutoff / DR_SECOND_MS + (is_number ? 0 : WESTERNMOST_S)};
-    r->age->reading = is_number ? dr_time_type_words(type)
-                                : "dates, by whole days that have ended in every zone";
+    r->age->reading =
+        is_number ? dr_time_type_words(type) : "dates, by whole days that have ended in every zone";
     return rc == DR_OK ? survey_range(r, store, &p->with_age, type, due, out, err) : rc;
 }

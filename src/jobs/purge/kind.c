@@ -8,6 +8,7 @@ static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collection", .holds_names = true, .is_in_target = true},
     {.name = "filter"},
+    {.name = "older_than"},
     {0},
 };
 
@@ -26,5 +27,6 @@ const struct dr_kind dr_purge_kind = {
     .details_bytes = sizeof(struct dr_purge),
     .parse = dr_purge_parse,
     .guard = dr_purge_guard,
+    .survey = dr_purge_survey,
     .plan = dr_purge_plan,
 };

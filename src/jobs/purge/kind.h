@@ -8,6 +8,7 @@
 struct dr_purge {
     const char *collection;
     bool temp_index;
+    struct dr_filter with_age; /* r->filter of a job with "older_than"; the survey completes it */
 };
 
 static inline struct dr_purge *dr_purge_of(const struct dr_request *r)
@@ -18,6 +19,8 @@ static inline struct dr_purge *dr_purge_of(const struct dr_request *r)
 bool dr_purge_is_on_mongodb(const char *url); /* accepts NULL */
 enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_purge_survey(const struct dr_request *r, struct dr_store *store,
+                             struct dr_survey **out, struct dr_err *err);
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);
 
 #endif

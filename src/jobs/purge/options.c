@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover purge`. */
 #include "engine/option_shared.h"
+#include "engine/request/age.h"
 #include "jobs/purge/kind.h"
 #include "store/mongosh.h"
 
@@ -11,7 +12,8 @@ static const struct dr_option options[] = {
     {"collection", "NAME", "the collection to purge", DR_OPT_TEXT, .key = "collection",
      .is_required = true},
     {"filter", "JSON", "which rows, {\"expires_at\": {\"lt\": 1700000000}}", DR_OPT_QUERY,
-     .key = "filter", .is_required = true},
+     .key = "filter"},
+    DR_OPTIONS_OLDER_THAN,
     {"temp-index", NULL, "create a temporary index for this run", DR_OPT_FLAG, .key = "temp_index"},
     {"whole-collection", NULL, "allow a filter that matches every row", DR_OPT_FLAG,
      .key = "whole_collection"},
@@ -35,12 +37,14 @@ static bool needs_mongodb(const json_t *filter)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
+    const json_t *filter = json_object_get(d->job, "filter");
+    const bool has_age = json_object_get(d->job, "older_than") != NULL;
     if (!dr_purge_is_on_mongodb(json_string_value(json_object_get(d->job, "store"))) ||
-        !needs_mongodb(json_object_get(d->job, "filter"))) {
-        return DR_OK;
+        !(has_age || (filter != NULL && needs_mongodb(filter)))) {
+        return dr_age_need_filter(d, err);
     }
-    json_t *keys = json_pack("{s:s, s:[O]}", "kind", "mongodb.drop", "collections",
-                             json_object_get(d->job, "collection"));
+    json_t *keys = json_pack("{s:s, s:[O]}", "kind", has_age ? "mongodb.purge" : "mongodb.drop",
+                             "collections", json_object_get(d->job, "collection"));
     if (json_object_update_new(d->job, keys) != 0) {
         return dr_fail_nomem(err);
     }
@@ -52,7 +56,8 @@ const struct dr_form dr_purge_form = {
     .command = "purge",
     .summary = "erase rows that a filter selects",
     .help = "Builds a purge job from its options and runs it. Needs --url, --database, "
-            "--collection and --filter. On MongoDB, --filter also takes a query as in mongosh; one "
+            "--collection, and --filter or --older-than with --field. On MongoDB, --filter also "
+            "takes a query as in mongosh; one "
             "that needs more than comparisons runs as a mongodb.drop job.",
     .options = options,
     .finish = finish,

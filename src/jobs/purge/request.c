@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/named.h"
+#include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
 #include "store/mongosh.h"
@@ -48,18 +49,11 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
     return DR_OK;
 }
 
-enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const json_t *given,
+                                 struct dr_err *err)
 {
-    struct dr_purge *p = r->details;
-    dr_request_read_name(jr, "collection", r->arena, &p->collection);
-    dr_request_read_sql_consent(jr, r);
-    (void)dr_jr_bool(jr, "temp_index", false, &p->temp_index);
-    const json_t *filter = NULL;
-    if (!dr_jr_any(jr, "filter", true, &filter)) {
-        return DR_OK;
-    }
     json_t *neutral = NULL;
-    enum dr_code rc = read_filter(jr, r, filter, &neutral, err);
+    enum dr_code rc = read_filter(jr, r, given, &neutral, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -68,12 +62,35 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", jr->path); /* its message names the place */
     }
+    return rc;
+}
+
+enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_purge *p = r->details;
+    dr_request_read_name(jr, "collection", r->arena, &p->collection);
+    dr_request_read_sql_consent(jr, r);
+    (void)dr_jr_bool(jr, "temp_index", false, &p->temp_index);
+    const json_t *filter = NULL;
+    jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
+    const bool has_filter = dr_jr_any(jr, "filter", r->age == NULL, &filter);
+    if (jr->rc != DR_OK) {
+        return DR_OK; /* an unknown key may explain the mistake */
+    }
+    enum dr_code rc = has_filter ? parse_filter(jr, r, filter, err) : DR_OK;
+    if (r->age != NULL) {
+        p->with_age = r->filter != NULL ? *r->filter : p->with_age;
+        r->filter = &p->with_age;
+    }
     return rc == DR_OK ? dr_request_set_collection(r, &p->collection, err) : rc;
 }
 
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_filter *filter = r->filter;
+    if (r->age != NULL) {
+        return DR_OK;
+    }
     if (filter == NULL || filter->term_count == 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s: an empty filter would match every row; add a condition", r->target);

@@ -42,7 +42,8 @@ static enum dr_code find_point(const struct aging *a, json_t *request, json_t **
     char *body = request == NULL ? NULL : dr_json_text(request);
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = a->collection, .path = "/points/scroll", .body = body};
-    enum dr_code rc = body == NULL ? dr_fail_nomem(err) : dr_qdrant_ask(a->client, &call, &result, err);
+    enum dr_code rc =
+        body == NULL ? dr_fail_nomem(err) : dr_qdrant_ask(a->client, &call, &result, err);
     *out = json_incref(json_array_get(json_object_get(result, "points"), 0));
     json_decref(result);
     json_decref(request);
@@ -65,9 +66,9 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
     enum dr_code rc =
         find_point(a, json_pack("{s:{s:[o]}}", "filter", "must", condition), &point, err);
     *seen |= point != NULL ? 1U << type : 0;
-    a->has_days |= type == DR_TIME_TEXT &&
-                   json_string_length(value_at(json_object_get(point, "payload"), a->age->column)) ==
-                       DAY_BYTES;
+    a->has_days |=
+        type == DR_TIME_TEXT && json_string_length(value_at(json_object_get(point, "payload"),
+                                                            a->age->column)) == DAY_BYTES;
     json_decref(point);
     return rc;
 }
@@ -85,8 +86,8 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
               DR_TIME_TEXT, &seen, err);
     for (enum dr_time_type t = DR_TIME_SECONDS; rc == DR_OK && t < DR_TIME_TYPES; t++) {
         if (t != DR_TIME_NANOSECONDS || age->type == t) {
-            rc = probe(a, range_json(field, t, DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S), t,
-                       &seen, err);
+            rc = probe(a, range_json(field, t, DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S),
+                       t, &seen, err);
         }
     }
     if (rc == DR_OK && seen == 0 && age->type == DR_TIME_UNKNOWN) {
@@ -118,8 +119,8 @@ static json_t *make_filter(const struct aging *a, json_t *own)
         cutoff_s -= a->has_days ? cutoff_s % DAY_S : 0;
     }
     return json_pack("{s:[o, {s:s, s:{s:i}}, O*]}", "must",
-                     range_json(age->column, a->type, dr_age_first_s(age, a->type), cutoff_s), "key",
-                     age->column, "values_count", "lte", 1, own);
+                     range_json(age->column, a->type, dr_age_first_s(age, a->type), cutoff_s),
+                     "key", age->column, "values_count", "lte", 1, own);
 }
 
 /* Without a payload index Qdrant cannot order the points, and it stays unknown. */
@@ -130,11 +131,12 @@ static void find_oldest(const struct aging *a, json_t *filter)
     if (find_point(a, json_pack("{s:O, s:s}", "filter", filter, "order_by", a->age->column), &point,
                    &ignored) == DR_OK) {
         const double value = json_number_value(json_object_get(point, "order_value"));
-        dr_age_note_oldest(a->age,
-                           (dr_wall_ms)(a->type == DR_TIME_TEXT
-                                            ? value / MICROSECONDS_IN_A_MS
-                                            : value * DR_SECOND_MS / (double)dr_time_per_second(a->type)),
-                           a->age->span);
+        dr_age_note_oldest(
+            a->age,
+            (dr_wall_ms)(a->type == DR_TIME_TEXT
+                             ? value / MICROSECONDS_IN_A_MS
+                             : value * DR_SECOND_MS / (double)dr_time_per_second(a->type)),
+            a->age->span);
     }
     json_decref(point);
 }

@@ -73,7 +73,7 @@ static void add_steps(struct dr_plan *p, struct dr_plan_part *part)
 
 enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"filter", "resolved", NULL};
+    static const char *const selecting[] = {"filter", "resolved", "older_than", NULL};
     const struct dr_qdrant_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     struct dr_plan_part *part = dr_plan_alloc(p, sizeof *part);
@@ -97,9 +97,10 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (strcmp(d->collection, d->resolved) != 0) {
         dr_plan_add_scope(p, "alias of", "%s", d->resolved);
     }
-    dr_plan_add_scope(
-        p, "where", "%s",
-        dr_plan_json_text(p, json_incref(json_object_get(p->request->json, "filter"))));
+    json_t *filter = json_object_get(p->request->json, "filter");
+    if (filter != NULL) {
+        dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(filter)));
+    }
     add_steps(p, part);
     return DR_OK;
 }

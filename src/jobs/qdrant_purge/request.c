@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/qdrant_purge/kind.h"
 #include "store/qdrant/collection.h"
@@ -15,7 +16,9 @@ enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struc
     const char *ignored = NULL;
     dr_request_read_name(jr, "collection", r->arena, &d->collection);
     (void)dr_jr_string(jr, "resolved", false, &ignored); /* every survey replaces it */
-    (void)dr_jr_object(jr, "filter", true, &filter);
+    (void)dr_jr_object(jr, "planned_filter", false, &(const json_t *){NULL});
+    jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
+    (void)dr_jr_object(jr, "filter", r->age == NULL, &filter);
     if (jr->rc != DR_OK) {
         return jr->rc;
     }
@@ -28,7 +31,9 @@ enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struc
     r->database = DR_QDRANT_DATABASE;
     r->target = d->collection;
     r->collections = (struct dr_names){.count = 1, .name = &d->collection};
-    return path == NULL ? dr_fail_nomem(err) : dr_qdrant_filter_check(filter, path, NULL, err);
+    return path == NULL     ? dr_fail_nomem(err)
+           : filter == NULL ? DR_OK
+                            : dr_qdrant_filter_check(filter, path, NULL, err);
 }
 
 enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_survey *s,

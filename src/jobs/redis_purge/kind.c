@@ -12,6 +12,7 @@ static const struct dr_kind_key selecting[] = {
     {.name = "types"},
     {.name = "no_ttl"},
     {.name = "idle"},
+    {.name = "older_than"},
     {.name = "larger_than"},
     {.name = "expire"},
     {0},

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "engine/draft.h"
 #include "engine/option_shared.h"
+#include "engine/request/age.h"
 #include "jobs/redis_purge/names.h"
 #include "jobs/redis_purge/servers.h"
 
@@ -24,6 +25,7 @@ static const struct dr_option options[] = {
     {"no-ttl", NULL, "only keys without an expiry", DR_OPT_FLAG, .key = "no_ttl"},
     {"idle", "DURATION", "only keys that nobody has used for this long, such as 30d",
      DR_OPT_DURATION, .key = "idle"},
+    DR_OPTIONS_OLDER_THAN,
     {"larger-than", "SIZE", "only keys that take more memory, such as 10MB", DR_OPT_SIZE,
      .key = "larger_than"},
     {"expire", "DURATION", "set this expiry instead of deleting", DR_OPT_DURATION, .key = "expire"},

@@ -127,8 +127,8 @@ static void add_steps(struct dr_plan *p, struct steps *s)
 
 enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"match",       "except", "types",  "no_ttl", "idle",
-                                            "larger_than", "expire", "spread", NULL};
+    static const char *const selecting[] = {"match",       "except", "types",  "no_ttl",     "idle",
+                                            "larger_than", "expire", "spread", "older_than", NULL};
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     json_t *census = json_object_get(p->extra, "census");

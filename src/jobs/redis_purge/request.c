@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "engine/request/age.h"
 #include "jobs/redis_purge/names.h"
 #include "jobs/redis_purge/servers.h"
 
@@ -99,6 +100,27 @@ static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
     return rc == DR_OK ? read_span(jr, r, "spread", EXPIRE_DAYS_MAX, &d->spread_ms) : rc;
 }
 
+static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_redis_purge *d = r->details;
+    enum dr_code rc = dr_age_read(jr, r, DR_AGE_MAYBE_COLUMN | DR_AGE_PLAIN_TYPES, err);
+    if (rc != DR_OK || r->age == NULL) {
+        return rc;
+    }
+    r->age->type = r->age->type == DR_TIME_DATE ? DR_TIME_TEXT : r->age->type;
+    return d->idle_ms == 0 ? DR_OK
+                           : dr_fail(err, DR_INPUT,
+                                     "%s.older_than: reading a key's time would end its idle time; "
+                                     "leave out \"idle\"",
+                                     jr->path);
+}
+
+static json_t *planned_age(dr_wall_ms now)
+{
+    return json_pack("{s:I, s:i}", "now_ms", (json_int_t)now, "offset_s",
+                     dr_age_offset_here_s(now));
+}
+
 static int compare_listed(const void *a, const void *b)
 {
     const struct dr_redis_listed *x = a;
@@ -178,6 +200,7 @@ enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct
     const json_t *planned = NULL; /* what `resolve` has added */
     (void)dr_jr_object(jr, "planned_on", false, &planned);
     (void)dr_jr_object(jr, "planned_expiry", false, &planned);
+    (void)dr_jr_object(jr, "planned_age", false, &planned);
     (void)dr_jr_bool(jr, "all_keys", false, &d->all_keys);
     enum dr_code rc = copy_job(jr->object, r, err);
     if (rc == DR_OK) {
@@ -194,6 +217,9 @@ enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct
     }
     if (rc == DR_OK) {
         rc = read_conditions(jr, r);
+    }
+    if (rc == DR_OK) {
+        rc = read_age(jr, r, err);
     }
     return rc == DR_OK ? read_selection(jr, r, err) : rc;
 }
@@ -229,9 +255,9 @@ enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err
 
 json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t count, size_t stride)
 {
-    static const char *const needed[] = {"kind",       "types",          "no_ttl",
-                                         "idle",       "larger_than",    "irreversible",
-                                         "planned_on", "planned_expiry", "expire"};
+    static const char *const needed[] = {
+        "kind",       "types",          "no_ttl", "idle",       "larger_than", "irreversible",
+        "planned_on", "planned_expiry", "expire", "older_than", "planned_age"};
     const struct dr_redis_purge *d = r->details;
     json_t *spec = json_object();
     json_t *keys = json_array();
@@ -280,12 +306,31 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
                     json_pack("{s:I, s:I}", "from_ms", (json_int_t)d->expire_ms + r->planned_at,
                               "spread_ms", (json_int_t)d->spread_ms));
     }
+    if (r->age != NULL) {
+        dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
+    }
     char *text = spec == NULL ? NULL : dr_json_text(spec);
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, text, out, err);
     dr_free(text);
     json_decref(spec);
     return rc;
+}
+
+static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
+{
+    struct dr_age *age = r->age;
+    dr_age_fix(age, r->planned_at, json_integer_value(json_object_get(found, "now_ms")));
+    dr_age_note_oldest(age, json_integer_value(json_object_get(found, "oldest_ms")), age->span);
+    age->reading = age->type == DR_TIME_UNKNOWN ? "epoch numbers, and ISO 8601 texts"
+                                                : dr_time_type_words(age->type);
+    if (age->type < DR_TIME_SECONDS) {
+        age->reading =
+            dr_age_zone_words(age, age->reading, dr_age_offset_here_s(age->now), r->arena);
+    }
+    return json_object_set_new(r->json, "planned_age", planned_age(age->now)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
 }
 
 /* Expiries count from the servers' clock, which is the one that ends them. */
@@ -304,6 +349,9 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
                               json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
                                         "spread_ms", (json_int_t)d->spread_ms)) != 0))) {
         rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && r->age != NULL) {
+        rc = resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err);
     }
     json_decref(extra);
     return rc;

@@ -32,7 +32,7 @@ static enum dr_code select_points(const struct dr_range *range, const struct dr_
         dr_json_scan_value(range->spec, range->spec == NULL ? 0 : strlen(range->spec));
     *out = (struct selection){.name = read_name(spec, "collection"),
                               .resolved = read_name(spec, "resolved"),
-                              .filter = dr_json_scan_member(spec, "filter")};
+                              .filter = dr_json_scan_member(spec, qdrant_filter_key(spec))};
     struct qdrant_group *g = &out->group;
     g->collection = json_string_value(out->resolved);
     if (g->collection == NULL || !json_is_string(out->name) || out->filter.at == NULL) {

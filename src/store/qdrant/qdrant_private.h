@@ -40,6 +40,12 @@ qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g, bool is_bri
                void (*visit)(void *arg, struct dr_item *item, struct dr_json_span today), void *arg,
                struct dr_err *err);
 
+/* The job key of the filter that selects. A job with an age has it from its plan. */
+static inline const char *qdrant_filter_key(struct dr_json_span job)
+{
+    return dr_json_scan_member(job, "older_than").at != NULL ? "planned_filter" : "filter";
+}
+
 /* ---- survey.c, erase.c, restore.c: as in struct dr_store_ops ---- */
 
 enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,

@@ -11,6 +11,7 @@ struct survey {
     struct dr_arena *arena;
     char *name; /* not an alias */
     struct dr_qdrant_collection today;
+    const char *filter_key;
     struct dr_json_span filter;
 };
 
@@ -86,7 +87,7 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     survey->database = DR_QDRANT_DATABASE;
     survey->collection = c;
     survey->collection_count = 1;
-    enum dr_code rc = list_unindexed(s, json_object_get(spec, "filter"), &unindexed, err);
+    enum dr_code rc = list_unindexed(s, json_object_get(spec, s->filter_key), &unindexed, err);
     c->refusal = find_refusal(s, unindexed);
     if (rc == DR_OK) {
         rc = count_chunks(s, c, err);
@@ -108,10 +109,11 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
 enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,
                            struct dr_err *err)
 {
+    const struct dr_json_span text = dr_json_scan_value(spec, strlen(spec));
     struct survey s = {.client = ((struct qdrant_store *)impl)->client,
                        .arena = survey->arena,
-                       .filter =
-                           dr_json_scan_member(dr_json_scan_value(spec, strlen(spec)), "filter")};
+                       .filter_key = qdrant_filter_key(text),
+                       .filter = dr_json_scan_member(text, qdrant_filter_key(text))};
     json_t *job = NULL;
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     const char *name = json_string_value(json_object_get(job, "collection"));

@@ -28,6 +28,7 @@ enum dr_code rd_age_read(struct rd_spec *p, const json_t *job, struct dr_err *er
     enum dr_code rc =
         p->arena == NULL ? dr_fail_nomem(err) : dr_age_of_job(job, p->arena, &p->age, err);
     if (rc == DR_OK) {
+        p->age->type = p->age->type == DR_TIME_DATE ? DR_TIME_TEXT : p->age->type;
         p->usual_s = (int32_t)json_integer_value(json_object_get(planned, "offset_s"));
         dr_age_fix(p->age, json_integer_value(json_object_get(planned, "now_ms")), 0);
     }

@@ -199,7 +199,9 @@ static json_t *commonest_prefixes(const struct census *c)
 static dr_wall_ms read_clock(struct rd_store *s)
 {
     dr_wall_ms now = 0;
-    for (uint32_t i = 0; now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != NULL) && i < s->node_count; i++) {
+    for (uint32_t i = 0;
+         now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != NULL) && i < s->node_count;
+         i++) {
         struct dr_err ignored;
         redisReply *r = NULL;
         uint64_t seconds = 0;
@@ -266,11 +268,12 @@ enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
                            (uint64_t)json_integer_value(json_object_get(wish, "keys")), err);
     }
     if (rc == DR_OK) {
-        *out = json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c.is_exact,
-                         "keys", (json_int_t)c.keys, "bytes", (json_int_t)c.bytes, "asked",
-                         (json_int_t)c.range.length, "share", c.shares / (double)servers,
-                         "by_server", c.by_server, "largest", c.largest, "prefixes",
-                         commonest_prefixes(&c), "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec->age));
+        *out =
+            json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c.is_exact,
+                      "keys", (json_int_t)c.keys, "bytes", (json_int_t)c.bytes, "asked",
+                      (json_int_t)c.range.length, "share", c.shares / (double)servers, "by_server",
+                      c.by_server, "largest", c.largest, "prefixes", commonest_prefixes(&c),
+                      "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec->age));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_batch_destroy(c.batch);

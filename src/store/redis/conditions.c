@@ -13,7 +13,8 @@ enum { IDLE_SLACK_S = 2 };
 
 bool rd_has_conditions(const struct rd_spec *p)
 {
-    return p->no_ttl || p->idle_s > 0 || p->larger_than > 0 || p->expiry_from_ms > 0 || p->age != NULL;
+    return p->no_ttl || p->idle_s > 0 || p->larger_than > 0 || p->expiry_from_ms > 0 ||
+           p->age != NULL;
 }
 
 int64_t rd_planned_expiry(const struct rd_spec *p, const struct dr_item *key)
@@ -40,9 +41,10 @@ const char *rd_conditions_text(struct rd_store *s, bool was_read)
         types = dr_arena_printf(s->scratch, "%s,%s,", types, p->type[i]);
     }
     const char *age = rd_age_text(s);
-    return types == NULL || age == NULL ? NULL
-                         : dr_arena_printf(s->scratch, "%d %" PRIu64 " %" PRIu64 " %s %s", p->no_ttl,
-                                           rd_idle_at_erase(s, was_read), p->larger_than, types, age);
+    return types == NULL || age == NULL
+               ? NULL
+               : dr_arena_printf(s->scratch, "%d %" PRIu64 " %" PRIu64 " %s %s", p->no_ttl,
+                                 rd_idle_at_erase(s, was_read), p->larger_than, types, age);
 }
 
 /* A number of each key, which must be `from` to `upto`, both included, or else `other`. */
@@ -90,5 +92,7 @@ enum dr_code rd_check_conditions(struct rd_store *s, const char *node, uint64_t 
     for (size_t i = 0; rc == DR_OK && count > 0 && i < sizeof tests / sizeof tests[0]; i++) {
         rc = tests[i].is_wanted ? run_test(s, node, &tests[i], item, count, fits_out, err) : DR_OK;
     }
-    return rc == DR_OK && count > 0 && p->age != NULL ? rd_age_check(s, node, item, count, fits_out, err) : rc;
+    return rc == DR_OK && count > 0 && p->age != NULL
+               ? rd_age_check(s, node, item, count, fits_out, err)
+               : rc;
 }

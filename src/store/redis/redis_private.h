@@ -36,38 +36,40 @@ enum {
 #define RD_THE_KEY "<key>"        /* stands for the key in a list of words */
 #define RD_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 /* Defines old(key), as age.c decides it. */
-#define RD_LUA_OLD \
-    "local function old(k)\n" \
-    " local v = field == '' and redis.pcall('GETRANGE', k, 0, 40) or redis.pcall('HGET', k, field)\n" \
-    " if type(v) ~= 'string' or #v > 40 then return false end\n" \
-    " for u in (v:find('^[1-9]%d*%.?%d*$') and forms or ''):gmatch('%d+') do\n" \
-    "  if v + 0 >= first * u and v + 0 < cutoff * u then return true end\n" \
-    " end\n" \
-    " local y, m, d, rest = v:match('^(%d%d%d%d)%-(%d%d)%-(%d%d)(.*)$')\n" \
-    " if not y or not forms:find('text') then return false end\n" \
-    " if m + 0 < 3 then y, m = y - 1, m + 12 end\n" \
-    " local f = math.floor\n" \
-    " local t = 365 * y + f(y / 4) - f(y / 100) + f(y / 400) + f((153 * m - 457) / 5) + d\n" \
-    " t = (t - 719469) * 86400\n" \
-    " if rest == '' then return t >= 86400 and t + 86400 <= clock + 0 end\n" \
-    " local h, i, s, z = rest:match('^[T ](%d%d):(%d%d):(%d%d)%.?%d* ?(.*)$')\n" \
-    " if not h then return false end\n" \
-    " local sign, zh, zi = z:match('^([+-])(%d%d):?(%d?%d?)$')\n" \
-    " t = t + h * 3600 + i * 60 + s - (sign and (sign .. 60) * (zh * 60 + ('0' .. zi)) or 0)\n" \
-    " return t >= 86400 and t < (z == '' and clock or (sign or z == 'Z' or z == 'UTC') and cutoff\n" \
-    "  or 0) + 0\n" \
+#define RD_LUA_OLD                                                                                 \
+    "local function old(k)\n"                                                                      \
+    " local v = field == '' and redis.pcall('GETRANGE', k, 0, 40) or redis.pcall('HGET', k, "      \
+    "field)\n"                                                                                     \
+    " if type(v) ~= 'string' or #v > 40 then return false end\n"                                   \
+    " for u in (v:find('^[1-9]%d*%.?%d*$') and forms or ''):gmatch('%d+') do\n"                    \
+    "  if v + 0 >= first * u and v + 0 < cutoff * u then return true end\n"                        \
+    " end\n"                                                                                       \
+    " local y, m, d, rest = v:match('^(%d%d%d%d)%-(%d%d)%-(%d%d)(.*)$')\n"                         \
+    " if not y or not forms:find('text') then return false end\n"                                  \
+    " if m + 0 < 3 then y, m = y - 1, m + 12 end\n"                                                \
+    " local f = math.floor\n"                                                                      \
+    " local t = 365 * y + f(y / 4) - f(y / 100) + f(y / 400) + f((153 * m - 457) / 5) + d\n"       \
+    " t = (t - 719469) * 86400\n"                                                                  \
+    " if rest == '' then return t >= 86400 and t + 86400 <= clock + 0 end\n"                       \
+    " local h, i, s, z = rest:match('^[T ](%d%d):(%d%d):(%d%d)%.?%d* ?(.*)$')\n"                   \
+    " if not h then return false end\n"                                                            \
+    " local sign, zh, zi = z:match('^([+-])(%d%d):?(%d?%d?)$')\n"                                  \
+    " t = t + h * 3600 + i * 60 + s - (sign and (sign .. 60) * (zh * 60 + ('0' .. zi)) or 0)\n"    \
+    " return t >= 86400 and t < (z == '' and clock or (sign or z == 'Z' or z == 'UTC') and "       \
+    "cutoff\n"                                                                                     \
+    "  or 0) + 0\n"                                                                                \
     "end\n"
 /* Starts a script: defines fits(key) by the argument number `n`, a text of rd_conditions_text. */
-#define RD_LUA_FITS(n) \
-    "local call, K, A = redis.call, KEYS, ARGV\n" \
-    "local no_ttl, idle, size, types, forms, first, cutoff, clock, field =\n" \
-    " A[" n "]:match('(%d) (%d+) (%d+) (%S*) (%S+) (%d+) (%d+) (%S+) (.*)')\n" RD_LUA_OLD \
-    "local function fits(k)\n" \
-    " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n" \
-    "  and (no_ttl == '0' or call('PTTL', k) == -1)\n" \
-    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n" \
-    "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n" \
-    "  and (forms == '-' or old(k))\n" \
+#define RD_LUA_FITS(n)                                                                             \
+    "local call, K, A = redis.call, KEYS, ARGV\n"                                                  \
+    "local no_ttl, idle, size, types, forms, first, cutoff, clock, field =\n"                      \
+    " A[" n "]:match('(%d) (%d+) (%d+) (%S*) (%S+) (%d+) (%d+) (%S+) (.*)')\n" RD_LUA_OLD          \
+    "local function fits(k)\n"                                                                     \
+    " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n"             \
+    "  and (no_ttl == '0' or call('PTTL', k) == -1)\n"                                             \
+    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n"                   \
+    "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n"         \
+    "  and (forms == '-' or old(k))\n"                                                             \
     "end\n"
 #define RD_MARKED_SET "set_with_services_marked_for_deletion"
 
