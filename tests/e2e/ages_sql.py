@@ -58,7 +58,8 @@ def ids(site, table="t"):
 def run(site, *options, code=0, fault="", **keys):
     shutil.rmtree(site.data, ignore_errors=True)
     with open(site.data + ".json", "w") as file:
-        json.dump({"kind": "sql.purge", "store": site.url, "table": "t", **keys}, file)
+        job = {"kind": "sql.purge", "store": site.url, "table": "t", **keys}
+        json.dump({key: value for key, value in job.items() if value is not None}, file)
     return site.drover("run", site.data + ".json", "--yes", *options, code=code, fault=fault)
 
 
@@ -261,6 +262,20 @@ def rows_that_vanish_in_mid_run_leave_enough(site):
         site.sql("DELETE FROM t WHERE id IN (29, 30); INSERT INTO t VALUES (31, 99, 1);")
         site.drover("run", "1", "--yes")
         assert ids(site) == [8, 9, 10, 18, 19, 20, 26, 27, 28, 31], (kind, ids(site))
+
+
+@case(*USUAL, long=ALL)
+def a_neutral_filter_takes_an_age(site):
+    keys = {"kind": "purge", "table": None, "collection": "t", "older_than": older(), "filter": {"id": {"ne": 2}},
+            "database": {"sqlite": "main", "postgres": "public"}.get(site.dialect, "drover"), "allow_scan": True}
+    plain = "timestamp" if site.dialect == "postgres" else "datetime"
+    for column_type, make in ("bigint", lambda days: epoch(days, unit=1000)), (plain, lambda days: clock(ago(days))):
+        create(site, f"at {column_type}", [(make(32),), (make(32),), (make(29.98),), (None,)])
+        run(site, **keys)
+        assert ids(site) == [2, 3, 4]
+    create(site, "at bigint", [(epoch(1),), (epoch(1, unit=1000),)])
+    run(site, **keys, code=REFUSED)
+    run(site, **{**keys, "older_than": older(column="missing")}, code=INPUT)
 
 
 @case("sqlite")

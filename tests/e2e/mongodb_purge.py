@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 import uuid
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from client_lib import job_over_http
@@ -115,13 +116,78 @@ def an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing(site):
                   (*by_age("counted"), "--field-type", "milliseconds"), (*by_age("counted"), "--field-type", "date"),
                   by_age("counted", age="1s") + ("--filter", "{}")):
         site.refusal(REFUSED, *words)
-    for words in ((), by_age("mixed", age="30"), by_age("mixed", age="0d"), by_age("mixed", "$at"),
+    for words in ((), by_age("mixed", age="30"), by_age("mixed", age="-1d"), by_age("mixed", "$at"),
                   by_age("mixed")[:4], by_age("mixed")[2:], (*by_age("mixed"), "--field-type", "years")):
         site.refusal(INPUT, *words)
     same(site.purge(*by_age("mixed"), "--field-type", "milliseconds"), 15)
     same(site.values("mixed"), [i for i in range(60) if i < 30 or i % 2 == 0])
     same(site.purge(*by_age("mixed"), "--field-type", "seconds"), 15)
     same(site.values("mixed"), list(range(30)))
+
+
+def run_job(site, collection, *words, exit_code=0, **keys):
+    path = Path(f"{site.drover.folder}.json")
+    path.write_text(json.dumps({"kind": "mongodb.purge", "store": site.servers.url, "database": DB,
+                                "collections": [collection], **keys}))
+    done = site.drover.run("run", str(path), "--yes", "--json", *words, exit_code=exit_code)
+    return json.loads(done.stdout) if exit_code == 0 else None
+
+
+def iso(days, hours_east=0):
+    return datetime.fromtimestamp(seconds(days), timezone(timedelta(hours=hours_east))).isoformat()
+
+
+def ages_are_read_as_in_other_stores(site):
+    def texts(days):
+        return [iso(days, 11), iso(days, -11), iso(days)[:19] + ".5Z", iso(days, 5)[:19].replace("T", " ")]
+    for name, old, kept in (("micro", [Long(seconds(90) * 10**6)], [Long(seconds(29) * 10**6), 0]),
+                            ("text", [iso(90), *texts(30.02), iso(32)[:10]],
+                             [*texts(29.98), iso(29.98, 5)[:10], "", "1999 or so", "2001-13-45 10:00:00"])):
+        site.fill(name, [{"_id": i, "at": value} for i, value in enumerate(old + kept)], "at")
+        age = {"field": "at", "age": "30d", "timezone": "+05:00"}
+        same(run_job(site, name, "--dry-run", older_than=age)["oldest_overdue"], iso(90)[:19] + ".000Z")
+        run_job(site, name, older_than=age)
+        same(site.values(name), list(range(len(old), len(old + kept))))
+    site.fill("expiring", [{"_id": days, "at": date(days)} for days in (-1, 1, 50, 70)], "at")
+    same((site.purge(*by_age("expiring", age="2mo")), site.purge(*by_age("expiring", age="0"))), (1, 2))
+
+
+def tenants_have_their_own_ages(site):
+    names = [*range(1500), *(f"t{n}" for n in range(1500)), object_id(1)]
+    days = {name: random.choice([None, 0, random.randrange(90)]) for name in names}
+    documents = [{"_id": i, "at": date(random.randrange(100) + 0.5), "owner": random.choice([*names, *[None] * 300])}
+                 for i in range(600)]
+    site.fill("log", documents + [{"_id": 600, "at": date(999), "owner": [0, 1]}], "at")
+    ages = {name.parts[0].hex() if isinstance(name, Oid) else name: "forever" if age is None else f"{age}d"
+            for name, age in days.items()}
+    age = {"field": "at", "age": "30d", "tenant": "owner", "ages": ages}
+    run_job(site, "log", older_than={**age, "tenant": "typo"}, exit_code=REFUSED)
+    run_job(site, "log", older_than=age)
+    limits = [days.get(document["owner"], 30) for document in documents]
+    same(site.values("log"), [d["_id"] for d, limit in zip(documents, limits)
+                              if limit is None or d["at"].parts[0] > seconds(limit) * 1000] + [600])
+
+
+def the_newest_of_each_parent_stay(site):
+    rows = [(random.choice([None, *range(0, 60, 7)]), random.choice([None, 1, 2, 3]), random.choice("xy"), i % 2)
+            for i in range(200)]
+    newest = "--keep-newest", "4", "--newest-per", "a", "--newest-per", "m.b", "--newest-by", "at"
+    for n, (words, ok, days) in enumerate((((), 0, -1), (("--irreversible", "--filter", '{"ok": 1}'), 1, -1),
+                                           (("--older-than", "10d", "--field", "at"), 0, 10))):
+        site.fill(f"c{n}", [{"_id": i, "at": None if at is None else date(at), "a": a, "m": {"b": b}, "ok": flag}
+                            for i, (at, a, b, flag) in enumerate(rows)], "a", "at")
+        ranked = [(row[1:3], -row[0], i) for i, row in enumerate(rows) if None not in row and row[3] >= ok]
+        gone = {i for parent, at, i in ranked
+                if -at > days and sum(other[0] == parent and other[1:] > (at, i) for other in ranked) >= 4}
+        same(site.purge("--collection", f"c{n}", *newest, *words, "--batch-min", "7", "--batch-max", "7"), len(gone))
+        same(site.values(f"c{n}"), sorted(set(range(200)) - gone))
+        same((site.purge("--collection", f"c{n}", *newest, *words), site.answer["id"]), (0, None))
+    site.fill("live", [{"_id": i, "at": i % 10, "a": i // 10} for i in range(30)], "a")
+    site.killed(FAULT, "--collection", "live", *newest[:4], *newest[6:], "--batch-min", "2", "--batch-max", "2")
+    site.run(delete="live", deletes=[{"q": {"_id": {"$gte": 28}}, "limit": 0}])
+    site.fill("live", [{"_id": 30, "at": 99, "a": 1}])
+    site.drover.run("run", "4", "--yes")
+    same(site.values("live"), [*range(6, 10), *range(16, 20), *range(24, 28), 30])
 
 
 def a_resumed_purge_keeps_its_cutoff(site):
@@ -332,6 +398,7 @@ def seven_nights_equal_delete_many(site):
 
 
 CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
+         ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,

@@ -6,6 +6,7 @@ import pathlib
 import random
 import subprocess
 import sys
+import time
 import urllib.request
 import uuid
 
@@ -57,6 +58,36 @@ def every_kind_of_point_comes_back_equal(s):
     assert s.erased() == len(ids) - 1
     s.roll_back()
     assert s.points() == before
+
+
+@case
+def a_time_in_the_payload_gives_the_age(s):
+    def forms(days):
+        at = int(time.time() - days * 86400)
+        return {"s": at, "ms": at * 1000, "text": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at))}
+    times = [forms(30.1), forms(29.9), {"s": 0, "ms": forms(40)["s"]}, {"s": [forms(40)["s"], forms(1)["s"]]}, {}]
+    before = s.create(points=[{**point, "payload": {"tenant": "acme" if n < 5 else "other", "m": times[n % 5]}}
+                              for n, point in enumerate(make_points(10))])
+    for field in "m.ms", "typo":
+        s.purge("--older-than", "30d", "--field", field, code=REFUSED)
+    for n, words in enumerate((("m.s",), ("m.text",), ("m.ms", "--field-type", "milliseconds")), 1):
+        s.purge("--older-than", "30d", "--field", *words)
+        assert [before[key]["payload"] for key in before.keys() - s.points()] == [{"tenant": "acme", "m": times[0]}]
+        s.drover("rollback", str(n), "--yes")
+    s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "0", "--field", "m.s",
+             "--yes")
+    assert len(s.points()) == 6
+
+
+@real_case
+def an_index_shows_the_oldest_point(s):
+    s.create(points=[{**point, "payload": {"at": f"{2020 + 40 * n}-01-02", "s": 1600000000 + n * 10**9}}
+                     for n, point in enumerate(make_points(2))])
+    for field, schema, oldest in ("at", "datetime", "2020-01-02T00:00:00"), ("s", "integer", "2020-09-13T12:26:40"):
+        s.server.call("PUT", f"/collections/{s.name}/index?wait=true", {"field_name": field, "field_schema": schema})
+        plan = s.json("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "1y",
+                      "--field", field, "--dry-run")
+        assert (plan["estimated"], plan["oldest_overdue"]) == (1, oldest + ".000Z"), plan
 
 
 @case

@@ -5,6 +5,7 @@ import random
 import signal
 import sys
 import time
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from client_lib import job_over_http
@@ -74,6 +75,46 @@ def keys_of_every_type_go_and_come_back(site):
     site.operation = operation
     assert site.rollback() == (1402, 0, 0) and server.contents() == before
     assert purge(site, server.url.replace("redis:", "valkey:") + "?db=0", *chosen, "--irreversible") == 1402
+
+
+def forms_of_time(days):
+    at = datetime.now(timezone.utc).replace(microsecond=0) - timedelta(days=days)
+    zoned = [at.astimezone(timezone(timedelta(minutes=east))).isoformat() for east in (330, -600, 120)]
+    return [*(int(at.timestamp()) * unit for unit in (1, 1000, 10**6)), f"{at.timestamp():.3f}", *zoned[:2],
+            zoned[1][:22], f"{at:%Y-%m-%dT%H:%M:%S}.25Z", zoned[2][:19].replace("T", " ")]
+
+
+@case(*BOTH)
+def a_time_in_a_field_or_a_value_gives_the_age(site):
+    server = site.server()
+    old = [*forms_of_time(30.02), "2020-02-29"]
+    kept = [*forms_of_time(29.98), 0, -1, 7, "", "never", 253402300799, "1970-01-01", "2020-01-01 and more"]
+    for field in ("--field", "seen at"), ():
+        server("FLUSHALL")
+        server.many(("HSET", f"s:{i}", "seen at", value) if field else ("SET", f"s:{i}", value)
+                    for i, value in enumerate(old + kept))
+        server.many([("HSET", "s:other", "x", old[0]), ("RPUSH", "s:list", old[0]), ("SET", "t:0", old[0])])
+        before = server.contents()
+        words = "--match", "s:*", "--older-than", "30d", "--field-timezone", "+02:00", *field
+        assert dry_run(site, server.url, *words)["oldest_overdue"] == "2020-02-28T22:00:00.000Z"
+        assert purge(site, server.url, *words) == len(old)
+        assert set(before) - names(server) == {b"s:%d" % i for i in range(len(old))}
+        assert site.rollback() == (len(old), 0, 0) and server.contents() == before
+        assert purge(site, server.url, *words, "--field-type", "milliseconds", "--irreversible") == 1
+    purge(site, server.url, *words, "--field", "typo", code=REFUSED)
+    purge(site, server.url, *words, "--idle", "1d", code=INPUT)
+
+
+@case(REDIS)
+def a_key_that_is_used_again_before_its_deletion_stays(site):
+    server, young = site.server(), forms_of_time(29.98)
+    server.many(("HSET", f"s:{i}", "at", 1600000000) for i in range(len(young) + 1))
+    run = site.start("redis", "purge", "--url", server.url, "--match", "s:*", "--older-than", "30d", "--field", "at",
+                     "--field-timezone", "+02:00", "--irreversible", "--yes", DROVER_FAULT="erase.read=stop")
+    wait_until(lambda: Path(f"/proc/{run.pid}/stat").read_text().rpartition(") ")[2][0] == "T")
+    server.many(("HSET", f"s:{i}", "at", value) for i, value in enumerate(young))
+    run.send_signal(signal.SIGCONT)
+    assert site.finish(run)["items"]["done"] == 1 and server("DBSIZE") == len(young)
 
 
 @case(REDIS)

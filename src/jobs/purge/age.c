@@ -82,8 +82,8 @@ static enum dr_code choose_type(const struct dr_request *r, struct dr_store *sto
     return rc;
 }
 
-enum dr_code dr_purge_survey(const struct dr_request *r, struct dr_store *store,
-                             struct dr_survey **out, struct dr_err *err)
+enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *store,
+                                  struct dr_survey **out, struct dr_err *err)
 {
     struct dr_purge *p = r->details;
     enum dr_time_type type = DR_TIME_UNKNOWN;

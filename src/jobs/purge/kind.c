@@ -27,6 +27,6 @@ const struct dr_kind dr_purge_kind = {
     .details_bytes = sizeof(struct dr_purge),
     .parse = dr_purge_parse,
     .guard = dr_purge_guard,
-    .survey = dr_purge_survey,
+    .survey = dr_purge_survey_aged,
     .plan = dr_purge_plan,
 };

@@ -19,8 +19,8 @@ static inline struct dr_purge *dr_purge_of(const struct dr_request *r)
 bool dr_purge_is_on_mongodb(const char *url); /* accepts NULL */
 enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
-enum dr_code dr_purge_survey(const struct dr_request *r, struct dr_store *store,
-                             struct dr_survey **out, struct dr_err *err);
+enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *store,
+                                  struct dr_survey **out, struct dr_err *err);
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);
 
 #endif

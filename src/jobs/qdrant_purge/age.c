@@ -26,6 +26,12 @@ static json_t *time_json(enum dr_time_type type, int64_t seconds)
                                 : json_integer(seconds * dr_time_per_second(type));
 }
 
+/* In an index of numbers, milliseconds would pass for texts of January 1970. */
+static int64_t first_s(const struct dr_age *age, enum dr_time_type type)
+{
+    return dr_age_first_s(age, type == DR_TIME_TEXT ? DR_TIME_MICROSECONDS : type);
+}
+
 static json_t *range_json(const char *field, enum dr_time_type type, int64_t from_s, int64_t upto_s)
 {
     return json_pack("{s:s, s:{s:o, s:o}}", "key", field, "range", "gte", time_json(type, from_s),
@@ -58,17 +64,19 @@ static const json_t *value_at(const json_t *payload, const char *path)
     return path[len] == '\0' ? value : value_at(value, path + len + 1);
 }
 
-/* Takes `condition`. Sets the type's bit if a point meets it. */
+/* Takes `condition`. Sets the type's bit if a point meets it. An index holds texts as microseconds,
+ * so it may answer for the other type. */
 static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type type,
                           unsigned *seen, struct dr_err *err)
 {
     json_t *point = NULL;
     enum dr_code rc =
         find_point(a, json_pack("{s:{s:[o]}}", "filter", "must", condition), &point, err);
-    *seen |= point != NULL ? 1U << type : 0;
-    a->has_days |=
-        type == DR_TIME_TEXT && json_string_length(value_at(json_object_get(point, "payload"),
-                                                            a->age->column)) == DAY_BYTES;
+    const json_t *value = value_at(json_object_get(point, "payload"), a->age->column);
+    if (point != NULL && !(type == DR_TIME_TEXT ? json_is_number(value) : json_is_string(value))) {
+        *seen |= 1U << type;
+        a->has_days |= json_string_length(value) == DAY_BYTES;
+    }
     json_decref(point);
     return rc;
 }
@@ -81,9 +89,9 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     json_t *point = NULL;
     unsigned seen = 0;
     age->type = age->type == DR_TIME_DATE ? DR_TIME_TEXT : age->type;
-    enum dr_code rc =
-        probe(a, range_json(field, DR_TIME_TEXT, DR_AGE_FIRST_S, DR_TIME_PLAUSIBLE_UPTO_S),
-              DR_TIME_TEXT, &seen, err);
+    enum dr_code rc = probe(
+        a, range_json(field, DR_TIME_TEXT, first_s(age, DR_TIME_TEXT), DR_TIME_PLAUSIBLE_UPTO_S),
+        DR_TIME_TEXT, &seen, err);
     for (enum dr_time_type t = DR_TIME_SECONDS; rc == DR_OK && t < DR_TIME_TYPES; t++) {
         if (t != DR_TIME_NANOSECONDS || age->type == t) {
             rc = probe(a, range_json(field, t, DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S),
@@ -119,8 +127,8 @@ static json_t *make_filter(const struct aging *a, json_t *own)
         cutoff_s -= a->has_days ? cutoff_s % DAY_S : 0;
     }
     return json_pack("{s:[o, {s:s, s:{s:i}}, O*]}", "must",
-                     range_json(age->column, a->type, dr_age_first_s(age, a->type), cutoff_s),
-                     "key", age->column, "values_count", "lte", 1, own);
+                     range_json(age->column, a->type, first_s(age, a->type), cutoff_s), "key",
+                     age->column, "values_count", "lte", 1, own);
 }
 
 /* Without a payload index Qdrant cannot order the points, and it stays unknown. */
