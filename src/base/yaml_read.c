@@ -78,6 +78,11 @@ static const char *likely_cause(const struct reader *r)
     if (line[strspn(line, " ")] == '\t') {
         return "; indent with spaces, not tabs";
     }
+    const char *before =
+        line_at(r->text, r->parser.problem_mark.line - (r->parser.problem_mark.line > 0));
+    if (memmem(before, (size_t)(line - before) + strcspn(line, "\n"), "\xc2\xa0", 2) != NULL) {
+        return "; this line or the one before has a no-break space, write a plain one";
+    }
     if (strncmp(line, "```", 3) == 0) {
         return "; remove the Markdown fence";
     }
