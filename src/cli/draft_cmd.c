@@ -13,7 +13,7 @@ enum { TABLES_DEFAULT = 20, FILES_MAX = 256 };
 
 /* clang-format off */
 #define OPT_SOURCE \
-    {"url", "URL", "an SQL database or MongoDB, or a store's name", DR_OPT_TEXT, \
+    {"url", "URL", "the database, or the name of a store", DR_OPT_TEXT, \
      .is_required = true, .is_url = true}, \
     {"database", "NAME", "only this database or schema (default: the URL's; PostgreSQL: all)", \
      .type = DR_OPT_TEXT}

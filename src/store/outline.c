@@ -280,25 +280,28 @@ static enum dr_code ask_adapter(const char *url, const char *database, json_t *o
                                 struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    struct dr_url_part path = dr_url_split(url, true).path;
-    char *own = NULL;
-    enum dr_code rc = dr_url_decode(path, &own, err);
-    if (rc != DR_OK) {
-        goto out;
+    enum dr_code rc = dr_store_open(url, &store, err);
+    if (rc == DR_OK) {
+        rc = store->ops->outline(store->impl, database, json_object_get(outline, "tables"), err);
     }
+    dr_store_close(store);
+    return rc;
+}
+
+static enum dr_code read_mongodb(const char *url, const char *database, json_t *outline,
+                                 struct dr_err *err)
+{
+    char *own = NULL;
+    enum dr_code rc = dr_url_decode(dr_url_split(url, true).path, &own, err);
     const char *usual = own == NULL ? "" : own + (own[0] == '/');
     database = database[0] != '\0' ? database : usual;
-    rc = database[0] == '\0'
-             ? dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database")
-             : dr_store_open(url, &store, err);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && database[0] == '\0') {
+        rc = dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
+    } else if (rc == DR_OK) {
         rc = json_object_set_new(outline, "database", json_string(usual)) != 0
                  ? dr_fail_nomem(err)
-                 : store->ops->outline(store->impl, database, json_object_get(outline, "tables"),
-                                       err);
+                 : ask_adapter(url, database, outline, err);
     }
-out:
-    dr_store_close(store);
     dr_free(own);
     return rc;
 }
@@ -317,11 +320,12 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
     } else if (rc == DR_OK && dr_sql_is_listed(engine, "sqlite mysql postgres")) {
         rc = read_sql(url, database, is_measured, *out, err);
     } else if (rc == DR_OK && strcmp(engine, "mongodb") == 0) {
-        rc = ask_adapter(url, database, *out, err);
+        rc = read_mongodb(url, database, *out, err);
+    } else if (rc == DR_OK && strcmp(engine, "redis") == 0 && is_measured) {
+        rc = ask_adapter(url, "", *out, err);
     } else if (rc == DR_OK) {
-        rc = dr_fail(err, DR_INPUT,
-                     "this works on PostgreSQL, MySQL, MariaDB, SQLite and MongoDB; give the URL "
-                     "or the name of such a store");
+        rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",
+                     is_measured ? ", MongoDB or Redis" : " or MongoDB");
     }
     dr_free(record);
     if (rc != DR_OK) {

@@ -8,7 +8,9 @@
  * "is_indexed", "time": null or a "type" of older_than}
  *
  * "is_reset" means ON DELETE SET NULL or SET DEFAULT. Views and partitions are left out. A MongoDB
- * collection's columns are the dotted paths in its first and last documents. */
+ * collection's columns are the dotted paths in its first and last documents. Redis is read only
+ * if `is_measured`. Its tables are prefixes of keys with "rows", and with how many keys were
+ * "asked" for their expiry and are "lasting". */
 #ifndef DR_STORE_OUTLINE_H
 #define DR_STORE_OUTLINE_H
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drafts a policy for each of the largest tables that has a time. Any thread. */
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "care/draft/draft_private.h"
@@ -115,11 +116,36 @@ static void add_policy_name(struct dr_str *out, const json_t *table, json_t **us
     dr_str_addf(out, "  %s:\n", name);
 }
 
+static void add_schedule(struct dr_str *out, size_t number)
+{
+    const size_t minutes = number * APART_MINUTES;
+    dr_str_addf(out, "    schedule: \"%zu %zu * * *\"\n    run_time: 2h\n", minutes % 60,
+                (FIRST_HOUR + minutes / 60) % 24);
+}
+
+/* A prefix has only letters, _ and -, and ends with : or /. */
+static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix, json_t **used)
+{
+    char keys[NUMBER_BYTES];
+    const size_t number = json_object_size(*used);
+    dr_str_addf(out,
+                "\n  # %s*: about %s keys; %" PRIu64 " of %" PRIu64 " sampled ones never expire\n",
+                name_of(prefix), dr_human_count(size_of(prefix, "rows"), keys, sizeof keys),
+                size_of(prefix, "lasting"), size_of(prefix, "asked"));
+    if (size_of(prefix, "lasting") > 0) {
+        add_policy_name(out, prefix, used);
+        dr_str_add(out, "    enabled: false\n");
+        draft_add_store(out, "    ", "store", url);
+        dr_str_addf(out, "    match: [\"%s*\"]\n    no_ttl: true\n    idle: 90d\n",
+                    name_of(prefix));
+        add_schedule(out, number);
+    }
+}
+
 static void add_policy(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *table, const json_t *column, size_t number)
 {
     const bool is_documents = draft_is_engine(outline, "mongodb");
-    const size_t minutes = number * APART_MINUTES;
     dr_str_add(out, "    enabled: false\n");
     draft_add_store(out, "    ", "store", url);
     draft_add_address(out, "    ", outline, table, NULL);
@@ -129,8 +155,8 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
     if (dr_glob_match("*seconds", time_of(column))) {
         dr_str_addf(out, ", type: %s", time_of(column));
     }
-    dr_str_addf(out, "}\n    schedule: \"%zu %zu * * *\"\n    run_time: 2h\n", minutes % 60,
-                (FIRST_HOUR + minutes / 60) % 24);
+    dr_str_add(out, "}\n");
+    add_schedule(out, number);
     if (!is_marked(column, "is_indexed")) {
         dr_str_add(out,
                    "    allow_scan: true  # each run reads everything; an index avoids that\n");
@@ -149,6 +175,10 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
 {
     json_t *used = json_object();
     for (size_t i = 0; i < count; i++) {
+        if (draft_is_engine(outline, "redis")) {
+            add_prefix(out, url, table[i], &used);
+            continue;
+        }
         describe_table(out, outline, table[i]);
         const json_t *column = describe_times(out, table[i]);
         if (dr_protect_covers(protect, database_of(table[i]), name_of(table[i]))) {

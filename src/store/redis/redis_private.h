@@ -550,4 +550,8 @@ DR_MUST enum dr_code rd_identify(void *impl, const char *node, struct dr_store_i
 DR_MUST enum dr_code rd_command(void *impl, const char *node, const struct dr_store_command *first,
                                 struct dr_err *err);
 
+/* ---- outline.c ---- */
+DR_MUST enum dr_code rd_outline(void *impl, const char *database, json_t *tables,
+                                struct dr_err *err);
+
 #endif

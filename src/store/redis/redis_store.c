@@ -104,6 +104,7 @@ static const struct dr_store_ops ops = {
     .restore = rd_restore,
     .identify = rd_identify,
     .run = rd_command,
+    .outline = rd_outline,
     .legacy = DR_LEGACY_REDIS,
 };
 
