@@ -21,9 +21,10 @@ DR_MUST enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_
 
 /* These take a decoded batch whose range has masks, inside the caller's transaction. */
 
-/* Masks the items without has_stayed, which the caller has locked and found unchanged. DR_REFUSED
- * if the server does not take a mask; the caller rolls back then. */
-DR_MUST enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, struct dr_err *err);
+/* Masks the items without has_stayed. `is_locked`: the caller has locked them and found them
+ * unchanged. Otherwise they are found by all their values, and missing ones get has_stayed.
+ * DR_REFUSED if the server does not take a mask; the caller rolls back then. */
+DR_MUST enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr_err *err);
 /* As dr_sql_load: puts back the values that are still masked. */
 DR_MUST enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err);
 /* As dr_sql_look: a row stays PENDING if it is masked. */

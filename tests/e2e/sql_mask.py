@@ -9,7 +9,7 @@ import sys
 from unittest import mock
 
 from sql_site import BLOCKED, KILLED, REFUSED, open_site
-from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+from sql_cases import ALL, INNODB, POOLS, SERVERS, case, run_cases
 
 USUAL = ("sqlite", "mariadb", "postgres")
 TOKEN = "masked-[0-9b-df-hj-np-tv-xz]"
@@ -145,14 +145,12 @@ def plan_refuses_what_does_not_fit(site):
              " paired varchar(40), tiny varchar(12), amount int, checked varchar(50) CHECK (checked LIKE '%@%'),"
              " twice int GENERATED ALWAYS AS (amount * 2) STORED, code varchar(40) UNIQUE, UNIQUE (tenant, paired));"
              " CREATE TABLE strict2 (id int PRIMARY KEY, code varchar(40), FOREIGN KEY (code) REFERENCES strict1 (code));"
-             " CREATE TABLE strict3 (id int, name text); INSERT INTO strict3 VALUES (1, 'a'), (2, 'b');"
              " INSERT INTO strict1 (id, needed, checked) VALUES (1, 'a', 'a@b'), (2, 'b', 'b@c');")
     whole = site.rows("strict1")
     for one in ("needed=null", "single=text:x", "paired=text:x", "tiny=random", "tiny=text:thirteen long", "amount=hash",
                 "amount=text:many", "checked=random", "twice=null", "id=text:0", "code=null"):
         assert one.split("=")[0] in mask(site, "strict1", "id = 1", (one,), "--dry-run", code=REFUSED), one
     assert "strict1" in mask(site, "strict2", "id = 1", ("code=random",), code=REFUSED)
-    mask(site, "strict3", "id = 1", ("name=null",), code=REFUSED)
     for wrong in ("absent=null", "needed", "needed=text", "needed=null:x", "needed=scramble"):
         mask(site, "strict1", "id = 1", (wrong,), code=INPUT if "absent" in wrong else USAGE)
     if site.dialect != "mariadb":
@@ -193,6 +191,8 @@ def every_type_comes_back(site):
 @case("sqlite", "postgres", long=ALL)
 def triggers_need_consent_and_cannot_undo_a_mask(site):
     whole = people(site, "guarded", 10)
+    if site.kind in INNODB:
+        site.admin("SET GLOBAL log_bin_trust_function_creators = 1;")
     site.sql({"sqlite": "CREATE TRIGGER keep AFTER UPDATE ON guarded BEGIN UPDATE guarded SET name = OLD.name WHERE id = NEW.id; END;",
               "mariadb": "CREATE TRIGGER keep BEFORE UPDATE ON guarded FOR EACH ROW SET NEW.name = OLD.name;",
               "postgres": "CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.name = OLD.name; RETURN NEW; END';"
@@ -215,6 +215,70 @@ def changed_row_is_read_again(site):
     assert site.items()["done"] == 9
     site.drover("rollback", "1", "--yes")
     assert site.rows("busy") == whole
+
+
+@case(*USUAL, long=ALL)
+def table_without_a_key(site):
+    """Rows have twins in several batches, and some look masked from the start."""
+    site.fill("keyless", "account int, ip varchar(40), agent varchar(40), amount decimal(6,2)",
+              "n % 3, CASE WHEN n % 5 > 0 THEN " + cat(site, "'ip'", "(n % 4)") + " END, CASE WHEN n % 5 > 0 THEN 'é' END,"
+              " CASE WHEN n % 5 > 0 THEN 1.5 ELSE 0 END", 300)
+    whole = site.rows("keyless")
+    for masks, fault in ((("ip=null", "agent=null", "amount=text:0"), "erase.after=kill"),
+                         (("ip=hash", "agent=random"), "erase.archived@2=kill")):
+        shutil.rmtree(site.data, ignore_errors=True)
+        mask(site, "keyless", "account < 2", masks, "--allow-no-key", fault=fault, code=KILLED)
+        site.sql("INSERT INTO keyless VALUES (9, 'x', 'x', 0); DELETE FROM keyless WHERE account = 9;")
+        site.drover("run", "1", "--yes")
+        assert site.items()["done"] == 160 and site.rows("keyless", "ip LIKE 'ip%'", "account") == ["2"] * 80
+        assert is_nothing_due(site, "keyless", "account < 2", masks, "--allow-no-key")
+        site.drover("rollback", "1", "--yes", fault="restore.after=kill", code=KILLED)
+        for _ in range(2):
+            site.drover("rollback", "1", "--yes")
+            assert site.rows("keyless") == whole
+    mask(site, "keyless", "account = 0", ("ip=null",), "--allow-no-key")
+    site.sql("UPDATE keyless SET amount = 7 WHERE account = 0;")
+    changed = site.rows("keyless")
+    site.drover("rollback", "2", "--yes")
+    assert site.rows("keyless") == changed and json.loads(site.drover("--json", "status", "2"))["items"]["conflicts"] == 80
+
+
+@case("postgres", long=(*ALL, *POOLS))
+def odd_names_and_partitions(site):
+    shutil.rmtree(site.data, ignore_errors=True)
+    name = "e-mail ?'%s é"
+    table, column = (f"`{one}`" if site.dialect == "mariadb" else f'"{one}"' for one in ("Odd one", name))
+    parts = {"sqlite": "", "mariadb": " PARTITION BY HASH (id) PARTITIONS 2", "postgres": f" PARTITION BY RANGE (id);"
+             f" CREATE TABLE low PARTITION OF {table} FOR VALUES FROM (0) TO (2); CREATE TABLE high PARTITION OF {table} DEFAULT"}
+    site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, {column} varchar(50)){parts[site.dialect]};"
+             f" INSERT INTO {table} VALUES (1, ''), (2, 'it''s ?'), (3, 'masked-singerfanatic@x.org'), (4, 'stays');")
+    whole = site.rows(table)
+    mask(site, "Odd one", "id < 4", (name + "=hash:'?%s",))
+    assert len([one for one in site.rows(table, columns=column) if re.fullmatch(TOKEN + "{17}'[?]%s", one)]) == 3
+    site.drover("rollback", "1", "--yes")
+    assert site.rows(table) == whole
+
+
+@case("postgres", long=SERVERS)
+def login_needs_only_the_masked_columns(site):
+    whole = people(site, "granted", 10)
+    login = "masker" if site.dialect == "postgres" else "'masker'@'127.0.0.1'"
+    site.admin(f"CREATE USER {login} " + ("PASSWORD" if site.dialect == "postgres" else "IDENTIFIED BY") + " 'secret';"
+               f" GRANT SELECT, UPDATE (phone) ON granted TO {login};")
+    with mock.patch.object(site, "url", re.sub("//[^@]*@", "//masker:secret@", site.url)):
+        assert "UPDATE" in mask(site, "granted", "id < 5", ("name=null",), code=REFUSED)
+        mask(site, "granted", "id < 5", ("phone=null",))
+    assert len(site.rows("granted", "phone IS NULL")) == 4
+    site.drover("rollback", "1", "--yes")
+    assert site.rows("granted") == whole
+
+
+@case("sqlite", "postgres", long=ALL)
+def held_rows_are_not_masked(site):
+    people(site, "held", 10)
+    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "held", "--where", "score = 2", "--reason", "court")
+    mask(site, "held", "id < 5", PEOPLE)
+    assert site.rows("held", "phone IS NULL", "id") == ["1", "3", "4"] and is_nothing_due(site, "held", "id < 5", PEOPLE)
 
 
 @case("sqlite", long=ALL)

@@ -15,9 +15,8 @@ struct sql_mask {
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    static const char *const refused[] = {"mode",         "hold_days",       "hold_until",
-                                          "dest",         "dest_database",   "dest_table",
-                                          "allow_no_key", "drop_partitions", NULL};
+    static const char *const refused[] = {"mode",          "hold_days",  "hold_until",      "dest",
+                                          "dest_database", "dest_table", "drop_partitions", NULL};
     struct sql_mask *m = r->details;
     const json_t *ignored = NULL;
     (void)dr_jr_any(jr, "unmasked", false, &ignored); /* every survey replaces it */

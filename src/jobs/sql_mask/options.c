@@ -27,6 +27,8 @@ static const struct dr_option options[] = {
      .key = "key", .is_many = true},
     {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT,
      .key = "replicas", .is_many = true, .is_url = true},
+    {"allow-no-key", NULL, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG,
+     .key = "allow_no_key"},
     {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG,
      .key = "whole_collection"},
     DR_OPTIONS_SQL_CONSENT,

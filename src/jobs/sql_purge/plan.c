@@ -125,7 +125,7 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
     if (f->key == NULL && !wants(p)->allow_no_key) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no usable key: no primary key and no unique index over columns that "
-                       "are never NULL. Add one, or set \"allow_no_key\": true to delete rows one "
+                       "are never NULL. Add one, or set \"allow_no_key\": true to change rows one "
                        "at a time by all their columns, which is slow",
                        p->target);
     }
@@ -341,9 +341,12 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     }
     if (rc == DR_OK && f->key == NULL) {
         dr_plan_warn(p, &w->part,
-                     f->serves ? "without a key: rows are deleted one at a time"
-                               : "without a key: rows are deleted one at a time, and each "
-                                 "deletion may read the whole table");
+                     p->request->mask != NULL
+                         ? "without a key: rows are masked one at a time, and a rollback finds "
+                           "only those that have not changed since"
+                     : f->serves ? "without a key: rows are deleted one at a time"
+                                 : "without a key: rows are deleted one at a time, and each "
+                                   "deletion may read the whole table");
     }
     if (rc == DR_OK && f->advice != NULL && p->request->mask == NULL) {
         dr_plan_warn(p, &w->part, f->advice);

@@ -527,9 +527,7 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     }
     if (rc == DR_OK) {
         sa_remember_table(impl, r->collection);
-        rc = r->may_commit != NULL ? erase_whole(&c, err)
-             : c.table->key_count == 0 && r->mask != NULL
-                 ? dr_fail(err, DR_STALE, "%s has lost its key; plan again", r->collection)
+        rc = r->may_commit != NULL     ? erase_whole(&c, err)
              : c.table->key_count == 0 ? sa_keyless_erase(&c, err)
                                        : erase_keys(&c, err);
     }

@@ -165,6 +165,9 @@ static struct dr_value *make_row(const struct sa_change *c)
 
 enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err)
 {
+    if (c->range->mask != NULL) {
+        return sa_mask_keyless(c, err);
+    }
     struct dr_value *row = make_row(c);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
@@ -198,7 +201,7 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
         rc = sa_check_epoch(c, err);
     }
     rc = sa_end_change(c, rc, "store.sql.erase.committed", err);
-    if (rc == DR_OK && c->tally->erased > 0 && c->tally->absent == 0 && find_ahead(c, 0) != NULL) {
+    if (rc == DR_OK && c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }
     return rc;

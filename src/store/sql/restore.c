@@ -151,21 +151,35 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
     return rc;
 }
 
+static enum dr_code mask_rows(struct sa_change *c, bool is_locked, struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = sa_batch_init(&b, c->store, c->range, c->batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_mask_apply(&b, is_locked, err);
+    }
+    sa_batch_fini(&b);
+    return rc;
+}
+
 enum dr_code sa_mask_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
                           struct dr_err *err)
 {
-    struct dr_sql_batch b;
     for (uint64_t i = 0; i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = true;
     }
     for (uint64_t i = 0; i < count; i++) {
         c->batch->item[pick[i]].has_stayed = c->state[pick[i]] != SA_SAME;
     }
-    enum dr_code rc = sa_batch_init(&b, c->store, c->range, c->batch, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_mask_apply(&b, err);
+    return mask_rows(c, true, err);
+}
+
+enum dr_code sa_mask_keyless(struct sa_change *c, struct dr_err *err)
+{
+    enum dr_code rc = mask_rows(c, false, err);
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        *(c->batch->item[i].has_stayed ? &c->tally->changed : &c->tally->erased) += 1;
     }
-    sa_batch_fini(&b);
     return rc;
 }
 

@@ -374,6 +374,7 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
 /* Masks those of the picked items that are locked and unchanged. */
 enum dr_code sa_mask_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
                           struct dr_err *err);
+enum dr_code sa_mask_keyless(struct sa_change *c, struct dr_err *err); /* without a commit */
 /* The probe of items that have values. */
 enum dr_code sa_probe_rows(struct sa_store *s, const struct dr_range *range,
                            const struct dr_batch *batch, struct dr_tally *tally,

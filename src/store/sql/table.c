@@ -134,7 +134,7 @@ enum dr_code sa_table_usable(const struct sa_table *t, bool allow_no_key, struct
         return dr_fail(err, DR_UNSUPPORTED,
                        "table %s has no usable key: a primary key or a unique index over columns "
                        "that are never NULL is needed to identify its rows; add one, or set "
-                       "\"allow_no_key\": true to delete row by row",
+                       "\"allow_no_key\": true to work row by row",
                        t->shown);
     }
     if (t->stored_count == 0) {

@@ -50,7 +50,7 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
     struct sql_target *t = &m->target;
     const struct dr_sql_shape *shape = m->part.shape;
     t->key = shape->key;
-    t->obstacle = t->key.count > 0 ? NULL : "the table has no key";
+    t->obstacle = NULL;
     t->fires = dr_sql_table_fires_users(t->table, DR_SQL_ON_UPDATE);
     for (uint32_t k = 0; k < t->key.count; k++) {
         (void)fit_column(m, t->key.at[k], true);
@@ -192,9 +192,13 @@ static bool is_replaced(struct masking *m, const struct sql_item *item,
 static struct dr_mask_source source_of(struct masking *m, const struct sql_item *item,
                                        const struct masked_column *c)
 {
+    const struct dr_sql_columns *key = &m->part.shape->key;
     m->key.len = 0;
-    for (uint32_t k = 0; k < m->target.key.count; k++) {
-        dr_values_encode(&item->value[m->target.key.at[k]], 1, &m->key);
+    for (uint32_t k = 0; k < key->count; k++) {
+        dr_values_encode(&item->value[key->at[k]], 1, &m->key);
+    }
+    if (key->count == 0) {
+        dr_values_encode(item->value, m->part.shape->column_count, &m->key);
     }
     return (struct dr_mask_source){.key = dr_str_text(&m->key),
                                    .key_bytes = m->key.len,
@@ -258,7 +262,10 @@ static void refuse(struct masking *m, const struct sql_item *item)
 {
     struct sql_run *r = &m->run;
     struct dr_str masks = {0};
-    const char *key = dr_sql_row_key(m->part.shape, item->value, r->arena);
+    /* A row without a key would be shown by the values that are to be masked. */
+    const char *key = m->part.shape->key.count == 0
+                          ? "without a key"
+                          : dr_sql_row_key(m->part.shape, item->value, r->arena);
     for (uint32_t i = 0; i < m->count; i++) {
         dr_str_addf(&masks, "%s%s", i == 0 ? "" : ", ", m->column[i].mask->name);
     }
@@ -269,7 +276,21 @@ static void refuse(struct masking *m, const struct sql_item *item)
                         : "choose masks that the table accepts, such as random with a suffix");
 }
 
-enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, struct dr_err *err)
+/* Within one transaction, SQLite's rowid is as good as a key. */
+static void choose_key(struct masking *m, bool is_locked)
+{
+    struct sql_target *t = &m->target;
+    m->rowid = t->pair_count - 1;
+    struct sql_pair *last = &t->pair[m->rowid];
+    if (!is_locked) {
+        t->key.count = 0;
+    } else if (t->key.count == 0 && last->from->is_rowid && last->to != NULL) {
+        last->read = last->to->quoted;
+        t->key = (struct dr_sql_columns){1, &m->rowid};
+    }
+}
+
+enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr_err *err)
 {
     struct masking m;
     for (uint64_t i = 0; i < b->batch->count; i++) {
@@ -289,15 +310,20 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, struct dr_err *err)
     }
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
         for (uint32_t i = 0; i < m.count; i++) {
-            sql_mask_row(items.at[n])->cell[i].wanted = make_mask(&m, items.at[n], &m.column[i]);
+            sql_mask_row(items.at[n])->cell[i] =
+                (struct masked_cell){.now = items.at[n]->value[m.column[i].pair],
+                                     .wanted = make_mask(&m, items.at[n], &m.column[i])};
         }
     }
     if (sql_rows_ok(&m.run)) {
+        choose_key(&m, is_locked);
         sql_mask_write(&m, items);
     }
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
-        if (items.at[n]->state != SQL_WRITTEN) {
-            refuse(&m, items.at[n]);
+        const struct sql_item *item = items.at[n];
+        b->batch->item[item->row - b->row].has_stayed = item->state != SQL_WRITTEN;
+        if (item->state == SQL_REJECTED) {
+            refuse(&m, item);
         }
     }
     return finish(&m, err);
@@ -305,9 +331,23 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, struct dr_err *err)
 
 /* ---- looking ---- */
 
+/* Without a key, a row counts as masked if the table lacks it, as if it had been deleted. */
+static enum dr_code look_for_originals(struct dr_sql_batch *b, struct dr_err *err)
+{
+    const struct dr_restore options = {.fit = b->range->restore == NULL ? NULL
+                                                                        : b->range->restore->fit};
+    struct dr_sql_part part = {.shape = &b->shape, .row = b->row, .row_count = b->batch->count};
+    const struct dr_sql_load load = {
+        .part = &part, .part_count = 1, .restore = &options, .arena = b->arena};
+    return dr_sql_look(b->loader, &load, err);
+}
+
 enum dr_code dr_sql_mask_look(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct masking m;
+    if (b->shape.key.count == 0) {
+        return look_for_originals(b, err);
+    }
     const struct sql_list items = begin(&m, b, false);
     sql_mask_read(&m, items, false);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
@@ -354,9 +394,44 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
     return is_masked && (row->overwritten == NULL || is_same_row);
 }
 
+static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
+{
+    struct masking m;
+    enum dr_code rc =
+        dr_sql_batch_mode(b) == DR_RESTORE_COMPARE ? DR_OK : look_for_originals(b, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct sql_list items = begin(&m, b, true);
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        for (uint32_t i = 0; i < m.count; i++) {
+            sql_mask_row(items.at[n])->cell[i] =
+                (struct masked_cell){.now = make_mask(&m, items.at[n], &m.column[i]),
+                                     .wanted = items.at[n]->value[m.column[i].pair]};
+        }
+    }
+    if (sql_rows_ok(&m.run) && items.count > 0 && m.count > 0) {
+        sql_mask_write(&m, items);
+    }
+    for (size_t n = 0; n < items.count; n++) {
+        if (items.at[n]->state == SQL_TODO) {
+            sql_rows_reject(
+                items.at[n], DR_REJECT_GONE,
+                m.has_same_key
+                    ? "the table has no key, and the masked row has been changed or deleted"
+                    : "the table has no key, and the masked row was not found; its hashes were "
+                      "made with another key");
+        }
+    }
+    return finish(&m, err);
+}
+
 enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct masking m;
+    if (b->shape.key.count == 0) {
+        return undo_keyless(b, err);
+    }
     const struct sql_list items = begin(&m, b, true);
     struct sql_list masked = {items.at, 0};
     sql_mask_read(&m, items, true);

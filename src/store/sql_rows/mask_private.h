@@ -48,6 +48,7 @@ struct masking {
     uint32_t count;
     struct masked_column *column;
     struct masked_row *row; /* one for each item of the batch */
+    uint32_t rowid;         /* the pair that stands in for SQLite's missing key */
     bool is_undo, has_same_key;
     struct dr_charsets charsets;
     struct dr_str text, key, token;
@@ -64,5 +65,12 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 /* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
  * first reject. */
 void sql_mask_write(struct masking *m, struct sql_list items);
+/* Appends the UPDATE that writes `wanted`, up to its WHERE. */
+void sql_mask_add_update(struct masking *m, struct sql_list items);
+
+/* ---- mask_keyless.c ---- */
+
+/* As sql_mask_write, to rows that have `now`. An item for which there is none stays TODO. */
+void sql_mask_write_keyless(struct masking *m, struct sql_list items);
 
 #endif

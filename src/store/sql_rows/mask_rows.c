@@ -115,6 +115,8 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 
 /* ---- writing ---- */
 
+static const struct sql_pair exact = {0}; /* compares bytes */
+
 static const struct dr_value *wanted(struct sql_item *item, uint32_t column)
 {
     return &sql_mask_row(item)->cell[column].wanted;
@@ -122,7 +124,6 @@ static const struct dr_value *wanted(struct sql_item *item, uint32_t column)
 
 static void add_assignment(struct masking *m, struct sql_list items, uint32_t column)
 {
-    static const struct sql_pair exact = {0};
     struct sql_run *r = &m->run;
     const struct dr_sql_table *table = m->target.table;
     const struct sql_pair *p = &m->target.pair[m->column[column].pair];
@@ -163,30 +164,63 @@ static void add_stamps(struct masking *m)
     }
 }
 
-static void update(struct masking *m, struct sql_list items)
+void sql_mask_add_update(struct masking *m, struct sql_list items)
+{
+    /* SQLite's ON CONFLICT REPLACE would delete another row. */
+    dr_str_addf(&m->run.text, "UPDATE %s%s", m->run.dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
+                m->target.from);
+    for (uint32_t i = 0; i < m->count; i++) {
+        add_assignment(m, items, i);
+    }
+    add_stamps(m);
+}
+
+/* The first items that fit into one statement. */
+static struct sql_list first_items(struct masking *m, struct sql_list items)
+{
+    const size_t most = m->run.dialect == DR_SQL_SQLITE ? 1 : sql_rows_first_keys(items).count;
+    size_t count = 0;
+    bool is_constant = true;
+    for (size_t bytes = 0; count < most && bytes < UPDATE_BYTES_MAX; count++) {
+        for (uint32_t i = 0; i < m->count; i++) {
+            const struct dr_value *v = wanted(items.at[count], i);
+            is_constant =
+                is_constant && sql_rows_is_equal(&m->run, &exact, wanted(items.at[0], i), v);
+            bytes += v->len;
+        }
+        if (!is_constant && count >= UPDATE_ROWS_MAX) {
+            break;
+        }
+    }
+    return (struct sql_list){items.at, count};
+}
+
+/* Returns the number of rows that it has changed. */
+static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
-    const bool is_sqlite = r->dialect == DR_SQL_SQLITE;
+    uint64_t affected = 0;
     while (sql_rows_ok(r) && items.count > 0) {
-        struct sql_list some = {items.at, 0};
-        for (size_t bytes = 0; some.count < items.count && bytes < UPDATE_BYTES_MAX &&
-                               some.count < (is_sqlite ? 1 : UPDATE_ROWS_MAX);
-             some.count++) {
-            for (uint32_t i = 0; i < m->count; i++) {
-                bytes += wanted(items.at[some.count], i)->len + sizeof(struct dr_value);
-            }
-        }
-        /* A table's ON CONFLICT REPLACE would delete another row. */
-        dr_str_addf(&r->text, "UPDATE %s%s", is_sqlite ? "OR ABORT " : "", m->target.from);
-        for (uint32_t i = 0; i < m->count; i++) {
-            add_assignment(m, some, i);
-        }
-        add_stamps(m);
+        const struct sql_list some = first_items(m, items);
+        sql_mask_add_update(m, some);
         dr_str_add(&r->text, " WHERE ");
         sql_rows_add_keys(r, some);
-        (void)sql_rows_send(r, NULL, NULL);
+        affected += sql_rows_send(r, NULL, NULL);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
+    return affected;
+}
+
+/* PostgreSQL's own types store exactly what they are sent, or refuse it. */
+static bool is_certain(const struct masking *m)
+{
+    const struct sql_target *t = &m->target;
+    bool is_sure = m->run.dialect == DR_SQL_POSTGRES && !t->fires && !t->table->has_row_security;
+    for (uint32_t i = 0; is_sure && i < m->count; i++) {
+        const struct sql_pair *p = &t->pair[m->column[i].pair];
+        is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER;
+    }
+    return is_sure;
 }
 
 /* The first column that does not hold what was written, or NULL. */
@@ -212,9 +246,11 @@ static bool write_some(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
     sql_rows_try(r);
-    update(m, items);
-    sql_mask_read(m, items, false);
-    const struct sql_pair *altered = sql_rows_ok(r) ? find_altered(m, items) : NULL;
+    const struct sql_pair *altered = NULL;
+    if (update(m, items) != items.count || !is_certain(m)) {
+        sql_mask_read(m, items, false);
+        altered = sql_rows_ok(r) ? find_altered(m, items) : NULL;
+    }
     const struct dr_sqldb_refusal refusal = r->refusal;
     const bool is_written = sql_rows_end_try(r, altered == NULL) && altered == NULL;
     r->refusal = refusal;
@@ -240,6 +276,10 @@ void sql_mask_write(struct masking *m, struct sql_list items)
 {
     if (m->target.table->has_deferrable) {
         sql_rows_exec(&m->run, "SET CONSTRAINTS ALL IMMEDIATE");
+    }
+    if (m->target.key.count == 0) {
+        sql_mask_write_keyless(m, items);
+        return;
     }
     for (size_t size = items.count; sql_rows_ok(&m->run) && items.count > 0;) {
         const struct sql_list some = {items.at, size < items.count ? size : items.count};

@@ -57,9 +57,9 @@ static enum dr_code check_table(struct surveying *x)
     const struct dr_sql_table *t = x->table;
     const char *why =
         t->is_view || t->is_special ? "it is not an ordinary table"
-        : t->key.count == 0
-            ? "it has no primary key and no unique index over columns that are never NULL, so a "
-              "rollback could not find the rows again; add one, or delete the rows instead"
+        : t->key.count == 0 && dr_sql_table_fires(t, DR_SQL_ON_UPDATE)
+            ? "it has UPDATE triggers and no key, so a rollback could not find the rows again; add "
+              "a primary key"
         : !t->is_transactional ? "its engine has no transactions; convert it to InnoDB"
         : t->is_versioned ? "it is system-versioned, so its history would keep the values; drop "
                             "the versioning first"

@@ -31,7 +31,7 @@ static void add_sqlite_locator(const struct dr_sql_table *t, struct dr_str *sql)
     }
 }
 
-static void choose_locator(struct sql_run *r, const struct dr_sql_table *t)
+void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t)
 {
     struct dr_str sql = {0};
     switch (r->dialect) {
@@ -49,8 +49,7 @@ static void choose_locator(struct sql_run *r, const struct dr_sql_table *t)
     r->locator = sql_rows_take(r, &sql);
 }
 
-/* With `is_ctid`, only the part of PostgreSQL's locators that the server can look up. */
-static void add_locators(struct sql_run *r, struct sql_list items, bool is_ctid)
+void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_ctid)
 {
     static const struct dr_sql_column plain = {.type = "", .base_type = ""};
     for (size_t i = 0; i < items.count; i++) {
@@ -78,12 +77,12 @@ static void delete_items(struct sql_run *r, const struct sql_target *t, struct s
         dr_str_add(&r->text, r->locator == NULL ? "" : " AND ");
     } else if (r->dialect == DR_SQL_POSTGRES) {
         dr_str_add(&r->text, "ctid");
-        add_locators(r, items, true);
+        sql_rows_add_locators(r, items, true);
         dr_str_add(&r->text, " AND ");
     }
     if (r->locator != NULL) {
         dr_str_add(&r->text, r->locator);
-        add_locators(r, items, false);
+        sql_rows_add_locators(r, items, false);
     }
     if (r->dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->text, " LIMIT %zu", items.count);
@@ -160,7 +159,7 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
         is_by_key = is_by_key && !items.at[i]->is_keyless;
     }
     if (!is_by_key) {
-        choose_locator(r, t->table);
+        sql_rows_choose_locator(r, t->table);
     }
     sql_rows_scan(r, t, items);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {

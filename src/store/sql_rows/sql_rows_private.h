@@ -277,6 +277,11 @@ void sql_rows_add_keys(struct sql_run *r, struct sql_list items);
 
 /* ---- remove.c ---- */
 
+/* Sets r->locator, and perhaps r->scan_end. */
+void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t);
+/* Appends " IN (the items' locators)". With `is_ctid`, only the part of PostgreSQL's that the
+ * server can look up. */
+void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_ctid);
 /* Deletes an equal row for each of the target's items that has one. */
 void sql_rows_remove(struct sql_run *r, struct sql_target *t);
 

@@ -100,7 +100,8 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
         return memcmp(c->text.data, item->value, item->value_len) == 0;
     }
     if (!sq_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
-        c->table->schema_text == NULL || strcmp(c->batch->schema, c->table->schema_text) != 0 ||
+        c->table->schema_text == NULL || /* A masked batch has further members. */
+        strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
         dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
         found != count + 1) {
         return false;

@@ -97,7 +97,7 @@ enum dr_code sq_mask_rows(struct sq_store *s, struct sq_node *n, const struct dr
     struct dr_sql_batch b;
     enum dr_code rc = init_batch(&b, s, n, r, batch, err);
     if (rc == DR_OK) {
-        rc = dr_sql_mask_apply(&b, err);
+        rc = dr_sql_mask_apply(&b, true, err);
     }
     fini_batch(&b);
     return rc;
