@@ -15,16 +15,17 @@
  *                "table": "public.users", "action": "delete",
  *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
  *
- * store        the URL as a parsed job has it; its password is not kept
- * database_id  dr_store_identity.database; optional. It finds archives made through another URL
- * table        "table", "schema.table", "collection" or "database.collection"; none for keys and
- *              objects
- * action       delete, mask or keep
- * match        columns or dotted paths, of which all must fit their template. Keys and objects have
- *              the column "key". In a template, {NAME} is a value of that identifier, * is any
- * text, ? is any byte, and \ quotes the next character. Alternatives are further places gives the
- * columns of a matching row whose values are identifiers too; optional. Values that only archives
- * still have are found by the record itself, so the list may be empty
+ * - store: the URL as a parsed job has it. Its password is not kept.
+ * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
+ * - table: a table or collection, with or without its schema; none for keys and objects.
+ * - action: delete, mask or keep.
+ * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
+ *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
+ *   byte, and \ quotes the next character. Alternatives are further places.
+ * - together: the identifiers of `match`, if it has several. Their values, joined by line breaks,
+ *   must then be a value of the identifier whose name is their names joined likewise.
+ * - gives: the columns of a matching row whose values are identifiers too; optional. The record
+ *   finds the values that only archives have, so their list may be empty.
  *
  * Values are the texts of archive/cell.h. An ObjectId is its 24 digits, and a UUID has hyphens. */
 #ifndef DR_ENGINE_ERASURE_ERASURE_H

@@ -52,8 +52,8 @@ DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_
 
 struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
     const struct dr_archived_row *row;
-    dr_wall_ms at; /* only erasures that were done after this count */
-    json_t *found; /* NULL, or gets {IDENTIFIER: {VALUE: true}} of what fits */
+    dr_wall_ms at;   /* only erasures that were done after this count */
+    json_t *fitting; /* after a fit: {IDENTIFIER: VALUE} */
     json_t *document;
     struct dr_str text;
     bool is_short;
@@ -66,6 +66,10 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+
+/* Joins the names of place.together, and their members of `values`. False if one is missing. */
+bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+                  struct dr_str *value);
 
 /* ---- trace.c ---- */
 

@@ -7,7 +7,7 @@
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
 
-enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16 };
+enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
 static const char *member(const json_t *object, const char *key)
 {
@@ -38,27 +38,28 @@ enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
 {
     const bool is_short = item->is_short || item->text.is_short;
     json_decref(item->document);
+    json_decref(item->fitting);
     dr_str_fini(&item->text);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- values ---- */
 
-static bool take_uuid(const json_t *binary, erasure_take take, void *arg)
+static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 {
-    uint8_t bytes[UUID_BYTES];
-    char text[NUMBER_BYTES];
-    size_t length = 0;
+    uint8_t bytes[BINARY_BYTES_MAX];
+    char text[2 * BINARY_BYTES_MAX + NUMBER_BYTES] = "\\x";
     const char *encoded = member(binary, "base64");
-    if (encoded == NULL || dr_base64_decode(encoded, bytes, sizeof bytes) != sizeof bytes) {
-        return false;
-    }
-    for (size_t i = 0; i < sizeof bytes; i++) {
-        const bool has_hyphen = i == 4 || i == 6 || i == 8 || i == 10;
+    const char *subtype = member(binary, "subType");
+    const size_t count = encoded == NULL ? 0 : dr_base64_decode(encoded, bytes, sizeof bytes);
+    const bool is_uuid = count == UUID_BYTES && subtype != NULL && strcmp(subtype, "04") == 0;
+    size_t length = is_uuid ? 0 : strlen(text);
+    for (size_t i = 0; i < count; i++) {
+        const bool has_hyphen = is_uuid && (i == 4 || i == 6 || i == 8 || i == 10);
         length += (size_t)snprintf(text + length, sizeof text - length, "%s%02x",
                                    has_hyphen ? "-" : "", bytes[i]);
     }
-    return take(arg, text, length);
+    return count > 0 && take(arg, text, length);
 }
 
 /* Also of Extended JSON. 42.0 is 42. */
@@ -88,7 +89,16 @@ static bool take_scalar(const json_t *value, erasure_take take, void *arg)
             return take(arg, text, is_whole ? (size_t)(point - text) : strlen(text));
         }
     }
-    return take_uuid(json_object_get(value, "$binary"), take, arg);
+    return take_binary(json_object_get(value, "$binary"), take, arg);
+}
+
+/* Copies the first name of a path without the [] that it may have, and returns the rest. */
+static const char *split_path(const char *path, char name[NAME_BYTES])
+{
+    const size_t bytes = strcspn(path, ".");
+    const size_t own = bytes > 2 && memcmp(path + bytes - 2, "[]", 2) == 0 ? bytes - 2 : bytes;
+    dr_copy_text(name, own < NAME_BYTES ? own + 1 : NAME_BYTES, path);
+    return path + bytes + (path[bytes] == '.');
 }
 
 /* Any element of an array counts. The parser limits the depth. */
@@ -104,9 +114,11 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
     if (value == NULL || json_is_array(value) || path[0] == '\0') {
         return value != NULL && take_scalar(value, take, arg);
     }
-    const size_t bytes = strcspn(path, ".");
-    dr_copy_text(name, bytes < sizeof name ? bytes + 1 : sizeof name, path);
-    return take_path(json_object_get(value, name), path + bytes + (path[bytes] == '.'), take, arg);
+    if (json_object_get(value, path) != NULL) { /* a name may have dots */
+        return take_path(json_object_get(value, path), "", take, arg);
+    }
+    const char *rest = split_path(path, name);
+    return take_path(json_object_get(value, name), rest, take, arg);
 }
 
 /* SQLite and MariaDB ignore the case of a name. NULL if the row has no such value. */
@@ -142,39 +154,78 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
     return value;
 }
 
-/* The members of a point are its payload's, and "id" unless the payload has one. */
-static const json_t *document_of(struct erasure_item *item)
+/* Of a JSON column, or of a point's "id" or "payload". */
+static bool take_from_json(struct erasure_item *item, const char *path, erasure_take take,
+                           void *arg)
 {
-    const bool is_point = item->row->table->kind == DR_ARCHIVED_POINT;
-    if (item->document != NULL) {
-        return item->document;
+    char name[NAME_BYTES];
+    const char *rest = split_path(path, name);
+    json_t *value = parse_column(item, name);
+    const bool is_taken = take_path(value, rest, take, arg);
+    json_decref(value);
+    return is_taken;
+}
+
+/* PostgreSQL writes an array as {1,2} or {"a b",c}. */
+static bool take_elements(struct dr_str *text, erasure_take take, void *arg)
+{
+    char *to = text->data;
+    bool is_quoted = false;
+    for (const char *at = text->data; *at != '\0'; at++) {
+        if (!is_quoted && strchr("{,}", *at) != NULL) {
+            if (to > text->data && take(arg, text->data, (size_t)(to - text->data))) {
+                return true;
+            }
+            to = text->data;
+        } else if (*at == '"') {
+            is_quoted = !is_quoted;
+        } else {
+            at += at[0] == '\\' && at[1] != '\0';
+            *to++ = *at;
+        }
     }
-    item->document = parse_column(item, is_point ? "payload" : "document");
-    if (is_point && !json_is_object(item->document)) {
-        json_decref(item->document);
-        item->document = json_object();
+    return false;
+}
+
+static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take take, void *arg)
+{
+    const struct dr_archived_table *table = item->row->table;
+    const char *type =
+        table->shape.column[column].type != NULL ? table->shape.column[column].type : "";
+    struct dr_str *text = &item->text;
+    item->is_short |= text->is_short;
+    dr_str_clear(text);
+    dr_cell_add_text(table, column, &item->row->value[column], text);
+    if (strstr(type, "[]") != NULL && dr_str_text(text)[0] == '{') {
+        return take_elements(text, take, arg);
     }
-    if (is_point && json_object_get(item->document, "id") == NULL) {
-        dr_json_put(&item->document, "id", parse_column(item, "id"));
+    size_t bytes = text->len;
+    const bool is_padded = strncmp(type, "character(", strlen("character(")) == 0;
+    while (is_padded && bytes > 0 && text->data[bytes - 1] == ' ') {
+        bytes--;
     }
-    return item->document;
+    return take(arg, dr_str_text(text), bytes);
 }
 
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg)
 {
     const struct dr_archived_table *table = item->row->table;
+    char name[NAME_BYTES];
     uint32_t column = 0;
-    if (table->kind == DR_ARCHIVED_DOCUMENT || table->kind == DR_ARCHIVED_POINT) {
-        return take_path(document_of(item), path, take, arg);
+    if (table->kind == DR_ARCHIVED_DOCUMENT) {
+        item->document = item->document != NULL ? item->document : parse_column(item, "document");
+        return take_path(item->document, path, take, arg);
     }
-    const struct dr_value *v = find_column(item->row, path, &column);
-    if (v == NULL) {
-        return false;
+    if (table->kind == DR_ARCHIVED_POINT) {
+        return take_from_json(item, path, take, arg) ||
+               (strcmp(path, "id") == 0 && take_from_json(item, "payload.id", take, arg));
     }
-    item->is_short |= item->text.is_short;
-    dr_str_clear(&item->text);
-    dr_cell_add_text(table, column, v, &item->text);
-    return take(arg, dr_str_text(&item->text), item->text.len);
+    const bool is_column =
+        find_column(item->row, path, &column) != NULL ||
+        (*split_path(path, name) == '\0' && find_column(item->row, name, &column) != NULL);
+    return is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
+               ? take_cell(item, column, take, arg)
+               : take_from_json(item, path, take, arg);
 }
 
 /* ---- templates ---- */
@@ -183,7 +234,6 @@ struct attempt {
     struct erasure_item *item;
     const struct erasure_marks *marks;
     const char *template;
-    json_t *found; /* or NULL */
 };
 
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
@@ -198,13 +248,11 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     return until != NULL && json_integer_value(until) >= a->item->at;
 }
 
-static void note_found(const struct attempt *a, const char *name, const char *value, size_t bytes)
+static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
 {
-    if (json_object_get(a->found, name) == NULL) {
-        (void)json_object_set_new(a->found, name, json_object());
-    }
-    a->item->is_short |= json_object_setn_new_nocheck(json_object_get(a->found, name), value, bytes,
-                                                      json_true()) != 0;
+    item->fitting = item->fitting != NULL ? item->fitting : json_object();
+    item->is_short |=
+        json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes)) != 0;
 }
 
 static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes);
@@ -222,9 +270,7 @@ static bool fits_identifier(const struct attempt *a, const char *template, const
         const bool may_end = rest[0] == '\0' || strchr("{*?\\", rest[0]) != NULL ||
                              (n < bytes && text[n] == rest[0]);
         if (may_end && is_member(a, name, text, n) && fits(a, rest, text + n, bytes - n)) {
-            if (a->found != NULL) {
-                note_found(a, name, text, n);
-            }
+            note_fit(a->item, name, text, n);
             return true;
         }
     }
@@ -260,26 +306,52 @@ static bool take_attempt(void *arg, const char *value, size_t bytes)
     return fits(a, a->template, value, bytes);
 }
 
-static bool fits_all(struct attempt a, const json_t *match)
+bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+                  struct dr_str *value)
 {
-    const char *path = NULL;
-    json_t *template = NULL;
-    json_object_foreach((json_t *)match, path, template)
-    {
-        a.template = json_string_value(template);
-        if (a.template == NULL || !erasure_item_values(a.item, path, take_attempt, &a)) {
+    const json_t *names = json_object_get(place, "together");
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *own = json_string_value(json_array_get(names, i));
+        const char *text = member(values, own);
+        if (text == NULL) {
             return false;
         }
+        dr_str_addf(name, "%s%s", i > 0 ? "\n" : "", own);
+        dr_str_addf(value, "%s%s", i > 0 ? "\n" : "", text);
     }
-    return json_object_size(match) > 0;
+    return json_array_size(names) > 0;
+}
+
+/* One person's tenant with another's id is a third person. */
+static bool is_one_person(const struct attempt *a, const json_t *place)
+{
+    struct dr_str name = {0};
+    struct dr_str value = {0};
+    const bool is_so = !erasure_join(place, a->item->fitting, &name, &value) ||
+                       is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
+    a->item->is_short |= name.is_short || value.is_short;
+    dr_str_fini(&name);
+    dr_str_fini(&value);
+    return is_so;
 }
 
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place)
 {
-    const json_t *match = json_object_get(place, "match");
-    const struct attempt first = {.item = item, .marks = marks};
-    const struct attempt noting = {.item = item, .marks = marks, .found = item->found};
-    return erasure_place_has_table(place, item->row->table) && fits_all(first, match) &&
-           (item->found == NULL || fits_all(noting, match));
+    struct attempt a = {.item = item, .marks = marks};
+    json_t *match = json_object_get(place, "match");
+    const char *path = NULL;
+    json_t *template = NULL;
+    if (!erasure_place_has_table(place, item->row->table)) {
+        return false;
+    }
+    (void)json_object_clear(item->fitting);
+    json_object_foreach(match, path, template)
+    {
+        a.template = json_string_value(template);
+        if (a.template == NULL || !erasure_item_values(item, path, take_attempt, &a)) {
+            return false;
+        }
+    }
+    return json_object_size(item->fitting) > 0 && is_one_person(&a, place);
 }

@@ -29,17 +29,55 @@ static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct d
 struct gift {
     struct erasure_marks *marks;
     const char *name;
+    json_t *values; /* the row's, by their identifiers */
     bool is_short;
 };
+
+static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
+{
+    struct erasure_marks *m = g->marks;
+    const size_t before = json_object_size(json_object_get(m->sets, name));
+    g->is_short |= !erasure_sets_add(m->sets, name, m->stored.key, value, bytes, m->until);
+    m->added += json_object_size(json_object_get(m->sets, name)) - before;
+}
 
 static bool take_gift(void *arg, const char *value, size_t bytes)
 {
     struct gift *g = arg;
-    struct erasure_marks *m = g->marks;
-    const size_t before = json_object_size(json_object_get(m->sets, g->name));
-    g->is_short |= !erasure_sets_add(m->sets, g->name, m->stored.key, value, bytes, m->until);
-    m->added += json_object_size(json_object_get(m->sets, g->name)) - before;
+    add_value(g, g->name, value, bytes);
+    g->is_short |= json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
     return false;
+}
+
+static void add_combinations(struct gift *g)
+{
+    for (size_t i = 0; i < json_array_size(g->marks->places); i++) {
+        struct dr_str name = {0};
+        struct dr_str value = {0};
+        if (erasure_join(json_array_get(g->marks->places, i), g->values, &name, &value)) {
+            add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
+        }
+        g->is_short |= name.is_short || value.is_short;
+        dr_str_fini(&name);
+        dr_str_fini(&value);
+    }
+}
+
+static void take_gifts(struct erasure_marks *m, struct erasure_item *item, json_t *gives)
+{
+    struct gift g = {.marks = m, .values = json_object()};
+    const char *path = NULL;
+    json_t *name = NULL;
+    json_object_foreach(gives, path, name)
+    {
+        g.name = json_string_value(name);
+        if (g.name != NULL) {
+            (void)erasure_item_values(item, path, take_gift, &g);
+        }
+    }
+    add_combinations(&g);
+    item->is_short |= g.is_short;
+    json_decref(g.values);
 }
 
 static void follow_row(struct tracing *t, struct erasure_marks *m, struct erasure_item *item)
@@ -48,16 +86,8 @@ static void follow_row(struct tracing *t, struct erasure_marks *m, struct erasur
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
         json_t *gives = json_object_get(place, "gives");
-        const char *path = NULL;
-        json_t *name = NULL;
-        if (json_object_size(gives) == 0 || !erasure_item_fits(item, m, place)) {
-            continue;
-        }
-        json_object_foreach(gives, path, name)
-        {
-            struct gift g = {.marks = m, .name = json_string_value(name)};
-            (void)(g.name != NULL && erasure_item_values(item, path, take_gift, &g));
-            item->is_short |= g.is_short;
+        if (json_object_size(gives) > 0 && erasure_item_fits(item, m, place)) {
+            take_gifts(m, item, gives);
         }
     }
     t->has_added |= m->added > before;

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares live items with the hashes of erased people. Runs on the planning thread. */
+#include "engine/erasure/recall.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/erasure/erasure_private.h"
+
+struct dr_recall {
+    struct dr_queue *queue;
+    dr_wall_ms since;
+    struct erasure_marks *list;
+    uint64_t erasures, spared;
+    json_t *found; /* by their text: {IDENTIFIER: VALUE} */
+    /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
+    json_t *taken;     /* by new people */
+    json_t *confirmed; /* by an item of the erased person */
+    bool is_short;
+};
+
+static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_recall *r = arg;
+    if (e->done_at == 0 || e->done_at < r->since) {
+        return DR_OK;
+    }
+    r->erasures++;
+    return erasure_marks_add(r->queue, e, true, &r->list, err);
+}
+
+enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
+                              struct dr_err *err)
+{
+    struct dr_recall *r = *out = dr_malloc(sizeof *r);
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *r = (struct dr_recall){.queue = q,
+                            .since = since,
+                            .found = json_object(),
+                            .taken = json_object(),
+                            .confirmed = json_object()};
+    const enum dr_code rc = dr_erasure_trace(q, err);
+    return rc == DR_OK ? dr_queue_each_erasure(q, since, add_erasure, r, err) : rc;
+}
+
+void dr_recall_destroy(struct dr_recall *r)
+{
+    if (r != NULL) {
+        erasure_marks_destroy(r->list);
+        json_decref(r->found);
+        json_decref(r->taken);
+        json_decref(r->confirmed);
+        dr_free(r);
+    }
+}
+
+static bool has_sets_for(const struct erasure_marks *m, const char *template)
+{
+    for (const char *at = template; at != NULL && *at != '\0'; at++) {
+        const size_t bytes = strcspn(at + 1, "}");
+        if (*at == '{' && json_object_size(json_object_getn(m->sets, at + 1, bytes)) == 0) {
+            return false;
+        }
+        at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
+    }
+    return true;
+}
+
+static bool may_fit(const struct erasure_marks *m, const json_t *place)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        if (!has_sets_for(m, json_string_value(template))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
+{
+    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(place->places); i++) {
+            if (may_fit(m, json_array_get(place->places, i))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- an item's key ---- */
+
+struct key_part {
+    const char *name;
+    json_t *values;
+    bool is_short;
+};
+
+static bool take_part(void *arg, const char *value, size_t bytes)
+{
+    struct key_part *p = arg;
+    p->is_short |= json_object_set_new(p->values, p->name, json_stringn_nocheck(value, bytes)) != 0;
+    return true;
+}
+
+/* {IDENTIFIER: VALUE} for the columns of the key. NULL unless all of them are identifiers. */
+static json_t *read_key(const struct dr_recall_place *place, struct erasure_item *item)
+{
+    const json_t *gives = json_object_get(json_array_get(place->places, 0), "gives");
+    struct key_part part = {.values = json_object()};
+    bool is_whole = json_array_size(place->key) > 0;
+    for (size_t i = 0; is_whole && i < json_array_size(place->key); i++) {
+        const char *column = json_string_value(json_array_get(place->key, i));
+        part.name = json_string_value(json_object_get(gives, column));
+        is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
+    }
+    item->is_short |= part.is_short;
+    if (!is_whole) {
+        json_decref(part.values);
+    }
+    return is_whole ? part.values : NULL;
+}
+
+static bool has_value(const struct erasure_marks *m, const char *name, const json_t *value)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
+    return json_object_get(json_object_get(m->sets, name), hash) != NULL;
+}
+
+static bool has_values(const struct erasure_marks *m, json_t *values)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(values, name, value)
+    {
+        if (!has_value(m, name, value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(values, name, value)
+    {
+        if (json_object_get(sets, name) == NULL) {
+            (void)json_object_set_new(sets, name, json_object());
+        }
+        r->is_short |= json_object_set_new_nocheck(json_object_get(sets, name),
+                                                   json_string_value(value), json_true()) != 0;
+    }
+}
+
+/* ---- items ---- */
+
+static void note_found(struct dr_recall *r, json_t *fitting)
+{
+    struct dr_str id = {0};
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(fitting, name, value)
+    {
+        dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
+    }
+    r->is_short |= id.is_short ||
+                   json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
+    dr_str_fini(&id);
+}
+
+/* Returns whether the item is an erased person's. */
+static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
+                      const struct erasure_marks *m, struct erasure_item *item, json_t *key)
+{
+    bool is_theirs = false;
+    for (size_t i = 0; i < json_array_size(place->places); i++) {
+        const json_t *way = json_array_get(place->places, i);
+        if (!erasure_item_fits(item, m, way)) {
+            continue;
+        }
+        if (place->starts_at_identity && key != NULL && !has_values(m, key)) {
+            note_values(r, r->taken, item->fitting);
+            continue;
+        }
+        is_theirs = true;
+        note_values(r, r->confirmed, item->fitting);
+        if (!erasure_place_is_kept(way)) {
+            note_found(r, item->fitting);
+        }
+    }
+    return is_theirs;
+}
+
+enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *place,
+                             const struct dr_archived_row *row, struct dr_err *err)
+{
+    const json_t *action = json_object_get(json_array_get(place->places, 0), "action");
+    const bool was_deleted =
+        json_is_string(action) && strcmp(json_string_value(action), "delete") == 0;
+    struct erasure_item item = {.row = row};
+    json_t *key = read_key(place, &item);
+    bool is_theirs = false;
+    bool is_new = false;
+    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        is_theirs = judge_fit(r, place, m, &item, key) || is_theirs;
+        is_new = is_new || (was_deleted && key != NULL && has_values(m, key));
+    }
+    if (is_theirs || is_new) {
+        note_values(r, is_theirs ? r->confirmed : r->taken, key);
+    }
+    json_decref(key);
+    item.is_short |= r->is_short;
+    return erasure_item_fini(&item, err);
+}
+
+static void forget_value(struct dr_recall *r, const char *name, const char *value)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const char *id = NULL;
+    json_t *fitting = NULL;
+    void *next = NULL;
+    for (struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        (void)json_object_del(json_object_get(m->sets, name),
+                              erasure_hash(m->stored.key, value, strlen(value), hash));
+    }
+    json_object_foreach_safe(r->found, next, id, fitting)
+    {
+        const char *own = json_string_value(json_object_get(fitting, name));
+        if (own != NULL && strcmp(own, value) == 0) {
+            (void)json_object_del(r->found, id);
+        }
+    }
+    r->spared++;
+}
+
+void dr_recall_end_place(struct dr_recall *r)
+{
+    const char *name = NULL;
+    json_t *values = NULL;
+    json_object_foreach(r->taken, name, values)
+    {
+        const json_t *confirmed = json_object_get(r->confirmed, name);
+        for (void *at = json_object_iter(values); at != NULL;
+             at = json_object_iter_next(values, at)) {
+            if (json_object_get(confirmed, json_object_iter_key(at)) == NULL) {
+                forget_value(r, name, json_object_iter_key(at));
+            }
+        }
+    }
+    (void)json_object_clear(r->taken);
+    (void)json_object_clear(r->confirmed);
+}
+
+json_t *dr_recall_result(const struct dr_recall *r)
+{
+    const char *id = NULL;
+    json_t *fitting = NULL;
+    json_t *found = json_array();
+    json_object_foreach(r->found, id, fitting)
+    {
+        dr_json_push(&found, json_incref(fitting));
+    }
+    return json_pack("{s:I, s:I, s:o}", "erasures", (json_int_t)r->erasures, "spared",
+                     (json_int_t)r->spared, "found", found);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the identifiers of erased people again, among the items of databases that have come back
+ * from a backup. The caller walks the places, sources first, and shows it every item. One thread.
+ *
+ * Addresses and ids are given out again, so an item's key decides:
+ *   it fits the place, and its key is on record      the erased person is back
+ *   it fits, but its key is not on record            a new person with the same address
+ *   it does not fit, but its key is on record        a new person with the same id
+ * What a new person has is not an identifier of the erased one any more. */
+#ifndef DR_ENGINE_ERASURE_RECALL_H
+#define DR_ENGINE_ERASURE_RECALL_H
+
+#include "archive/rows.h"
+#include "engine/queue/queue.h"
+
+struct dr_recall;
+
+struct dr_recall_place {
+    const json_t *places; /* an array of erasure.h: the ways in which one table is matched */
+    const json_t *key;    /* the columns of its key, or NULL */
+    bool starts_at_identity;
+};
+
+/* Loads the erasures that were done at or after `since`. Release *out also after a failure. */
+DR_MUST enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
+                                      struct dr_err *err);
+void dr_recall_destroy(struct dr_recall *r); /* accepts NULL */
+/* Whether the record has a value of every identifier that one of the places compares. */
+bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place);
+DR_MUST enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *place,
+                                     const struct dr_archived_row *row, struct dr_err *err);
+/* Call after the last item of a table. */
+void dr_recall_end_place(struct dr_recall *r);
+
+/* {"erasures": N, "spared": VALUES OF NEW PEOPLE, "found": [{IDENTIFIER: VALUE}]}, with an entry
+ * for each different way in which an item has fitted. NULL when memory is short. */
+json_t *dr_recall_result(const struct dr_recall *r);
+
+#endif
