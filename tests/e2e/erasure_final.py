@@ -1,0 +1,375 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cases of test_erasure_final.sh: what an erasure leaves in drover's files, and what older archives give."""
+import contextlib
+import glob
+import itertools
+import json
+import os
+import shutil
+import sys
+
+from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, until
+from sql_cases import case, run_cases
+
+import daemons_site
+import redis_site
+from lost_folder import lose
+from secrecy import MARK, Vault, unpacked
+
+INPUT, UNHEALTHY = 4, 13
+ANN = f"ann.o'{MARK}@example.com"
+numbers = itertools.count()
+TABLES = ("users", "orders", "items", "invoices", "letters")
+# Ann is user 7, with the orders 1 and 2. Everything of hers that is not a number has the mark.
+SHOP = f"""
+    CREATE TABLE users (id INTEGER PRIMARY KEY, email VARCHAR(80) UNIQUE, name VARCHAR(80));
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users (id), year INT, note VARCHAR(80));
+    CREATE TABLE items (id INTEGER PRIMARY KEY, order_id INT REFERENCES orders (id), what VARCHAR(80));
+    CREATE TABLE invoices (id INTEGER PRIMARY KEY, user_id INT, name VARCHAR(80));
+    CREATE TABLE letters (email VARCHAR(80) PRIMARY KEY, year INT);
+    CREATE INDEX orders_user ON orders (user_id);
+    CREATE INDEX items_order ON items (order_id);
+    INSERT INTO users VALUES (7, '{ANN.replace("'", "''")}', '{MARK}'), (70, 'bob@example.com', 'Bob');
+    INSERT INTO orders VALUES (1, 7, 2019, '{MARK}'), (2, 7, 2024, '{MARK}'), (3, 70, 2019, 'b'), (4, 70, 2024, 'b');
+    INSERT INTO items VALUES (1, 1, '{MARK}'), (2, 1, '{MARK}'), (3, 2, '{MARK}'), (4, 3, 'b'), (5, 4, 'b');
+    INSERT INTO invoices VALUES (1, 7, '{MARK}'), (2, 70, 'Bob');
+    INSERT INTO letters SELECT email, 2019 FROM users;"""
+
+
+def places(url):
+    return {"users": {"store": url, "find": {"email": "email"}},
+            "invoices": {"store": url, "find": {"user_id": "users.id"}, "action": "mask",
+                         "mask": {"name": {"text": "erased"}}},
+            "letters": {"store": url, "find": {"email": "email"}}}
+
+
+def later(days):
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    assert library, "libfaketime is not installed"
+    return {"LD_PRELOAD": library[0], "FAKETIME": f"+{days}d", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1",
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+
+class Shop:
+    """An SQLite file, a map, and a data folder that also gets drover's log and notifications."""
+
+    def __init__(self, site, has_key=False, sql=SHOP, find=places):
+        self.db = Site("sqlite", f"{site.folder}-{next(numbers)}")
+        self.db.sql(sql)
+        self.vault = Vault(DROVER, f"{self.db.folder}-vault", has_key=has_key)
+        self.map, self.sent = self.vault.folder / "map.json", self.vault.data / "sent"
+        self.map.write_text(json.dumps({"identities": ["email"], "places": find(self.db.url)}))
+        self.vault.data.mkdir(exist_ok=True)
+        hook = self.vault.folder / "hook"
+        hook.write_text(f"#!/bin/sh\n(cat; echo) >>{self.sent}\n")
+        hook.chmod(0o755)
+        (self.vault.data / "drover.json").write_text(json.dumps({"notify": {"command": str(hook)}}))
+
+    def json(self, *words, **more):
+        log = ("--log-level", "debug", "--log-file", self.vault.data / "log")
+        return self.vault.json(*log, *words, **more)
+
+    def erase(self, *options, who=ANN, **more):
+        return self.json("subject", "erase", "--map", self.map, f"email={who}", "--yes", *options, **more)["id"]
+
+    def purge(self, table, where, *options):
+        return self.json("sql", "purge", "--url", self.db.url, "--table", table, "--where", where, "--allow-scan",
+                         "--whole-collection", "--yes", *options)["id"]
+
+    def replay(self, *options, **more):
+        return self.json("subject", "replay", "--map", self.map, "--yes", *options, **more)
+
+    def states(self, *identity, **more):
+        return [one["state"] for one in self.json("subject", "list", *identity, **more)["erasures"]]
+
+    def events(self):
+        sent = [json.loads(line) for line in self.sent.read_text().splitlines() if line]
+        return [(one["event"], one["operation"]["id"]) for one in sent]
+
+    def contents(self, tables=TABLES):
+        return [f"{table} {row}" for table in tables for row in self.db.rows(table)]
+
+    def marked(self):
+        return [row for row in self.contents() if MARK in row]
+
+
+def open_site(kind, folder):
+    if kind == "sqlite":
+        return Site(kind, os.path.join(folder, kind))
+    return daemons_site.Site(DROVER, folder)
+
+
+# ---- no trace ----
+
+@case("sqlite")
+def an_erasure_leaves_no_trace_and_becomes_final_on_time(site):
+    for has_key in False, True:
+        shop = Shop(site, has_key)
+        options = ("--note", f"asked by {ANN}", "--idempotency-key", f"erase-{ANN}", "--archive-days", 3)
+        op = shop.erase(*options)
+        assert not shop.marked() and not shop.vault.leaks(), shop.vault.leaks()
+        assert shop.states() == shop.states(f"email={ANN.upper()}") == ["done"]
+        assert shop.states("email=bob@example.com") == []
+        assert ('"open"' in (shop.vault.data / f"archive/op-{op}/key").read_text()) != has_key
+        for number in op, op + 1:
+            shop.json("archive", "expire", number, "--yes", code=REFUSED)
+        shop.json("subject", "finalize", op, code=REFUSED)  # not confirmed
+        assert shop.json("subject", "finalize", "--due", **later(2)) == {"erasures": []}
+        assert "unfinalized_erasures" in {one["type"] for one in shop.json("health", **later(4))["warnings"]}
+        shop.json(*(("cleanup",) if has_key else ("archive", "expire", "--due")), **later(4))
+        assert shop.states(f"email={ANN}") == ["final"]
+        assert not list(shop.vault.data.glob("archive/*")) and not shop.vault.leaks()
+        for number in op, op + 1:
+            shop.json("rollback", number, "--yes", code=REFUSED)
+        assert shop.erase(*options, **later(4)) == op
+        assert shop.events() == [("erasure_done", op), ("erasure_final", op)]
+        shop.json("cleanup", **later(100))
+        assert shop.json("status") == [] and shop.states(f"email={ANN}") == ["final"]
+
+
+@case("sqlite")
+def errors_that_quote_the_person_are_sealed(site):
+    shop = Shop(site)
+    op = shop.erase()
+    shop.db.sql(f"CREATE TRIGGER no BEFORE INSERT ON letters BEGIN SELECT RAISE(ABORT, '{MARK}'); END;"
+                "INSERT INTO users VALUES (7, 'new@example.com', 'New');")
+    shop.json("rollback", op, "--yes", "--fire-triggers", code=9)
+    assert not shop.vault.leaks(), shop.vault.leaks()
+    assert shop.states() == ["open"]
+    shop.json("subject", "finalize", op, "--yes", code=REFUSED)
+
+
+@case("sqlite")
+def a_kill_while_it_becomes_final_is_made_good(site):
+    shop = Shop(site)
+    op = shop.erase()
+    for fault in "erasure.closing", "erasure.key_destroyed@2", "erasure.removed":
+        shop.vault.run("subject", "finalize", op, "--yes", fault=f"{fault}=kill", code=KILLED)
+        assert shop.states() == ["done"]
+        shop.json("rollback", op, "--yes", code=REFUSED)
+    assert [one["state"] for one in shop.json("subject", "finalize", "--due")["erasures"]] == ["final"]
+    assert not list(shop.vault.data.glob("archive/*")) and not shop.marked()
+    shop.json("subject", "finalize", op)
+    shop.json("subject", "finalize", op + 1, code=NOT_FOUND)
+
+
+@case("sqlite")
+def an_unfinished_or_held_erasure_does_not_become_final(site):
+    shop = Shop(site)
+    before = shop.contents()
+    shop.vault.run("subject", "erase", "--map", shop.map, f"email={ANN}", "--yes", "--archive-days", 1,
+                   fault="child.stored@2=kill", code=KILLED)
+    shop.json("subject", "finalize", 1, "--yes", code=REFUSED)
+    shop.json("archive", "expire", "--due", **later(40))
+    late, = shop.json("subject", "list", **later(40))["erasures"]
+    assert late["state"] == "open" and late["overdue"] and late["waits_because"]
+    assert "overdue_erasures" in {one["type"] for one in shop.json("health", code=UNHEALTHY, **later(40))["issues"]}
+    shop.json("run", 1)
+    shop.json("hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id > 0", "--reason", "court")
+    assert shop.json("subject", "finalize", "--due", **later(3)) == {"erasures": []}
+    shop.json("subject", "finalize", 1, "--yes", code=REFUSED)
+    assert "case" in shop.json("subject", "list")["erasures"][0]["waits_because"]
+    shop.json("rollback", 1, "--yes")
+    assert shop.contents() == before and shop.states() == ["rolled back"]
+
+
+@case("sqlite")
+def an_older_job_forgets_the_name_with_its_archive(site):
+    shop = Shop(site)
+    quoted = ANN.replace("'", "''")
+    old = shop.purge("letters", f"email = '{quoted}'", "--note", f"for {ANN}")
+    family = shop.purge("orders", f"user_id IN (SELECT id FROM users WHERE email = '{quoted}')", "--with-children")
+    shop.json("subject", "finalize", shop.erase(), "--yes")
+    assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
+    (shop.vault.data / "log").unlink()
+    for op in old, family:
+        shop.vault.run("archive", "expire", op, "--yes")
+    assert not shop.vault.leaks(), shop.vault.leaks()
+    assert "[erased]" in shop.json("status", old)["selection"]["where"]
+
+
+# ---- older archives ----
+
+def gap_codes(answer):
+    return {gap["code"] for gap in answer["gaps"]}
+
+
+@case("sqlite")
+def older_archives_do_not_bring_the_person_back(site):
+    shop = Shop(site)
+    expected = [row for row in shop.contents() if MARK not in row]
+    items = shop.purge("items", "order_id IN (1, 3)")
+    orders = shop.purge("orders", "year < 2020", "--with-children")
+    masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "invoices", "--where", "id > 0", "--allow-scan",
+                       "--whole-collection", "--mask", "name=text:old", "--yes")["id"]
+    letters = shop.purge("letters", "year < 2020")
+    shop.json("subject", "finalize", shop.erase(), "--yes")
+    for name in items, shop.vault.data / f"archive/op-{items}", masked, letters:
+        shown = shop.json("archive", "show", name)
+        assert len(shown["rows"]) == 1 and MARK not in json.dumps(shown) and gap_codes(shown) == {"erased"}, shown
+        assert MARK not in shop.vault.run("archive", "export", name, "--format", "jsonl").stdout
+    for path in (), (shop.vault.data,):
+        found = shop.json("archive", "find", *path, "--table", "items", "--key", 1)
+        assert found["found"] == [] and gap_codes(found) == {"erased"}
+    assert MARK not in shop.vault.run("archive", "restore", items, "--dry-run", "--sample", 5).stdout
+    counts = shop.json("archive", "restore", items, "--key", 1, "--yes")["items"]
+    assert (counts["done"], counts["left_out"]) == (0, 1)
+    assert shop.json("rollback", orders, "--dry-run")["items"]["left_out"] == 1
+    for op, left_out in (letters, 1), (masked, 1), (orders, 1), (items, 2), (items, 2):
+        counts = shop.json("rollback", op, "--yes")["items"]
+        assert [counts[name] for name in ("undone", "left_out", "damaged", "conflicts")] == [1, left_out, 0, 0], counts
+    assert [row for row in shop.contents() if not row.startswith("invoices 1")] == expected and not shop.marked()
+
+
+@case("sqlite")
+def a_person_who_is_only_in_archives_stays_there(site):
+    shop = Shop(site)
+    before = shop.contents()
+    family = shop.purge("users", "id > 0", "--with-children")
+    op = shop.erase()
+    counts = shop.json("rollback", family, "--yes")["items"]
+    assert (counts["undone"], counts["left_out"]) == (5, 6)
+    assert shop.db.rows("users", columns="id") == ["70"]
+    shop.json("rollback", op, "--yes")
+    counts = shop.json("rollback", family, "--yes")["items"]
+    assert (counts["undone"], counts["left_out"]) == (11, 0) and shop.contents() == before
+
+
+@case("sqlite")
+def a_person_whom_no_store_has_is_recorded_too(site):
+    shop = Shop(site)
+    letters = shop.purge("letters", "year < 2020")
+    family = shop.purge("users", "id > 0", "--with-children")
+    shop.erase()
+    assert shop.states(f"email={ANN}") == ["done"]
+    assert [shop.json("rollback", op, "--yes")["items"]["left_out"] for op in (family, letters)] == [6, 1]
+
+
+@case("sqlite")
+def strangers_come_back(site):
+    shop, other = Shop(site), Shop(site)
+    other.vault = shop.vault
+    elsewhere = other.purge("users", "id > 0", "--with-children")
+    shop.erase()
+    shop.db.sql(f"INSERT INTO users VALUES (7, '{ANN.replace(chr(39), chr(39) * 2)}', 'new customer');")
+    newer = shop.purge("users", "id = 7", "--with-children")
+    for op, rows in (elsewhere, 11), (newer, 1):
+        counts = shop.json("rollback", op, "--yes")["items"]
+        assert (counts["undone"], counts["left_out"]) == (rows, 0)
+
+
+@case("sqlite")
+def the_parts_of_two_keys_are_not_mixed(site):
+    shop = Shop(site, find=lambda url: {"users": places(url)["users"]}, sql="""
+        CREATE TABLE users (tenant INT, id INT, email TEXT, PRIMARY KEY (tenant, id));
+        CREATE TABLE notes (id INTEGER PRIMARY KEY, tenant INT, user_id INT,
+                            FOREIGN KEY (tenant, user_id) REFERENCES users (tenant, id));
+        INSERT INTO users VALUES (1, 1, 'a@x'), (2, 2, 'b@x'), (1, 2, 'c@x'), (2, 1, 'd@x');
+        INSERT INTO notes SELECT rowid, tenant, id FROM users;""")
+    notes = shop.purge("notes", "id > 0")
+    shop.erase(who="a@x")
+    shop.erase(who="b@x")
+    shop.json("rollback", notes, "--yes")
+    assert shop.db.rows("notes", columns="id") == ["3", "4"]
+
+
+@case("sqlite")
+def a_history_table_keeps_what_is_left_out(site):
+    shop = Shop(site)
+    shop.db.sql("CREATE TABLE history (id INTEGER PRIMARY KEY, order_id INT, what VARCHAR(80));")
+    items = shop.purge("items", "id > 0", "--dest-table", "history")
+    shop.erase()
+    shop.json("rollback", items, "--yes")
+    assert shop.db.rows("items", columns="id") == ["4", "5"] and shop.db.rows("history", columns="id") == ["1", "2", "3"]
+
+
+@case("sqlite")
+def redis_keys_stay_away_and_are_replayed(site):
+    with contextlib.closing(redis_site.Site(DROVER, "redis-server", os.path.dirname(site.folder))) as servers:
+        redis = servers.server()
+        shop = Shop(site, find=lambda url: {**places(url), "cache": {
+            "store": redis.url, "keys": ["mail:{email}"], "patterns": ["session:{users.id}:*"]}})
+        hers = [f"mail:{ANN}", "session:7:a", "session:7:b"]
+        others = [b"mail:bob@example.com", b"session:70:a"]
+        redis.many(("SET", key, "x") for key in [hers[1], *others])
+        old = shop.json("redis", "purge", "--url", redis.url, "--match", "session:*", "--yes")["id"]
+        redis.many(("SET", key, MARK) for key in hers)
+        op = shop.erase()
+        assert not shop.vault.leaks(), shop.vault.leaks()
+        shop.json("subject", "finalize", op, "--yes")
+        assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
+        assert sorted(redis.client.keys()) == others
+        redis.many(("SET", key, MARK) for key in hers)  # only this store is restored
+        shop.replay()
+        assert sorted(redis.client.keys()) == others and not shop.vault.leaks()
+
+
+# ---- after a restore ----
+
+@case("sqlite")
+def a_replay_erases_again_from_the_hashes_alone(site):
+    shop = Shop(site)
+    backup = shutil.copy(shop.db.folder, shop.vault.folder / "backup.db")
+    old = shop.purge("items", "id IN (1, 4)")
+    shop.json("subject", "finalize", shop.erase(), "--yes")
+    assert shop.replay()["nothing_due"]
+    saved = shop.vault.folder / "erased.json"
+    assert shop.json("subject", "backup", saved) == {"erasures": 1} and MARK not in saved.read_text()
+    assert shop.json("subject", "import", saved) == {"erasures": 0}
+
+    lost = lose(shop.vault.data)
+    shop.vault.data.mkdir()
+    shop.json("subject", "import", shop.map, code=INPUT)
+    assert [shop.json("subject", "import", saved)["erasures"] for _ in range(2)] == [1, 0]
+    shop.json("archive", "import", lost)
+    assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
+    erased = shop.contents()
+    shutil.copy(backup, shop.db.folder)
+    assert shop.replay("--since", "2100-01-01")["nothing_due"]
+    shop.replay("--since", "2020-01-01")
+    assert shop.contents() == erased and shop.states(f"email={ANN}") == ["done", "final"]
+
+
+@case("sqlite")
+def a_replay_spares_new_customers(site):
+    shop = Shop(site)
+    shop.erase()
+    quoted = ANN.replace("'", "''")
+    shop.db.sql(f"""INSERT INTO users VALUES (7, 'same-id@example.com', 'a'), (8, '{quoted}', 'same address');
+        INSERT INTO orders VALUES (1, 7, 2026, 'a'); INSERT INTO invoices VALUES (3, 7, 'a');
+        INSERT INTO letters VALUES ('{quoted}', 2026);""")
+    before = shop.contents()
+    assert shop.replay()["nothing_due"] and shop.contents() == before
+
+
+# ---- shared state and a bucket ----
+
+@case("postgres")
+def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
+    site.shop.sql(SHOP)
+    machine = daemons_site.Machine(site, has_key=False, config={"log": {"level": "debug"}})
+    the_map = site.folder / "map.json"
+    the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
+    pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
+    old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
+    op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
+
+    def leaks():
+        tables = site.ask("SELECT tablename FROM pg_tables WHERE schemaname = 'drover_state'")
+        texts = [str(site.ask(f"SELECT t::text FROM {name} t")).encode() for name, in tables]
+        texts += [path.read_bytes() for path in site.folder.glob("machine-*/**/*") if path.is_file()]
+        return [text for text in texts for data in unpacked(text) if pattern.search(data)]
+    assert not leaks()
+    assert MARK in json.dumps(machine.drover("archive", "show", op + 1))
+    site.ask(f"UPDATE operations SET archive_until = ended_at WHERE id = {op}")
+    machine.start()
+    until(lambda: machine.drover("subject", "list")["erasures"][0]["state"] == "final")
+    machine.stop()
+    assert not leaks() and MARK not in machine.log.read_text()
+    machine.drover("rollback", op, "--yes", code=REFUSED)
+    assert machine.drover("rollback", old, "--yes")["items"]["left_out"] == 1
+    machine.drover("archive", "show", f"{machine.env['DROVER_ARCHIVE']}/op-{op + 1}", code=NOT_FOUND)
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
