@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/sieve.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/steer.h"
 
@@ -263,6 +264,9 @@ enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sampl
     const struct restore_job *job = r->details;
     struct restore_selection s;
     enum dr_code rc = restore_open(job->context->queue, r, &s, err);
+    if (rc == DR_OK) {
+        rc = dr_erasure_sift(job->context->queue, &s.source, s.rows, err);
+    }
     const bool is_whole = job->table == NULL && !has_condition(r);
     const uint32_t count = rc != DR_OK ? 0 : is_whole ? dr_rows_table_count(s.rows) : 1;
     for (uint32_t i = 0; rc == DR_OK && i < count && dr_sample_begin_table(sample, count) > 0;
