@@ -458,6 +458,11 @@ static const struct dr_command other_commands[] = {
      "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
      "ended. A daemon does that by itself. Ending a period early needs confirmation.",
      dr_cli_finalize_options, .action = dr_cli_subject_finalize, .is_short = true},
+    {"subject replay", "", 0, 0, "erase people again after a database was restored",
+     "Reads the identifying columns and keys in every place of the map, and erases those whose "
+     "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "
+     "signed up again before it stays (docs/erasure-final.md).",
+     dr_cli_replay_options, .action = dr_cli_subject_replay},
     {"subject backup", "FILE", 1, 1, "save the hashes of erased people",
      "Writes the keyed hashes of all erasures that are done, with their key. Keep the file secret, "
      "and apart from the data folder.",

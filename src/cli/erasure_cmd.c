@@ -1,21 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* subject list, finalize, backup and import. The command's thread. */
+/* subject list, finalize, replay, backup and import. The command's thread. */
 #include "cli/erasure_cmd.h"
 
 #include <string.h>
 
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/text.h"
 #include "care/notify.h"
 #include "cli/served.h"
 #include "engine/custody/custody.h"
+#include "engine/draft.h"
 #include "engine/erasure/erasure.h"
+#include "engine/option_shared.h"
 #include "engine/plan/columns.h"
+#include "engine/subject/subject.h"
 
 enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
 
 const struct dr_option dr_cli_finalize_options[] = {
     {"due", NULL, "all erasures whose undo period has ended", .type = DR_OPT_FLAG},
+    {0},
+};
+
+const struct dr_option dr_cli_replay_options[] = {
+    DR_OPTION_MAP,
+    {"since", "DATE", "when the backup was taken; earlier erasures are not repeated", DR_OPT_TEXT,
+     .key = "since"},
+    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
+     .key = "archive_days"},
+    {"note", "TEXT", "a remark for the certificate", DR_OPT_TEXT, .key = "note"},
+    DR_OPTIONS_SPEED,
     {0},
 };
 
@@ -215,6 +231,42 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
         return rc;
     }
     return put_list(c, list, "no erasure can become final now", err);
+}
+
+/* ---- replay ---- */
+
+/* A job holds the map's text, so that a daemon opens no file that a sender names. */
+static enum dr_code add_map(const char *path, json_t **job, struct dr_err *err)
+{
+    char *text = NULL;
+    const enum dr_code rc = dr_draft_load_list(path, &text, err);
+    if (rc == DR_OK) {
+        dr_json_put(job, "map", json_string(text));
+        dr_json_put(job, "map_name", json_string(dr_text_source(path)));
+    }
+    dr_text_wipe(text);
+    return rc == DR_OK && *job == NULL
+               ? dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8",
+                         dr_text_source(path))
+               : rc;
+}
+
+enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    const char *path = dr_args_text(c->args, "map", NULL);
+    json_t *job = json_pack("{s:s, s:b}", "kind", dr_subject_service()->kind->name, "replay", true);
+    enum dr_code rc = dr_cli_add_options(c, job, err);
+    if (rc == DR_OK && path != NULL) {
+        rc = add_map(path, &job, err);
+    }
+    if (rc == DR_OK && c->server == NULL) {
+        rc = dr_cli_queue(c, true, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(job);
+        return rc;
+    }
+    return dr_cli_run_job(c, job, "job", exit_out, err);
 }
 
 /* ---- backup and import ---- */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/erasure_cmd.h"
 #include "cli/served.h"
 #include "cli/subject_cmd.h"
 
@@ -103,7 +104,7 @@ static const struct {
 const struct dr_reach *dr_reach_of(const struct dr_command *command)
 {
     if (command->kind != NULL || command->action == dr_cli_plan || command->action == dr_cli_run ||
-        command->action == dr_cli_submit) {
+        command->action == dr_cli_submit || command->action == dr_cli_subject_replay) {
         return &of_jobs;
     }
     for (size_t i = 0; i < sizeof reaches / sizeof reaches[0]; i++) {

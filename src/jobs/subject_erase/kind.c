@@ -81,6 +81,7 @@ static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr
     }
     r->database = SUBJECT_RUNNER;
     r->target = count == 1 ? "1 person" : dr_arena_printf(r->arena, "%" PRIu64 " people", count);
+    r->target = e->is_replay ? "erased people" : r->target;
     return r->json == NULL || r->target == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -89,18 +90,30 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     struct subject_erasure *e = r->details;
     const json_t *people = NULL, *known = NULL, *map = NULL, *ignored = NULL;
     const char *identity = NULL, *name = "map";
-    struct dr_date received = {0};
+    struct dr_date received = {0}, since = {0};
     uint64_t count = 0;
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
     (void)dr_jr_object(jr, "known", false, &known);
-    (void)dr_jr_any(jr, "people", !is_stored && known == NULL, &people);
+    (void)dr_jr_bool(jr, "replay", false, &e->is_replay);
+    const bool has_since = dr_jr_date(jr, "since", false, &since);
+    (void)dr_jr_any(jr, "people", !is_stored && known == NULL && !e->is_replay, &people);
     (void)dr_jr_string(jr, "identity", false, &identity);
     (void)dr_jr_any(jr, "map", false, &map);
     (void)dr_jr_string(jr, "map_name", false, &name);
     (void)dr_jr_any(jr, "map_logins", false, &ignored);
     (void)dr_jr_date(jr, "received", false, &received);
     e->received_ms = received.seconds * DR_SECOND_MS;
+    e->replay_since_ms = since.seconds * DR_SECOND_MS;
     enum dr_code rc = jr->rc;
+    if (rc == DR_OK && (e->is_replay ? people != NULL || known != NULL : has_since)) {
+        return dr_fail(err, DR_INPUT, "\"replay\" takes no people, and \"since\" needs \"replay\"");
+    }
+    if (rc == DR_OK && e->is_replay && !is_stored) {
+        e->people = json_array();
+        e->known = json_object();
+        rc = read_map(map, name, &e->map, err);
+        return rc == DR_OK ? make_stored_job(jr->object, 0, r, err) : rc;
+    }
     if (rc != DR_OK || (people == NULL && known == NULL)) {
         return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
     }

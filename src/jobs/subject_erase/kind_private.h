@@ -29,6 +29,8 @@ struct subject_erasure {
     struct dr_subject_map *map;
     json_t *people, *known;
     int64_t received_ms; /* 0: now */
+    bool is_replay;      /* replay.c fills `people` and `known` */
+    int64_t replay_since_ms;
     struct subject_search search;
     struct subject_step *step; /* in their order */
     size_t step_count, step_room;
@@ -38,6 +40,9 @@ struct subject_erasure {
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);
+/* replay.c */
+enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
+                                    struct dr_err *err);
 /* plan.c */
 enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err);
 

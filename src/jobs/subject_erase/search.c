@@ -175,7 +175,9 @@ void subject_search_run(struct subject_search *s)
     if (s->is_erasing) {
         subject_rows_check_references(s);
     }
-    subject_tables_close(s);
+    if (!s->keeps_connections) {
+        subject_tables_close(s);
+    }
 }
 
 void subject_search_fini(struct subject_search *s)

@@ -75,6 +75,7 @@ struct subject_search {
     const json_t *people;
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
     bool is_erasing, wants_items;
+    bool keeps_connections; /* until subject_tables_close */
 
     enum dr_code rc;
     struct dr_err err;

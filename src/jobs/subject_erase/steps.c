@@ -191,11 +191,36 @@ static void add_all_steps(struct preparer *p)
     dr_free(is_last);
 }
 
+/* An older archive may have reached the same database by another URL. */
+static void identify_stores(struct subject_search *s, const json_t *places)
+{
+    json_t *known = json_object();
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(places); i++) {
+        json_t *place = json_array_get(places, i);
+        const char *url = json_string_value(json_object_get(place, "store"));
+        struct dr_store_identity identity = {0};
+        struct dr_store *store = NULL;
+        struct dr_err ignored = {0};
+        if (json_object_get(known, url) == NULL) {
+            const bool is_known = dr_store_open(url, &store, &ignored) == DR_OK &&
+                                  dr_store_identify(store, NULL, &identity, &ignored) == DR_OK;
+            subject_put(s, known, url, json_string_nocheck(is_known ? identity.database : ""));
+            dr_store_close(store);
+        }
+        subject_put(s, place, "database_id", json_incref(json_object_get(known, url)));
+    }
+    json_decref(known);
+}
+
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err)
 {
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
+    const enum dr_code rc = e->is_replay ? subject_replay_prepare(r, context, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
     struct preparer p = {r, e, s, context, json_object()};
     *s = (struct subject_search){
         .map = e->map, .people = e->people, .known = e->known, .is_erasing = true};
@@ -205,6 +230,9 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     }
     if (subject_ok(s)) {
         r->erasure = subject_record(s);
+    }
+    if (subject_ok(s)) {
+        identify_stores(s, json_object_get(r->erasure, "places"));
     }
     if (subject_ok(s) && e->received_ms != 0) {
         subject_put(s, r->erasure, "received_ms", json_integer(e->received_ms));

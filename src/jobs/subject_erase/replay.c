@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Prepares a replay: walks through every place of the map, and takes the values whose hashes are on
+ * record as the people and identifiers of the job. Only reads. Runs on the planning thread. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "engine/erasure/recall.h"
+#include "engine/operation/sample.h"
+#include "engine/queue/erasures.h"
+#include "jobs/subject_erase/kind_private.h"
+
+struct walk {
+    struct subject_search *search; /* for nobody: it gives the sites and their tables */
+    struct dr_recall *recall;
+    const struct subject_site *site;
+    struct dr_recall_place place;
+    struct dr_archived_table table;
+    struct dr_value *value; /* of an SQL row */
+    bool *is_read;          /* for each of its columns */
+};
+
+/* ---- SQL ---- */
+
+static void read_columns(struct walk *w, json_t *paths)
+{
+    const struct dr_sql_table *t = w->site->table;
+    const char *path;
+    json_t *ignored;
+    json_object_foreach(paths, path, ignored)
+    {
+        const struct dr_sql_column *c = subject_column_of(t, path);
+        if (c != NULL) {
+            w->is_read[c - t->column] = true;
+        }
+    }
+}
+
+static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                             struct dr_err *err)
+{
+    struct walk *w = arg;
+    for (uint32_t i = 0; i < w->table.shape.column_count; i++) {
+        w->value[i] = w->is_read[i] ? *value++ : (struct dr_value){.type = DR_V_NULL};
+    }
+    const struct dr_archived_row row = {.table = &w->table, .value = w->value};
+    return dr_recall_offer(w->recall, &w->place, &row, err);
+}
+
+static void add_select(struct walk *w, json_t *key, struct dr_str *sql)
+{
+    const struct dr_sql_table *t = w->site->table;
+    for (size_t i = 0; i < json_array_size(w->place.places); i++) {
+        read_columns(w, json_object_get(json_array_get(w->place.places, i), "match"));
+    }
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        w->is_read[t->key.at[i]] = true;
+        subject_push(w->search, key, json_string(t->column[t->key.at[i]].name));
+    }
+    dr_str_add(sql, "SELECT ");
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (w->is_read[i]) {
+            dr_str_addf(sql, "%s, ", t->column[i].read);
+        }
+    }
+    dr_str_addf(sql, "1 FROM %s", t->quoted);
+}
+
+static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
+{
+    static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
+    const struct dr_sql_table *t = w->site->table;
+    struct dr_str sql = {0};
+    w->table = (struct dr_archived_table){.engine = engines[t->dialect],
+                                          .shape = {.schema = t->schema,
+                                                    .table = t->listed_name,
+                                                    .column_count = t->column_count,
+                                                    .column = t->column}};
+    w->value = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->value);
+    w->is_read = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->is_read);
+    if (w->value == NULL || w->is_read == NULL) {
+        return dr_fail_nomem(err);
+    }
+    memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
+    add_select(w, key, &sql);
+    const enum dr_code rc = sql.is_short
+                                ? dr_fail_nomem(err)
+                                : dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
+    dr_str_fini(&sql);
+    return rc;
+}
+
+/* ---- the other stores ---- */
+
+/* The folders that hold the place's objects. NULL: the whole bucket. */
+static json_t *prefixes_of(const struct walk *w)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(w->place.places); i++) {
+        const json_t *match = json_object_get(json_array_get(w->place.places, i), "match");
+        const char *template = json_string_value(json_object_get(match, "key"));
+        size_t bytes = strcspn(template, "{*?\\");
+        while (bytes > 0 && template[bytes - 1] != '/') {
+            bytes--;
+        }
+        dr_json_push(&list, bytes > 0 ? json_stringn(template, bytes) : NULL);
+    }
+    return list;
+}
+
+/* A job that selects everything at the place. It is only planned and read. */
+static json_t *whole_job(const struct walk *w)
+{
+    const struct dr_subject_place *p = w->site->place;
+    json_t *job = NULL;
+    if (p->kind == DR_SUBJECT_MONGODB) {
+        job = json_pack("{s:s, s:s, s:[s], s:{s:{s:b}}}", "kind", "mongodb.purge", "database",
+                        p->database, "collections", p->table, "filter", "_id", "$exists", true);
+    } else if (p->kind == DR_SUBJECT_QDRANT) {
+        job =
+            json_pack("{s:s, s:s, s:{s:[{s:[s]}]}}", "kind", "qdrant.purge", "collection", p->table,
+                      "filter", "must_not", "has_id", "00000000-0000-0000-0000-000000000000");
+    } else if (p->kind == DR_SUBJECT_REDIS) {
+        job = json_pack("{s:s, s:b}", "kind", "redis.purge", "all_keys", true);
+    } else {
+        job = json_pack("{s:s, s:o*}", "kind", "s3.purge", "prefixes", prefixes_of(w));
+    }
+    dr_json_put(&job, "store", json_string(p->url));
+    dr_json_put(&job, "allow_scan", json_true());
+    dr_json_put(&job, "whole_collection", json_true());
+    dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
+    return job;
+}
+
+/* Keys and objects come without their values, and are a table of names. */
+static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
+                               struct dr_err *err)
+{
+    struct walk *w = arg;
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && rows == NULL && i < batch->count; i++) {
+        const struct dr_value name = {
+            .type = DR_V_TEXT, .data = batch->item[i].key, .len = batch->item[i].key_len};
+        rc = dr_recall_offer(w->recall, &w->place,
+                             &(struct dr_archived_row){.table = &w->table, .value = &name}, err);
+    }
+    while (rc == DR_OK && rows != NULL && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
+           row != NULL) {
+        rc = dr_recall_offer(w->recall, &w->place, row, err);
+    }
+    return rc;
+}
+
+static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
+{
+    static const struct dr_job_rules no_rules = {0};
+    const enum dr_subject_store kind = w->site->place->kind;
+    const bool has_fields = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
+    struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
+    struct dr_prepared p = {0};
+    enum dr_place place = DR_AT_NOTHING;
+    json_t *job = whole_job(w);
+    if (has_fields) {
+        subject_push(w->search, key, json_string(kind == DR_SUBJECT_MONGODB ? "_id" : "id"));
+    }
+    w->table = (struct dr_archived_table){
+        .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
+    enum dr_code rc = job == NULL ? dr_fail_nomem(err)
+                                  : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
+    if (rc == DR_OK) {
+        rc = dr_sample_each(&p, has_fields, take_batch, w, err);
+    }
+    w->table = (struct dr_archived_table){0};
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+/* ---- all places ---- */
+
+/* The rows of a child table are found by their parents. It is read only to learn which of its keys
+ * have been given out again. */
+static void walk_site(struct walk *w, const struct subject_site *site, const json_t *all)
+{
+    struct subject_search *s = w->search;
+    json_t *places = json_array();
+    json_t *key = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *place = json_array_get(all, i);
+        if (strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0 &&
+            (site->root == site || json_object_size(json_object_get(place, "gives")) > 0)) {
+            subject_push(s, places, json_incref(place));
+        }
+    }
+    w->site = site;
+    w->place = (struct dr_recall_place){places, key, subject_site_starts_at_identity(site)};
+    if (subject_ok(s) && dr_recall_is_needed(w->recall, &w->place)) {
+        (void)subject_check(s, site,
+                            site->table != NULL ? walk_table(w, key, &s->err)
+                                                : walk_items(w, key, &s->err));
+        dr_recall_end_place(w->recall);
+    }
+    json_decref(places);
+    json_decref(key);
+}
+
+static bool has_only_identities(const struct dr_subject_map *map, json_t *values)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < map->identity_count; i++) {
+        count += json_object_get(values, map->identity[i]) != NULL;
+    }
+    return count == json_object_size(values);
+}
+
+static void take_found(struct subject_search *s, struct subject_erasure *e, const json_t *found)
+{
+    const char *name;
+    json_t *value;
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        json_t *values = json_array_get(found, i);
+        if (has_only_identities(e->map, values)) {
+            subject_push(s, e->people, json_incref(values));
+            continue;
+        }
+        json_object_foreach(values, name, value)
+        {
+            if (json_object_get(e->known, name) == NULL) {
+                subject_put(s, e->known, name, json_array());
+            }
+            subject_push(s, json_object_get(e->known, name), json_incref(value));
+        }
+    }
+}
+
+static void walk_all(struct walk *w, struct dr_request *r)
+{
+    struct subject_search *s = w->search;
+    json_t *record = subject_record(s);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
+            if (s->site[k]->root == s->site[i]) {
+                walk_site(w, s->site[k], json_object_get(record, "places"));
+            }
+        }
+    }
+    json_t *result = dr_recall_result(w->recall);
+    const json_int_t spared = json_integer_value(json_object_get(result, "spared"));
+    if (subject_have(s, result != NULL)) {
+        take_found(s, r->details, json_object_get(result, "found"));
+        subject_put(s, r->json, "people_count",
+                    json_integer((json_int_t)json_array_size(s->people)));
+    }
+    if (subject_ok(s) && spared > 0) {
+        s->rc = dr_request_warn(r, &s->err,
+                                "%" JSON_INTEGER_FORMAT " identifiers of erased people now belong "
+                                "to new rows, which stay",
+                                spared);
+    }
+    json_decref(result);
+    json_decref(record);
+}
+
+enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
+                                    struct dr_err *err)
+{
+    struct subject_erasure *e = r->details;
+    struct subject_search s = {.map = e->map, .people = e->people, .keeps_connections = true};
+    struct walk w = {.search = &s};
+    bool has_erasures = false;
+    enum dr_code rc = context == NULL || context->queue == NULL
+                          ? DR_OK
+                          : dr_queue_has_erasures(context->queue, &has_erasures, err);
+    if (rc != DR_OK || !has_erasures) {
+        return rc != DR_OK ? rc
+                           : dr_fail(err, DR_REFUSED,
+                                     "no erasure is on record here; name the right data folder, or "
+                                     "use drover subject import");
+    }
+    s.rc = dr_recall_create(context->queue, e->replay_since_ms, &w.recall, &s.err);
+    if (subject_ok(&s)) {
+        subject_search_run(&s);
+    }
+    if (subject_ok(&s)) {
+        walk_all(&w, r);
+    }
+    rc = subject_ok(&s) ? DR_OK : dr_fail(err, s.rc, "%s", s.err.msg);
+    subject_tables_close(&s);
+    subject_search_fini(&s);
+    dr_recall_destroy(w.recall);
+    return rc;
+}
