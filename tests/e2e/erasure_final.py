@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 
-from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, until
+from sql_site import BLOCKED, DROVER, KILLED, NOT_FOUND, REFUSED, Site, until
 from sql_cases import case, run_cases
 
 import daemons_site
@@ -63,18 +63,18 @@ class Shop:
         hook = self.vault.folder / "hook"
         hook.write_text(f"#!/bin/sh\n(cat; echo) >>{self.sent}\n")
         hook.chmod(0o755)
-        (self.vault.data / "drover.json").write_text(json.dumps({"notify": {"command": str(hook)}}))
+        (self.vault.data / "drover.json").write_text(json.dumps(
+            {"notify": {"command": str(hook)}, "log_level": "debug", "log_file": str(self.vault.data / "log")}))
 
     def json(self, *words, **more):
-        log = ("--log-level", "debug", "--log-file", self.vault.data / "log")
-        return self.vault.json(*log, *words, **more)
+        return json.loads(self.vault.run(*words, "--json", **more).stdout or "null")
 
     def erase(self, *options, who=ANN, **more):
         return self.json("subject", "erase", "--map", self.map, f"email={who}", "--yes", *options, **more)["id"]
 
     def purge(self, table, where, *options):
         return self.json("sql", "purge", "--url", self.db.url, "--table", table, "--where", where, "--allow-scan",
-                         "--whole-collection", "--yes", *options)["id"]
+                         "--whole-table", "--yes", *options)["id"]
 
     def replay(self, *options, **more):
         return self.json("subject", "replay", "--map", self.map, "--yes", *options, **more)
@@ -105,7 +105,7 @@ def open_site(kind, folder):
 def an_erasure_leaves_no_trace_and_becomes_final_on_time(site):
     for has_key in False, True:
         shop = Shop(site, has_key)
-        options = ("--note", f"asked by {ANN}", "--idempotency-key", f"erase-{ANN}", "--archive-days", 3)
+        options = ("--idempotency-key", f"erase-{ANN}", "--archive-days", 3)
         op = shop.erase(*options)
         assert not shop.marked() and not shop.vault.leaks(), shop.vault.leaks()
         assert shop.states() == shop.states(f"email={ANN.upper()}") == ["done"]
@@ -128,12 +128,11 @@ def an_erasure_leaves_no_trace_and_becomes_final_on_time(site):
 
 
 @case("sqlite")
-def errors_that_quote_the_person_are_sealed(site):
+def a_blocked_rollback_keeps_its_list_secret_and_its_key(site):
     shop = Shop(site)
     op = shop.erase()
-    shop.db.sql(f"CREATE TRIGGER no BEFORE INSERT ON letters BEGIN SELECT RAISE(ABORT, '{MARK}'); END;"
-                "INSERT INTO users VALUES (7, 'new@example.com', 'New');")
-    shop.json("rollback", op, "--yes", "--fire-triggers", code=9)
+    shop.db.sql("DROP TABLE letters; CREATE TABLE letters (email TEXT PRIMARY KEY, year INT CHECK (year > 2020));")
+    assert shop.json("rollback", op, "--yes", code=BLOCKED)["items"]["misfits"] == 1
     assert not shop.vault.leaks(), shop.vault.leaks()
     assert shop.states() == ["open"]
     shop.json("subject", "finalize", op, "--yes", code=REFUSED)
@@ -201,7 +200,7 @@ def older_archives_do_not_bring_the_person_back(site):
     items = shop.purge("items", "order_id IN (1, 3)")
     orders = shop.purge("orders", "year < 2020", "--with-children")
     masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "invoices", "--where", "id > 0", "--allow-scan",
-                       "--whole-collection", "--mask", "name=text:old", "--yes")["id"]
+                       "--whole-table", "--mask", "name=text:old", "--yes")["id"]
     letters = shop.purge("letters", "year < 2020")
     shop.json("subject", "finalize", shop.erase(), "--yes")
     for name in items, shop.vault.data / f"archive/op-{items}", masked, letters:
@@ -277,7 +276,7 @@ def the_parts_of_two_keys_are_not_mixed(site):
 def a_history_table_keeps_what_is_left_out(site):
     shop = Shop(site)
     shop.db.sql("CREATE TABLE history (id INTEGER PRIMARY KEY, order_id INT, what VARCHAR(80));")
-    items = shop.purge("items", "id > 0", "--dest-table", "history")
+    items = shop.purge("items", "id > 0", "--dest", shop.db.url, "--dest-table", "history")
     shop.erase()
     shop.json("rollback", items, "--yes")
     assert shop.db.rows("items", columns="id") == ["4", "5"] and shop.db.rows("history", columns="id") == ["1", "2", "3"]
