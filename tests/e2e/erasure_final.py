@@ -9,7 +9,7 @@ import shutil
 import sys
 
 from sql_site import BLOCKED, DROVER, KILLED, NOT_FOUND, REFUSED, Site, until
-from sql_cases import case, run_cases
+from sql_cases import case, cases, run_cases
 
 import daemons_site
 import redis_site
@@ -164,7 +164,8 @@ def an_unfinished_or_held_erasure_does_not_become_final(site):
     assert late["state"] == "open" and late["overdue"] and late["waits_because"]
     assert "overdue_erasures" in {one["type"] for one in shop.json("health", code=UNHEALTHY, **later(40))["issues"]}
     shop.json("run", 1)
-    shop.json("hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id > 0", "--reason", "court")
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id > 0",
+              "--reason", "court")
     assert shop.json("subject", "finalize", "--due", **later(3)) == {"erasures": []}
     shop.json("subject", "finalize", 1, "--yes", code=REFUSED)
     assert "case" in shop.json("subject", "list")["erasures"][0]["waits_because"]
@@ -210,7 +211,9 @@ def older_archives_do_not_bring_the_person_back(site):
     for path in (), (shop.vault.data,):
         found = shop.json("archive", "find", *path, "--table", "items", "--key", 1)
         assert found["found"] == [] and gap_codes(found) == {"erased"}
-    assert MARK not in shop.vault.run("archive", "restore", items, "--dry-run", "--sample", 5).stdout
+    job = shop.vault.folder / "job.json"
+    job.write_text(json.dumps({"kind": "archive.restore", "operation": items}))
+    assert len(shop.json("plan", job, "--sample", 5)["sample"]["rows"]) == 1
     counts = shop.json("archive", "restore", items, "--key", 1, "--yes")["items"]
     assert (counts["done"], counts["left_out"]) == (0, 1)
     assert shop.json("rollback", orders, "--dry-run")["items"]["left_out"] == 1
@@ -346,7 +349,7 @@ def a_replay_spares_new_customers(site):
 @case("postgres")
 def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     site.shop.sql(SHOP)
-    machine = daemons_site.Machine(site, has_key=False, config={"log": {"level": "debug"}})
+    machine = daemons_site.Machine(site, has_key=False, config={"log_level": "debug"})
     the_map = site.folder / "map.json"
     the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
     pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
@@ -371,4 +374,6 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
 
 
 if __name__ == "__main__":
+    if "postgres" in cases and (reason := daemons_site.why_no_bucket()):
+        print(f"SKIP {len(cases.pop('postgres'))} cases in a bucket: {reason}")
     sys.exit(run_cases(open_site))

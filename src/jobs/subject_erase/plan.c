@@ -139,12 +139,14 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     if (p->facts == NULL) {
         return dr_fail_nomem(err);
     }
-    if (e->is_replay && (e->step_count == 0 || e->step[0].stage == SUBJECT_STAGE_LOOK_AGAIN)) {
+    for (size_t i = 0; i < e->step_count; i++) {
+        estimated += e->step[i].estimated;
+    }
+    if (e->is_replay && estimated == 0) {
         return DR_OK; /* nobody is back */
     }
     for (size_t i = 0; i < e->step_count; i++) {
         add_child(p, e, i);
-        estimated += e->step[i].estimated;
     }
     if (most != 0 && estimated > most) {
         return dr_fail(err, DR_REFUSED,
