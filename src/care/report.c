@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "care/account.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/custody/inventory.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
@@ -133,7 +134,7 @@ struct sources {
     json_t *certificate; /* NULL: it has none */
     json_t *conflicts;   /* NULL: none are listed */
     json_t *notes;       /* of the plan and of its steps */
-    uint64_t late;
+    uint64_t late, held;
 };
 
 static void drop_sources(struct sources *s)
@@ -162,6 +163,9 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     }
     if (rc == DR_OK) {
         rc = dr_queue_late(q, op_id, &s->late, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_count_left(q, op_id, &s->held, err);
     }
     if (rc == DR_OK) {
         rc = dr_certificate_read(q, op_id, &s->certificate, err);
@@ -197,6 +201,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "misfits", op->items_misfit);
     bad |= set_number(j, "damaged", op->items_damaged);
     bad |= set_number(j, "late", s->late);
+    bad |= set_number(j, "held", s->held);
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
     if (s->conflicts != NULL) {
@@ -314,6 +319,7 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
     bad |= set_when(j, "ended", now);
     bad |= set_took(j, took_ms);
     bad |= set_account(j, a);
+    bad |= set_number(j, "held", (uint64_t)json_integer_value(json_object_get(summary, "held")));
     bad |= json_object_set_new(j, "archive", json_null());
     bad |= json_object_set_new(j, "space", json_null());
     return bad | json_object_set_new(j, "notes", notes_of(summary));

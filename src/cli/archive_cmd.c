@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/queue/import.h"
@@ -369,6 +370,9 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
         rc = dr_fail(err, DR_REFUSED,
                      "operation %lld is %s; its archive can be removed only after it has ended",
                      (long long)op.id, dr_op_status_name(op.status));
+    }
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_guard_archive(x->c->queue, &op, err);
     }
     if (rc == DR_OK && op.archive_until > x->now && !op.is_archive_expired) {
         (void)snprintf(what, sizeof what,

@@ -14,6 +14,7 @@
 #include "care/mirror.h"
 #include "care/notify.h"
 #include "cli/remote_private.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/operation/logins.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
@@ -344,7 +345,12 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
 {
     char count[32];
     uint64_t late = 0;
+    uint64_t held = 0;
     struct dr_err ignored = {0};
+    if (dr_queue_held(c->queue, op->id, &held, &ignored) == DR_OK && held > 0) {
+        dr_cli_say(c, "%s %s stay because of legal holds; see drover legal-hold list",
+                   dr_human_count(held, count, sizeof count), dr_kinds_words(op->kind)->items);
+    }
     if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
         dr_cli_say(c,
                    "%s %s still match: they were written or came to match during the run, or other "

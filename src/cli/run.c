@@ -97,8 +97,9 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
     if (rc == DR_OK && out->request->source_op != 0) {
         rc = dr_cli_queue(c, true, err);
     }
-    if (rc == DR_OK && dr_keyring_settings().key_file != NULL) {
-        /* Its archives show whether the key is right. Storing the plan reports any failure. */
+    if (rc == DR_OK) {
+        /* It has the legal holds, and its archives show whether a key is right. Storing the plan
+         * reports any failure. */
         const enum dr_code ignored = dr_cli_queue(c, true, NULL);
         (void)ignored;
     }

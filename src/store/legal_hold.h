@@ -19,7 +19,7 @@
 struct dr_legal_holds {
     json_t *list;      /* NULL: there are none */
     bool is_inverted;  /* for a count: select only what is held */
-    uint64_t surveyed; /* a survey adds the selected items that it has left out */
+    int64_t version; /* the engine's, of the list */
 };
 
 struct dr_legal_count {
@@ -34,8 +34,7 @@ struct dr_legal_ops {
                             struct dr_err *err);
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
-    /* Optional. Sets *name_out to a hold on any item of a table, or to NULL. The default compares
-     * names. */
+    /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
     enum dr_code (*find)(void *impl, const char *database, const char *table,
                          const char **name_out, struct dr_err *err);
 };
@@ -51,6 +50,9 @@ DR_MUST enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *
 /* DR_REFUSED if one of a step's commands could destroy held items. */
 DR_MUST enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
                                                    struct dr_err *err);
+/* The items that the range would select, were they not held. */
+DR_MUST enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *range,
+                                         uint64_t *out, struct dr_err *err);
 /* See dr_legal_ops.examine. DR_INPUT for a key that is not for this kind of store. */
 DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
                                             struct dr_legal_count *out, struct dr_err *err);

@@ -171,6 +171,9 @@ enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
 {
     *tally_out = (struct dr_tally){0};
     enum dr_code rc = check_range(s, range, err);
+    if (rc == DR_OK) {
+        rc = dr_store_guard_legal(s, err);
+    }
     if (rc == DR_OK && batch->count > 0) {
         clear_results(batch);
         rc = s->ops->erase(s->impl, range, batch, tally_out, err);
@@ -184,7 +187,7 @@ enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range, str
                            struct dr_err *err)
 {
     take->count = 0;
-    if (s->ops->take == NULL) {
+    if (s->ops->take == NULL || dr_store_guard_legal(s, NULL) != DR_OK) {
         return DR_OK;
     }
     dr_batch_reset(take->batch);

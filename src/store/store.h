@@ -76,6 +76,7 @@ struct dr_collection {
     uint64_t epoch;        /* changes whenever the layout of this collection does */
     uint64_t rows_total;   /* all rows, all nodes */
     uint64_t rows_matched; /* rows the filter selects, all nodes */
+    uint64_t rows_held;    /* it would also select these, but for legal holds */
     uint64_t bytes_total;  /* 0: unknown */
     uint32_t index_count;
     const struct dr_index *index;

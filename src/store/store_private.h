@@ -4,12 +4,13 @@
 #define DR_STORE_STORE_PRIVATE_H
 
 #include "base/json.h"
-#include "store/store.h"
+#include "store/legal_hold.h"
 
 struct dr_store {
     const struct dr_store_ops *ops;
     void *impl;
     char *shown_url; /* without secrets */
+    struct dr_legal_holds holds;
 };
 
 /* An optional field of a command, copied into the arena. A failure is recorded in `r`. */

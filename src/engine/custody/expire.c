@@ -6,6 +6,7 @@
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
 #include "engine/erasure/erasure.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 
@@ -46,7 +47,10 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
                            const char *by, uint64_t *bytes_out, struct dr_err *err)
 {
-    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_erasure_trace(q, err);
+    enum dr_code rc = dr_legal_hold_guard_archive(q, op, err);
+    if (rc == DR_OK && !op->is_archive_expired) {
+        rc = dr_erasure_trace(q, err);
+    }
     if (rc == DR_OK && !op->is_archive_expired) {
         rc = dr_queue_archive_expire(q, op->id, by, err);
     }
@@ -162,7 +166,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     }
     /* Read again: removing the archives before it may have taken long. */
     if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
-        !is_chosen(s, &op)) {
+        !is_chosen(s, &op) || dr_legal_hold_guard_archive(s->queue, &op, NULL) == DR_REFUSED) {
         return DR_OK;
     }
     enum dr_code rc = dr_inventory_take(s->queue, &op, &v, &failure);

@@ -15,6 +15,9 @@
 #include "engine/queue/queue.h"
 #include "store/legal_hold.h"
 
+struct dr_plan;
+struct dr_session;
+
 /* `request` has "name", "store", "reason" and the keys of a selection. Returns when no batch that
  * was begun without the hold can commit any more. *out is the record, with "warnings". Repeating it
  * is harmless; DR_EXISTS if an active hold of that name selects something else. */
@@ -31,6 +34,18 @@ DR_MUST enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, 
  * The engine does this for every plan and every step. After a failure nothing may be deleted. */
 DR_MUST enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url,
                                          struct dr_store *store, struct dr_err *err);
+/* A number that changes with the holds. 0 if there has never been one, or `q` is NULL. */
+DR_MUST enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, struct dr_err *err);
+/* After dr_legal_hold_apply: DR_REFUSED if the session's runner or store cannot obey its holds. */
+DR_MUST enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_err *err);
+/* Adds the store's holds to a new plan, and refuses commands that would destroy held items. `store`
+ * may be NULL. */
+DR_MUST enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store,
+                                        struct dr_err *err);
+/* For work without a store handle: DR_REFUSED if a hold could concern a table of that name at
+ * `url`. Does not connect. `q` may be NULL. */
+DR_MUST enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url,
+                                               const char *table, struct dr_err *err);
 /* DR_REFUSED, naming the hold, if the operation's archive may contain held items. After any failure
  * the archive and its key must stay. */
 DR_MUST enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,

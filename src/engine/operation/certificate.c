@@ -83,6 +83,7 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"archived_for_rollback", "if so, a copy exists until the archive expires"},
         {"chosen", "rows that matched the selection at the start"},
         {"kept", "chosen rows that stay, because retained data depends on them"},
+        {"held", "selected rows that stay because of legal holds"},
         {"no_longer_selected", "chosen rows that stay, because they stopped matching"},
         {"remaining", "chosen rows that should have been deleted and still exist"},
         {"orphans", "rows that still refer to a deleted row"},

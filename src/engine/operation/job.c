@@ -11,6 +11,7 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "engine/custody/secrecy.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/promise.h"
@@ -73,6 +74,17 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     }
     out->request->planned_at = dr_wall_now();
     return dr_request_guard(out->request, &rules->protect, err);
+}
+
+static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
+                                 struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    enum dr_code rc = dr_session_open(context, r->kind->runner, r->store_url, &p->session, err);
+    if (rc == DR_OK && context != NULL && p->session.store != NULL) {
+        rc = dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err);
+    }
+    return rc == DR_OK ? dr_legal_hold_guard_session(&p->session, err) : rc;
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -159,7 +171,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         rc = warn_of_files(p->request, err);
     }
     if (rc == DR_OK) {
-        rc = dr_session_open(context, kind->runner, p->request->store_url, &p->session, err);
+        rc = open_session(context, p, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -184,6 +196,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     if (rc == DR_OK) {
         uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
         rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_plan(p->plan, p->session.store, err);
     }
     if (rc == DR_OK && context != NULL && context->archive_url != NULL) {
         rc = dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err);

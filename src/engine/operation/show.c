@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats operations and steps, for people and as JSON. Any thread. */
+#include "engine/queue/legal_holds.h"
 #include "engine/operation/show.h"
 
 #include <stdio.h>
@@ -177,14 +178,16 @@ static int add_when(json_t *j, const char *key, dr_wall_ms at)
 static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
 {
     uint64_t late = 0;
+    uint64_t held = 0;
     struct dr_err ignored = {0};
     const bool is_known = op->id == 0 || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "estimated",
+    const bool has_held = op->id == 0 || dr_queue_held(q, op->id, &held, &ignored) == DR_OK;
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
                      "misfits", (json_int_t)op->items_misfit, "damaged",
                      (json_int_t)op->items_damaged, "left_out", (json_int_t)op->items_left_out,
-                     "late", is_known ? json_integer((json_int_t)late) : json_null());
+                     "late", is_known ? json_integer((json_int_t)late) : json_null(), "held", has_held ? json_integer((json_int_t)held) : json_null());
 }
 
 static json_t *steps_json(const struct dr_op *op)

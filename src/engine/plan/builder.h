@@ -81,6 +81,10 @@ struct dr_plan {
     struct dr_plan_table *table;
     size_t table_count;
 
+    /* Selected items that legal holds keep. A kind without parts counts them itself. */
+    uint64_t held;
+    json_t *legal_holds; /* NULL: none concern the store */
+
     /* Set by dr_space_measure. */
     uint64_t free_bytes;
     const char *space_remedy; /* NULL: nothing was measured */

@@ -161,6 +161,7 @@ void dr_plan_destroy(struct dr_plan *p)
     }
     json_decref(p->extra);
     json_decref(p->facts);
+    json_decref(p->legal_holds);
     json_decref(p->scope);
     dr_arena_destroy(p->arena);
     dr_free(p);

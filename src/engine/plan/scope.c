@@ -202,6 +202,8 @@ void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
         const json_t *line = json_array_get(scope, i);
         if (strcmp(text_of(line, "label"), "warning") == 0) {
             print_after("; warning: ", text_of(line, "text"), out);
+        } else if (strcmp(text_of(line, "label"), "held") == 0) {
+            print_after("; ", text_of(line, "text"), out);
         }
     }
 }

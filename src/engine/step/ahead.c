@@ -7,6 +7,7 @@
 
 #include "archive/remote.h"
 #include "engine/step/step_private.h"
+#include "store/legal_hold.h"
 
 enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
 enum { BATCHES_ALONE = 3 };
@@ -134,6 +135,9 @@ static void open_second_store(struct dr_step_run *run)
         a->has_tried_store = true;
         a->store =
             dr_store_open(run->lease->store_url, &a->store, &ignored) == DR_OK ? a->store : NULL;
+        if (a->store != NULL) {
+            dr_store_set_legal_holds(a->store, dr_store_legal_holds(run->env->session.store)->list);
+        }
     }
 }
 

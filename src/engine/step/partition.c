@@ -366,7 +366,13 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
                                     struct dr_step_report *report, struct dr_err *err)
 {
     bool is_over = run->partition_state != DR_PARTITION_ATTACHED || run->is_partition_archived;
-    enum dr_code rc = is_over ? DR_OK : advance(run, budget, report, &is_over, err);
+    enum dr_code rc = dr_step_guard_table(run, err);
+    if (rc != DR_OK && run->partition_state == DR_PARTITION_DETACHED) {
+        return rc; /* a rollback brings its rows back */
+    }
+    if (rc == DR_OK && !is_over) {
+        rc = advance(run, budget, report, &is_over, err);
+    }
     if (rc == DR_REFUSED || rc == DR_NOT_FOUND) {
         report->note = dr_arena_printf(run->arena, "partition %s was not dropped: %.300s",
                                        run->partition_ops->name(run->partition), err->msg);

@@ -91,6 +91,9 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
                      "them with a new operation, then retry this step",
                      run->spec.range.collection, run->spec.range.node, rows);
     }
+    if (rc == DR_OK) {
+        rc = dr_step_note_held(run, err);
+    }
     if (rc == DR_OK && dr_step_is_key_store(run)) {
         report->note = run->env->batch->is_proven ? note_acknowledged : note_read_again;
     }
@@ -153,8 +156,8 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     (void)budget;
     bool is_undone = false;
     enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK && l->is_undo) {
-        rc = check_undo(run, &is_undone, err);
+    if (rc == DR_OK) {
+        rc = l->is_undo ? check_undo(run, &is_undone, err) : dr_step_await_release(run, err);
     }
     if (rc == DR_OK && !is_undone) {
         rc = l->is_undo ? undo_command(run, err)

@@ -146,6 +146,9 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
     run->lease = lease;
     run->arena = dr_arena_create(ARENA_BLOCK_BYTES);
     enum dr_code rc = run->arena == NULL ? dr_fail_nomem(err) : choose_way(lease, &run->way, err);
+    if (rc == DR_OK) {
+        rc = dr_step_begin_legal(run, err);
+    }
     if (rc == DR_OK && run->way->begin != NULL) {
         rc = run->way->begin(run, err);
     }
@@ -177,7 +180,10 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
 {
     *report = (struct dr_step_report){.note = run->note};
     run->note = NULL;
-    enum dr_code rc = run->way->batch(run, budget, report, err);
+    enum dr_code rc = dr_step_check_legal(run, err);
+    if (rc == DR_OK) {
+        rc = run->way->batch(run, budget, report, err);
+    }
     if (rc == DR_OK && report->is_done && run->way == dr_step_way_erase() &&
         run->spec.with_archive) {
         rc = check_left(run, err);

@@ -73,6 +73,7 @@ struct dr_step_run {
     struct dr_arena *arena; /* parsed commands */
     const struct step_way *way;
     struct move *move; /* NULL unless a history table takes part */
+    int64_t legal_version; /* of the holds that it obeys */
     /* erase */
     struct dr_erase_spec spec;
     struct dr_parts parts;
@@ -128,6 +129,18 @@ const struct step_way *dr_step_way_copy(void);
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
+
+/* --- legal.c: legal holds; an undo knows none --- */
+
+DR_MUST enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err);
+/* Before each batch: DR_STOPPED if they have changed. */
+DR_MUST enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err);
+/* DR_BRAKED while the step's command would destroy held items. */
+DR_MUST enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err);
+/* DR_REFUSED if a hold concerns the table of the step's range. */
+DR_MUST enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *err);
+/* At the end of a verification: records how many items of the range are held. */
+DR_MUST enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err);
 
 /* --- slices.c: a range without slices counts as one slice --- */
 

@@ -384,6 +384,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 }
 
 const struct dr_runner restore_runner = {
+    .obeys_legal_holds = true,
     .name = RESTORE_RUNNER,
     .open = open_runner,
     .close = close_runner,

@@ -204,6 +204,7 @@ static void leave_out_held(struct fam_model *m)
 
 const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const char *condition)
 {
+    condition = fam_unheld(db, t, condition);
     return t->restorable.sql == NULL ? condition
                                      : fam_text(db, "(%s) AND %s", condition, t->restorable.sql);
 }
@@ -229,8 +230,9 @@ static void choose(struct fam_model *m, struct fam_table *t)
         t->unrestorable = fam_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s", t->quoted,
                                      t->seed, t->restorable.sql);
     }
-    t->kept = t->unrestorable;
-    t->chosen += t->unrestorable;
+    fam_legal_count_seed(db, t);
+    t->kept = t->unrestorable + t->under_hold;
+    t->chosen += t->kept;
 }
 
 void fam_census_choose(struct fam_model *m)

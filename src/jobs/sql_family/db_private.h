@@ -7,6 +7,7 @@
 #define DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
 
 #include "base/clock.h"
+#include "store/legal_hold.h"
 #include "store/sqldb.h"
 
 struct fam_dialect {
@@ -29,6 +30,7 @@ struct fam_db {
     bool has_returning, has_skip_locked;
     bool may_skip_checks;      /* PostgreSQL: this login may switch its foreign keys off */
     bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
+    const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
     struct dr_arena *arena;    /* of fam_alloc and fam_text; reset for each batch */
     struct dr_value *param;    /* of the next statement */
     size_t param_count, param_room;

@@ -36,7 +36,7 @@ static void enter_slice(struct fam_model *m, struct fam_table *t, uint64_t n)
     dr_free(text);
 }
 
-static void attach_stored(struct fam_run *r)
+void fam_slices_attach_stored(struct fam_run *r)
 {
     r->model->slices.count = fam_count(r->job, "slices");
     r->model->slices.env = r->env;
@@ -53,23 +53,24 @@ void fam_slices_choose(struct fam_model *m, struct fam_table *t)
 {
     struct fam_db *db = m->db;
     const char *set = t->key.count > 0 ? fam_census_chosen(m, t) : NULL;
-    const char *is_restorable = t->restorable.sql != NULL ? t->restorable.sql : "1 = 1";
+    const char *is_erasable = fam_erasable(db, t, "1 = 1");
     for (uint64_t n = m->slices.count; fam_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
         t->chosen += set == NULL ? fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s",
-                                              t->quoted, t->seed, is_restorable)
+                                              t->quoted, t->seed, is_erasable)
                                  : fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s",
-                                            set, t->handle.text, t->quoted, t->seed, is_restorable);
+                                            set, t->handle.text, t->quoted, t->seed, is_erasable);
         if (t->restorable.sql != NULL) {
             t->unrestorable += fam_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
-                                          t->quoted, t->seed, is_restorable);
+                                          t->quoted, t->seed, t->restorable.sql);
         }
+        fam_legal_count_seed(db, t);
     }
     if (set != NULL && db->sql->engine == DR_SQL_POSTGRES) {
         fam_exec(db, "ANALYZE %s", set);
     }
-    t->kept = t->unrestorable;
-    t->chosen += t->unrestorable;
+    t->kept = t->unrestorable + t->under_hold;
+    t->chosen += t->kept;
 }
 
 /* The only way to the child is one column that refers to the chosen rows, which have no parents. */
@@ -247,7 +248,7 @@ void fam_collect(struct fam_run *r)
     }
     db->rc =
         dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
-    attach_stored(r);
+    fam_slices_attach_stored(r);
     fam_census_choose(r->model);
     struct collecting c = {.run = r, .item = dr_calloc(FAM_KEYS_PER_FRAME, sizeof *c.item)};
     if (fam_have(db, c.item != NULL)) {
@@ -294,7 +295,7 @@ struct fam_rows fam_keys_next(struct fam_run *r, uint64_t count_max)
 {
     struct fam_db *db = &r->db;
     struct fam_rows rows = {0};
-    attach_stored(r);
+    fam_slices_attach_stored(r);
     if (!read_frame(r, (uint64_t)r->state.frame, position_bytes(r))) {
         return rows;
     }

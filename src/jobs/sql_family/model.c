@@ -318,6 +318,20 @@ static void find_restorable(struct fam_model *m, struct fam_table *t)
     }
 }
 
+static void add_legal_guards(struct fam_model *m, struct fam_table *t)
+{
+    fam_legal_read(m, t);
+    for (const struct fam_link *l = t->links_up; l != NULL && t->legal.held != NULL; l = l->next_up) {
+        if (l->action != FAM_KEEP) {
+            struct fam_link guard = *l;
+            guard.action = FAM_KEEP;
+            guard.is_guard = guard.is_legal = true;
+            guard.when = fam_text(m->db, "%s AND %s", l->when, t->legal.held);
+            add_link(m->db, guard);
+        }
+    }
+}
+
 /* The column refers to an earlier row of its own table, by a foreign key or a relation. */
 static void cut_chain(struct fam_model *m, struct fam_table *t, const char *name)
 {
@@ -397,6 +411,9 @@ static void follow(struct fam_model *m, const json_t *job)
     }
     for (size_t i = 0; !fam_flag(job, "irreversible") && i < m->order_count; i++) {
         find_restorable(m, m->order[i]);
+    }
+    for (size_t i = 0; fam_ok(m->db) && i < m->table_count; i++) {
+        add_legal_guards(m, m->table[i]);
     }
 }
 

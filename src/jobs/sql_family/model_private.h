@@ -4,6 +4,7 @@
 #define DR_JOBS_SQL_FAMILY_MODEL_PRIVATE_H
 
 #include "jobs/sql_family/db_private.h"
+#include "store/sql_legal.h"
 #include "store/sql_promise.h"
 #include "store/sql_rows.h"
 
@@ -48,6 +49,7 @@ struct fam_link {
     bool is_declared;
     bool is_boundary;         /* keeps the rows of other tenants */
     bool is_guard;            /* keeps the rows that a rollback could not put back */
+    bool is_legal; /* a guard that keeps the rows under legal holds instead */
     uint64_t rows;            /* census: rows first reached this way; FAM_KEEP: parents that stay */
     struct fam_link *next;    /* of the same parent */
     struct fam_link *next_up; /* of the same child */
@@ -74,6 +76,7 @@ struct fam_table {
     struct fam_link *links, *links_up;
     const char *seed;                   /* the condition that chooses rows of it, or NULL */
     struct dr_sql_condition restorable; /* the rows that a rollback could put back */
+    struct dr_sql_legal legal;
     struct fam_layout *layouts;
     uint64_t stamp;
     bool is_kept, is_purged;
@@ -82,7 +85,7 @@ struct fam_table {
     size_t visit, low;                 /* of the search for cycles */
     struct fam_table *below;           /* on that search's stack */
     uint64_t chosen, kept, held, rows; /* census */
-    uint64_t unrestorable;             /* of the chosen rows; they count as kept */
+    uint64_t unrestorable, under_hold; /* of the chosen rows; they count as kept */
 };
 
 struct fam_rows {
@@ -114,6 +117,7 @@ struct fam_model {
     bool is_whole;       /* all rows of the chosen tables go; see whole.c */
     json_t *entries;     /* owns those of the layouts */
     json_t *links;       /* NULL until a frame needs them */
+    bool has_holds; /* legal holds concern one of its tables */
     bool may_miss_links; /* the server may hide foreign keys from this user */
 };
 
@@ -186,6 +190,15 @@ void fam_heirs_seed(struct fam_model *m, const struct fam_table *t);
 /* Whether `other`, which may be NULL, inherits from the table and the job deals with its rows. */
 bool fam_heirs_cover(const struct fam_table *t, const struct fam_table *other);
 
+/* ---- legal.c ---- */
+
+void fam_legal_read(struct fam_model *m, struct fam_table *t); /* when all links are known */
+const char *fam_unheld(struct fam_db *db, const struct fam_table *t, const char *condition);
+/* Adds the held rows of the table's present seed to t->under_hold. */
+void fam_legal_count_seed(struct fam_db *db, struct fam_table *t);
+/* After fam_census_choose: the chosen rows that stay because of legal holds. */
+uint64_t fam_legal_total(const struct fam_model *m);
+
 /* ---- layout.c ---- */
 
 /* Whole rows or only handles; with `reset`, at least the columns of that link. Never NULL. */
@@ -203,7 +216,7 @@ void fam_links_rename_back(struct fam_db *db, json_t *links, const json_t *fit);
 
 /* ---- census.c ---- */
 
-/* Narrows a condition to the rows that a rollback could put back. */
+/* Narrows a condition to the rows that are not held, and that a rollback could put back. */
 const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const char *condition);
 /* Puts the handles of the chosen rows that may go into temporary tables. Once per connection. */
 void fam_census_choose(struct fam_model *m);

@@ -47,7 +47,7 @@ static const char *orphans_of(struct fam_run *r, const struct fam_link *l,
 {
     struct fam_db *db = &r->db;
     struct dr_str text = {0};
-    if (!allows_orphans(r, l)) {
+    if (!allows_orphans(r, l) || l->is_legal) {
         return NULL;
     }
     fam_add_in(db, &l->from, parents, &l->to, &text);
@@ -69,7 +69,7 @@ static const char *orphans_of(struct fam_run *r, const struct fam_link *l,
                 l->parent->quoted);
     fam_add_in(db, &l->to, &gone, &l->to, &text);
     dr_str_add(&text, ")) IS NOT TRUE");
-    return fam_take(db, &text);
+    return fam_unheld(db, l->child, fam_take(db, &text));
 }
 
 uint64_t fam_orphans_count(struct fam_run *r, const struct fam_rows *parents)

@@ -90,11 +90,11 @@ static void add_warnings(struct dr_plan *p)
             "children in tables that this user may not see are not found; with the PROCESS "
             "privilege, drover checks for such tables and runs faster");
     }
-    if (fam_count(p->facts, "kept") > 0) {
+    if (fam_count(p->facts, "kept") > p->held) {
         dr_plan_add_scope(
             p, "warning",
             "%s of the %s chosen rows stay, because rows that are kept depend on them",
-            dr_plan_count_text(p, fam_count(p->facts, "kept")),
+            dr_plan_count_text(p, fam_count(p->facts, "kept") - p->held),
             dr_plan_count_text(p, fam_count(p->facts, "chosen")));
     }
     if (fam_count(p->extra, "unchosen") > 0) {
@@ -175,6 +175,7 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
         "list_hash", "older_than",     "keep_newest", NULL};
     p->facts = json_incref(json_object_get(p->extra, "layout"));
     json_t *tree = json_object_get(p->facts, "tree");
+    p->held = fam_count(p->extra, "held");
     dr_plan_select_by(p, selecting);
     add_selection(p);
     add_tables(p, tree);

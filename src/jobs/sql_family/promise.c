@@ -56,7 +56,7 @@ static void warn_of_unrestorable(const struct fam_table *t, json_t **warnings)
 {
     uint64_t count = t->unrestorable;
     for (const struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
-        count += l->is_guard ? l->rows : 0;
+        count += l->is_guard && !l->is_legal ? l->rows : 0;
     }
     if (count > 0) {
         dr_json_push(warnings, json_sprintf("rows of %s stay with their families, because %s",

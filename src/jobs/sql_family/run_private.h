@@ -156,6 +156,7 @@ bool fam_witness_says_committed(struct fam_db *db, const json_t *witnesses);
 /* ---- keys.c ---- */
 
 void fam_collect(struct fam_run *r);
+void fam_slices_attach_stored(struct fam_run *r);
 /* The table and what selects its rows, as a text for the certificate. */
 json_t *fam_selection_json(const struct fam_run *r);
 /* True when r->state is past the last key. Opens the file, so call it first. */

@@ -52,6 +52,7 @@ static void begin_step(struct fam_run *r, const struct dr_step_env *env, struct 
               : l->kind == DR_STEP_VERIFY ? FAM_VERIFY
                                           : FAM_COLLECT;
     fam_db_open(db, l->store_url);
+    db->holds = dr_store_legal_holds(env->session.store);
     if (fam_ok(db)) {
         db->rc = env->request(env->arg, &request, &db->err);
     }
@@ -129,6 +130,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 const struct dr_runner dr_sql_family_runner = {
     .name = "family",
     .obeys_choice = true,
+    .obeys_legal_holds = true,
     .open = open_runner,
     .close = close_runner,
     .batch = run_batch,

@@ -86,6 +86,7 @@ enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample 
 {
     struct fam_db db = {0};
     fam_db_open(&db, p->request->store_url);
+    db.holds = dr_store_legal_holds(p->session.store);
     struct fam_model *m = fam_model_create(&db, p->request->json);
     if (m != NULL) {
         fam_slices_attach(m, p->request->slices);

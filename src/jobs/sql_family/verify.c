@@ -10,6 +10,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
+#include "engine/queue/legal_holds.h"
 
 enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
 
@@ -73,15 +74,42 @@ static json_t *head_json(const struct fam_run *r)
     return facts;
 }
 
+/* A hold may be younger than the collected keys, so the census is taken again. Returns how many of
+ * the keys that still match are not kept by anything. */
+static uint64_t count_remaining(struct fam_run *r, uint64_t *held_out)
+{
+    struct fam_model *m = r->model;
+    const bool is_whole = m->is_whole;
+    uint64_t free_rows = 0;
+    if (!m->has_holds) {
+        return r->matching;
+    }
+    m->is_whole = false;
+    fam_slices_attach_stored(r);
+    fam_census_choose(m);
+    dr_sqldb_unpin(r->db.server);
+    m->is_whole = is_whole;
+    for (size_t i = 0; i < m->order_count; i++) {
+        free_rows += m->order[i]->chosen - m->order[i]->kept;
+    }
+    *held_out = fam_legal_total(m);
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_queue_note_held(r->env->queue, r->lease, *held_out, &r->db.err);
+    }
+    return free_rows < r->matching ? free_rows : r->matching;
+}
+
 static void certify(struct fam_run *r, struct dr_step_report *report)
 {
     uint64_t chosen = 0;
     uint64_t kept = 0;
+    uint64_t held = 0;
     fam_keys_totals(r, &chosen, &kept);
     (void)fam_journal_inspect(r);
-    bool is_verified =
-        !fam_journal_has_lost_commits(r) && r->matching == 0 && r->state.orphans == 0;
-    uint64_t selected = count_selected(r->model);
+    const bool has_lost_commits = fam_journal_has_lost_commits(r);
+    const uint64_t selected = count_selected(r->model);
+    const uint64_t remaining = count_remaining(r, &held);
+    const bool is_verified = !has_lost_commits && remaining == 0 && r->state.orphans == 0;
     if (!fam_ok(&r->db)) {
         return;
     }
@@ -91,9 +119,10 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
         uint64_t count;
     } counts[] = {
         {"chosen", chosen},
-        {"kept", kept},
+        {"kept", kept + r->matching - remaining},
+        {"held", held},
         {"no_longer_selected", r->present > r->matching ? r->present - r->matching : 0},
-        {"remaining", r->matching},
+        {"remaining", remaining},
         {"orphans", (uint64_t)r->state.orphans},
         {"selected_later", report->late},
         {"deleted", (uint64_t)r->state.done},
@@ -123,7 +152,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
                  "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
                  " orphans remain, because kept rows depend on them now or the server has lost "
                  "commits; stop this operation and run the job again",
-                 r->matching, (uint64_t)r->state.orphans);
+                 remaining, (uint64_t)r->state.orphans);
     }
 }
 

@@ -131,7 +131,7 @@ static json_t *survey_linked(struct fam_run *r, const json_t *wanted)
                      m->may_miss_links);
 }
 
-enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_survey *s,
+enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store, struct dr_survey *s,
                                          struct dr_err *err)
 {
     const char *engine = dr_url_engine(r->store_url);
@@ -148,6 +148,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
     }
     if (fam_ok(db) && json_object_size(l.wanted) > 0) {
         fam_db_open(db, r->store_url);
+        db->holds = dr_store_legal_holds(store);
         json_t *linked = find_linked(db, r->database, &l);
         if (linked != NULL &&
             fam_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {

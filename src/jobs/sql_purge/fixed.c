@@ -10,6 +10,7 @@
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 #include "jobs/sql_purge/kind.h"
+#include "store/legal_hold.h"
 #include "store/purge_spec.h"
 #include "store/sql_guard.h"
 #include "store/sqlclock.h"
@@ -207,6 +208,30 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
                : dr_fail_nomem(err);
 }
 
+/* The fixed keys include held rows, whose hold may be released before the run. */
+static enum dr_code count_held(const struct dr_request *r, struct dr_store *store, json_t *moment,
+                               bool names_key, struct dr_collection *c, struct dr_err *err)
+{
+    const uint64_t count =
+        dr_legal_has_holds(dr_store_legal_holds(store)) ? dr_spool_count(r->slices) : 0;
+    enum dr_code rc = DR_OK;
+    c->rows_held = 0;
+    for (uint64_t n = 0; rc == DR_OK && n < count; n++) {
+        struct dr_range range = {
+            .node = c->chunk[0].node, .collection = c->name, .access = DR_BY_SCAN, .epoch = c->epoch};
+        char *spec = NULL;
+        uint64_t held = 0;
+        rc = make_spec(r, moment, names_key, n, &spec, err);
+        range.spec = spec;
+        if (rc == DR_OK) {
+            rc = dr_store_count_held(store, &range, &held, err);
+        }
+        c->rows_held += held;
+        dr_free(spec);
+    }
+    return rc;
+}
+
 /* Replaces the survey by that of the first slice, which shows how the steps will work. */
 static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *store, json_t *moment,
                                  bool names_key, struct dr_survey **survey, struct dr_err *err)
@@ -232,14 +257,19 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     struct dr_collection *c = s->collection;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     json_t *extra = NULL;
-    chunk->rows = c->rows_matched = dr_sql_purge_of(r)->fixed.rows;
+    const uint64_t rows = dr_sql_purge_of(r)->fixed.rows;
+    enum dr_code rc = count_held(r, store, moment, names_key, c, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    chunk->rows = c->rows_matched = rows > c->rows_held ? rows - c->rows_held : 0;
     chunk->is_rows_known = true;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     dr_json_put(&extra, "moment", json_incref(moment));
     dr_json_put(&extra, "advice", json_null());
     dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
     dr_json_put(&extra, "matches_all",
-                json_boolean(c->rows_total > 0 && c->rows_matched >= c->rows_total));
+                json_boolean(c->rows_total > 0 && rows >= c->rows_total));
     if (dr_spool_count(r->slices) >
         1) { /* what the first slice shows need not hold for the others */
         (void)json_object_del(json_object_get(extra, "references"), "chained");

@@ -325,7 +325,8 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known && !is_all_dropped) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
         w->part.why = "no steps";
-        w->part.warning = "no row matches"; /* warnings about the walk do not apply */
+        /* Warnings about the walk do not apply. */
+        w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
         return DR_OK;
     }
     rc = guard_all(p, c, f, err);

@@ -89,8 +89,7 @@ static bool is_span(const struct sa_change *c)
                             (t->key_count == 1 && c->key[0].type == DR_V_INT &&
                              (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i == count - 1));
     /* MySQL cannot delete from a table that the condition reads. */
-    return is_plain && (c->store->is_pg || c->walk.spec.where == NULL ||
-                        strcasestr(c->walk.spec.where, "select") == NULL);
+    return is_plain && (c->store->is_pg || !sa_has_subquery(&c->walk));
 }
 
 static void add_side(struct sa_change *c, struct sa_query *q, const struct dr_value *key,

@@ -333,7 +333,9 @@ enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, j
     search.p.walked = w->table;
     search.p.spec = w->spec;
     partition_load_table(&search.p);
-    if (search.p.rc == DR_OK) {
+    if (w->table->legal.held != NULL) {
+        search.why_none = "the table is under a legal hold";
+    } else if (search.p.rc == DR_OK) {
         search_level(&search, NULL, NULL, 0);
     }
     *out = json_pack("{s:o, s:o, s:s*, s:s*}", "dropped", search.dropped, "kept", search.kept,

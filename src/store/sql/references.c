@@ -15,7 +15,7 @@ static bool can_check(const struct sa_walk *w, const struct sa_child *child)
         return false;
     }
     if (w->spec.where == NULL) {
-        return w->filter != NULL;
+        return w->filter != NULL || w->table->legal.holds != NULL;
     }
     return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
 }

@@ -9,6 +9,7 @@
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
 #include "store/sql_guard.h"
+#include "store/sql_legal.h"
 #include "store/sql_promise.h"
 #include "store/sqlclock.h"
 #include "store/sqldb.h"
@@ -96,6 +97,7 @@ struct sa_table {
     bool was_walked;       /* the last scan reached the end */
     bool is_restorable_known;
     struct dr_sql_condition restorable; /* read when first needed */
+    struct dr_sql_legal legal;
     int64_t rows_estimate;
     uint64_t bytes;
     uint64_t row_bytes; /* of the rows read last, for the size of the next fetch; 0: not known */
@@ -136,6 +138,7 @@ struct sa_store {
     uint32_t blind;           /* enum sa_brake bits that the server does not let us read */
     bool is_identity_reduced; /* a part of the statement in identity.c is forbidden */
     struct sa_pace pace;
+    struct dr_legal_holds *holds; /* NULL until there are any */
     struct dr_key_list keys; /* of a listed walk */
     struct sa_ahead *ahead;  /* rows of a table without a key (keyless.c), or NULL */
 };
@@ -218,6 +221,14 @@ enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *
 /* The result takes over the description and its arena. NULL when memory is short. */
 struct sa_table *sa_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
                                  uint64_t epoch);
+
+/* ---- legal.c ---- */
+extern const struct dr_legal_ops sa_legal_ops;
+/* How many rows the walk would select, were they not held. */
+enum dr_code sa_count_held(struct sa_store *s, const struct sa_walk *w, uint64_t *out,
+                           struct dr_err *err);
+/* Whether the walk's selection has a subquery, its holds included. */
+bool sa_has_subquery(const struct sa_walk *w);
 
 /* ---- filter.c ---- */
 enum dr_code sa_filter_check(const struct sa_table *t, const struct dr_filter *f,

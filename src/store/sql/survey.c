@@ -79,6 +79,9 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     }
     /* Statistics of small tables fluctuate, and a repeated survey must give the same result. */
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
+    if (t->legal.refusal != NULL && (out->refusal = dr_arena_strdup(a, t->legal.refusal)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     warn_of_table(t, warning);
     enum dr_code rc = copy_indexes(t, a, out, err);
     if (rc == DR_OK) {
@@ -218,6 +221,10 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
         if (rc == DR_OK) {
             rc = sa_survey_listing(s, t, a, c, err);
         }
+    }
+    if (rc == DR_OK && c->rows_matched > 0) {
+        rc = sa_count_held(s, &(struct sa_walk){.table = t, .filter = c->filter}, &c->rows_held, err);
+        c->rows_matched -= c->rows_held < c->rows_matched ? c->rows_held : c->rows_matched;
     }
     c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;

@@ -399,9 +399,12 @@ static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_col
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
         return DR_OK;
     }
+    if (rc == DR_OK) {
+        rc = sa_count_held(s, &f->walk, &c->rows_held, err);
+    }
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = rc == DR_OK;
-    f->matches_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
+    f->matches_all = c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
     return rc;
 }
 

@@ -78,6 +78,7 @@ static enum dr_code load_table(struct sa_store *s, const char *collection, struc
     const char *name = NULL;
     uint64_t epoch = 0;
     struct dr_sql_table *described = NULL;
+    struct dr_sql_legal legal = {0};
     struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err) : sa_split_name(collection, a, &schema, &name, err);
@@ -87,9 +88,16 @@ static enum dr_code load_table(struct sa_store *s, const char *collection, struc
     if (rc == DR_OK) {
         rc = dr_sql_table_read(s->db, schema, name, DR_SQL_FOR_GUARDS, &described, err);
     }
-    if (rc == DR_OK && (*out = sa_table_derive(s->db, described, epoch)) == NULL) {
+    if (rc == DR_OK) {
+        rc = dr_sql_legal_read(s->db, s->holds, described, described->arena, &legal, err);
+    }
+    *out = rc == DR_OK ? sa_table_derive(s->db, described, epoch) : NULL;
+    if (*out == NULL) {
         dr_sql_table_destroy(described);
-        rc = dr_fail_nomem(err);
+        rc = rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    for (struct sa_table *t = *out; t != NULL; t = t->by_enum) {
+        t->legal = legal;
     }
     dr_arena_destroy(a);
     return rc;

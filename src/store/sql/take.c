@@ -44,7 +44,8 @@ static bool is_plain(const struct sa_change *c)
     return c->walk.is_by_key && has_integer_key(t) && sa_can_delete_first(c->store, t) &&
            t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
            !t->described->has_hidden_cascade && t->child_count == 0 && !c->walk.spec.is_slice &&
-           (where == NULL || !dr_sql_has_name(where, "select"));
+           (where == NULL || !dr_sql_has_name(where, "select")) &&
+           (t->legal.held == NULL || !sa_has_subquery(&c->walk));
 }
 
 static bool plan_windows(struct taking *x)

@@ -201,6 +201,9 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
         rc = sa_table_usable(out->table, out->spec.allow_no_key, err);
     }
     if (rc == DR_OK) {
+        rc = dr_sql_legal_guard(&out->table->legal, err);
+    }
+    if (rc == DR_OK) {
         rc = sa_filter_check(out->table, r->filter, err);
     }
     if (rc != DR_OK) {
@@ -315,6 +318,7 @@ void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_firs
         sa_add_and(q, is_first);
         dr_str_add(&q->text, w->restorable);
     }
+    dr_sql_legal_add(&w->table->legal, &q->text, is_first);
 }
 
 bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_value *at,
@@ -406,6 +410,10 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
         add_from(&q, w.table,
                  q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
         sa_add_selection(&q, &w, &is_first);
+        if (w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
+            !s->holds->is_inverted) { /* the parents of held rows are meant to stay */
+            sa_add_unreferenced(&q, &w, &is_first);
+        }
         rc = sa_query_number(s, &q, &rows, err);
         *out = rows < 0 ? 0 : (uint64_t)rows;
     }

@@ -126,7 +126,7 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     }
     if (item->value == NULL) {
         bool is_selected = sq_row_selected(&c->walk, c->range, c->value);
-        if (is_selected && c->walk.where != NULL) {
+        if (is_selected && (c->walk.where != NULL || c->table->legal.held != NULL)) {
             rc = sq_where_matches(c->node, &c->walk, c->id, &is_selected, err);
         }
         *state_out = is_selected ? ROW_SAME : ROW_CHANGED;

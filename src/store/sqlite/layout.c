@@ -376,15 +376,23 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
             rc = sq_survey_listing(n, t, v->survey->arena, v->at, err);
         }
     }
+    if (rc == DR_OK && matched > 0) {
+        rc = sq_count_held(n, &(struct sq_walk){.table = t}, v->at->filter, &v->at->rows_held, err);
+        matched -= v->at->rows_held < matched ? v->at->rows_held : matched;
+    }
+    if (t->legal.refusal != NULL &&
+        (v->at->refusal = dr_arena_strdup(v->survey->arena, t->legal.refusal)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     if (rc == DR_OK) {
-        rc = count_chunks(v, n->name, missing == NULL, &sum, &is_known, err);
+        rc = count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known, err);
     }
     if (rc == DR_OK) {
         rc = survey_children(v, n, t, err);
     }
     v->at->rows_total += total;
     v->at->rows_matched += matched;
-    if (rc == DR_OK && v->filter == NULL && is_known && sum < total) {
+    if (rc == DR_OK && v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
         dr_str_addf(&v->warning, "%snode %s holds %" PRIu64 " rows outside its chunks (orphans)",
                     v->warning.len > 0 ? "; " : "", n->name, total - sum);
     }

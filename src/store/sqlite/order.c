@@ -197,6 +197,9 @@ enum dr_code sq_walk_plan(struct sq_store *s, struct sq_node *n, const struct sq
     if (rc == DR_OK && out->ref == NULL) {
         rc = dr_fail_nomem(err);
     }
+    if (rc == DR_OK) {
+        rc = dr_sql_legal_guard(&t->legal, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

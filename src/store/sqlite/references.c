@@ -63,7 +63,8 @@ enum dr_code sq_plan_references(struct sq_walk *w, bool has_filter, struct dr_ar
     struct sq_references *r = &w->references;
     struct dr_str test = {0};
     bool is_good = true;
-    for (uint32_t i = 0; is_good && (w->where != NULL || has_filter) && i < t->child_count; i++) {
+    const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
+    for (uint32_t i = 0; is_good && is_choosy && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         dr_str_clear(&test);
         add_no_child(&test, w->table, k);

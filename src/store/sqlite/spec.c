@@ -33,6 +33,9 @@ void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first)
         dr_str_addf(&q->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
         *is_first = false;
     }
+    if (w->table != NULL) {
+        dr_sql_legal_add(&w->table->legal, &q->text, is_first);
+    }
 }
 
 static enum dr_code has_row(struct sq_node *n, const struct sq_query *q, bool *out,

@@ -240,7 +240,7 @@ static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
     json_t *cascades = json_array();
     bool is_good = list_children(e->table->described, cascades);
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
-    bool is_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
+    bool is_all = c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
     json_t *extra =
         !is_good
             ? NULL
@@ -291,6 +291,9 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
     enum dr_code rc =
         chunk == NULL ? dr_fail_nomem(err) : sq_count(e->store, r, &c->rows_matched, err);
+    if (rc == DR_OK) {
+        rc = sq_count_held(e->node, &e->walk, NULL, &c->rows_held, err);
+    }
     if (rc == DR_OK) {
         chunk->rows = c->rows_matched;
         chunk->is_rows_known = true;

@@ -9,6 +9,7 @@
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
 #include "store/sql_guard.h"
+#include "store/sql_legal.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
@@ -56,6 +57,7 @@ struct sq_table {
     uint32_t index_count;
     struct dr_index *index;
     const char *schema_text; /* for dr_batch.schema */
+    struct dr_sql_legal legal;
     uint32_t declared_key_count;
     uint32_t *declared_key; /* places in an archived row */
 };
@@ -85,6 +87,7 @@ struct sq_node {
     struct dr_key_list keys;         /* of a listed walk */
     struct sq_twins *twins;          /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
+    struct dr_legal_holds *holds; /* NULL until there are any */
 };
 
 struct sq_store {
@@ -270,6 +273,13 @@ enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budge
 /* Gives `row` the archived columns of each row that could be identical to one of the walk. */
 enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
                           dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+
+/* ---- legal.c ---- */
+extern const struct dr_legal_ops sq_legal_ops;
+enum dr_code sq_read_legal(struct sq_node *n, struct sq_table *t, struct dr_err *err);
+/* How many rows the expression and the filter (both may be NULL) select among the held ones. */
+enum dr_code sq_count_held(struct sq_node *n, const struct sq_walk *w, const struct dr_filter *f,
+                           uint64_t *out, struct dr_err *err);
 
 /* ---- twins.c ---- */
 /* Completes the rows without a key of a batch that was just read, in the same transaction. */

@@ -231,6 +231,7 @@ static const struct dr_store_ops ops = {
     .survey_spec = sq_survey_spec,
     .can_run = sq_can_run,
     .shard = &shard_ops,
+    .legal = &sq_legal_ops,
 };
 
 const struct dr_store_ops *dr_store_sqlite_ops(void)

@@ -227,6 +227,9 @@ enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_t
     }
     struct sq_table *t = NULL;
     rc = create_table(n, name, version, &t, err);
+    if (rc == DR_OK && (rc = sq_read_legal(n, t, err)) != DR_OK) {
+        sq_table_destroy(t);
+    }
     if (rc != DR_OK) {
         return rc;
     }

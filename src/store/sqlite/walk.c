@@ -146,6 +146,9 @@ static enum dr_code count_span(struct sq_node *n, const struct sq_walk *w,
         if (sq_add_segment(&q, w, span, i, &is_first)) {
             sq_add_filter(&q, w->table, f, &is_first);
             sq_add_where(&q, w, &is_first);
+            if (w->references.none != NULL) {
+                dr_str_addf(&q.text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
+            }
             rc = run_count(n, &q, out, err);
         }
         sq_query_fini(&q);
@@ -177,6 +180,10 @@ enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struc
     rc = sq_table_usable(n, name, &t, err);
     if (rc == DR_OK) {
         rc = sq_walk_plan(s, n, t, r, a, &w, err);
+    }
+    if (rc == DR_OK && r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
+        !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
+        rc = sq_plan_references(&w, false, a, err);
     }
     if (rc == DR_OK) {
         rc = make_span(&w, r, NULL, NULL, &span, err);
@@ -352,7 +359,7 @@ static void finish_scan(const struct scan *c, struct sq_query *q, bool is_first)
     sq_add_filter(q, c->walk.table, c->range->filter, &is_first);
     sq_add_where(q, &c->walk, &is_first);
     if (c->walk.references.none != NULL) {
-        dr_str_addf(&q->text, " AND %s", c->walk.references.none);
+        dr_str_addf(&q->text, " %s %s", is_first ? "WHERE" : "AND", c->walk.references.none);
     }
     add_order(q, &c->walk, c->walk.is_listed);
     /* One extra row shows whether the range ends here. Without an index, the limit bounds the
@@ -533,7 +540,7 @@ static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *er
 
 static bool is_picky(const struct scan *c)
 {
-    return c->range->filter != NULL || c->walk.where != NULL;
+    return c->range->filter != NULL || c->walk.where != NULL || c->walk.table->legal.held != NULL;
 }
 
 static bool is_spent(const struct scan *c)

@@ -31,3 +31,18 @@ CREATE TABLE left_out(op_id INTEGER NOT NULL, step_id INTEGER NOT NULL, items IN
 ALTER TABLE operations ADD COLUMN items_left_out INTEGER NOT NULL DEFAULT 0;
 -- When the names of erased people were last taken out of its texts.
 ALTER TABLE operations ADD COLUMN redacted_at INTEGER NOT NULL DEFAULT 0;
+-- Legal holds. A released one stays. identity_words are those of dr_store_identity.database.
+CREATE TABLE legal_holds(
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    name TEXT NOT NULL,
+    store_url TEXT NOT NULL,
+    identity_words TEXT NOT NULL,
+    selection TEXT NOT NULL,
+    reason TEXT NOT NULL,
+    items INTEGER NOT NULL,
+    added_by TEXT NOT NULL,
+    added_at INTEGER NOT NULL,
+    released_by TEXT NOT NULL DEFAULT '',
+    released_at INTEGER NOT NULL DEFAULT 0,
+    release_reason TEXT NOT NULL DEFAULT ''
+);

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of engine/legal share. */
+#ifndef DR_ENGINE_LEGAL_LEGAL_PRIVATE_H
+#define DR_ENGINE_LEGAL_LEGAL_PRIVATE_H
+
+#include "engine/legal/legal_hold.h"
+#include "engine/queue/legal_holds.h"
+
+enum legal_match { LEGAL_OTHER, LEGAL_PERHAPS, LEGAL_SAME };
+
+/* Whether a store, given by its URL and its identity's words, is that of a hold. Pure. */
+enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,
+                                   const char *identity);
+/* Whether holds on `hold_url` can concern any operation on `url`. Pure. */
+bool legal_is_same_kind(const char *hold_url, const char *url);
+/* The active holds that may concern a store, in the form of store/legal_hold.h, with "added_at". */
+DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
+                                    json_t **out, struct dr_err *err);
+
+#endif

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What legal holds mean for a plan, and for the archive of an operation. Any thread. */
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_build.h"
+#include "engine/legal/legal_private.h"
+#include "engine/operation/job.h"
+#include "engine/plan/builder.h"
+
+/* ---- plans ---- */
+
+enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_err *err)
+{
+    if (s->store == NULL || (s->runner != NULL && s->runner->obeys_legal_holds)) {
+        return DR_OK;
+    }
+    const json_t *first = json_array_get(dr_store_legal_holds(s->store)->list, 0);
+    if (s->runner != NULL && first != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "legal hold %s is on this store, and this kind of operation cannot leave "
+                       "held items out",
+                       dr_legal_text(first, "name"));
+    }
+    return dr_store_guard_legal(s->store, err);
+}
+
+static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *store,
+                                   struct dr_err *err)
+{
+    struct dr_plan_iter *it = NULL;
+    struct dr_plan_step step;
+    bool has_step = true;
+    enum dr_code rc = dr_plan_begin(p, &it, err);
+    while (rc == DR_OK && has_step) {
+        rc = dr_plan_next(it, &step, &has_step, err);
+        if (rc == DR_OK && has_step && step.kind == DR_STEP_COMMAND &&
+            dr_runner_find(p->request->store_url, step.query) == NULL) {
+            rc = dr_store_guard_legal_commands(store, step.query, err);
+        }
+    }
+    dr_plan_end(it);
+    return rc;
+}
+
+enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
+{
+    const json_t *list = store == NULL ? NULL : dr_store_legal_holds(store)->list;
+    struct dr_str names = {0};
+    if (list == NULL) {
+        return DR_OK;
+    }
+    p->legal_holds = json_array();
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *hold = json_array_get(list, i);
+        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", dr_legal_text(hold, "name"));
+        dr_json_push(&p->legal_holds, json_pack("{s:s, s:s}", "name", dr_legal_text(hold, "name"),
+                                                "added_at", dr_legal_text(hold, "added_at")));
+    }
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        p->held += p->part[i]->surveyed != NULL ? p->part[i]->surveyed->rows_held : 0;
+    }
+    const char *text = dr_plan_take_text(p, &names);
+    if (p->held > 0) {
+        dr_plan_add_scope(p, "held", "%s selected %s stay; legal holds on this store: %s",
+                          dr_plan_count_text(p, p->held), p->request->kind->say.items, text);
+    } else {
+        dr_plan_add_scope(p, "legal holds", "%s; what they hold stays", text);
+    }
+    return p->is_short || p->legal_holds == NULL ? dr_fail_nomem(err)
+                                                 : guard_commands(p, store, err);
+}
+
+enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
+                                      struct dr_err *err)
+{
+    struct dr_op op;
+    json_t *summary = NULL;
+    enum dr_code rc = dr_queue_held(q, op_id, out, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_op(q, op_id, &op, err);
+    }
+    if (rc != DR_OK || op.status == DR_O_DONE) {
+        return rc;
+    }
+    rc = dr_job_read_summary(q, op_id, &summary, err);
+    const uint64_t planned = (uint64_t)json_integer_value(json_object_get(summary, "held"));
+    *out = planned > *out ? planned : *out;
+    json_decref(summary);
+    return rc;
+}
+
+/* ---- archives ---- */
+
+static bool was_obeyed(const json_t *hold, const json_t *summary)
+{
+    const json_t *obeyed = json_object_get(summary, "legal_holds");
+    for (size_t i = 0; i < json_array_size(obeyed); i++) {
+        const json_t *one = json_array_get(obeyed, i);
+        if (json_equal(json_object_get(one, "name"), json_object_get(hold, "name")) &&
+            json_equal(json_object_get(one, "added_at"), json_object_get(hold, "added_at"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `shown` is a table, with or without its schema. */
+static bool is_named(const char *shown, const char *table)
+{
+    const size_t own = strlen(shown);
+    const size_t len = strlen(table);
+    return own >= len && strcasecmp(shown + own - len, table) == 0 &&
+           (own == len || shown[own - len - 1] == '.');
+}
+
+/* Whether one of the entries may name the hold's table under `key`. */
+static bool has_table(const json_t *entries, const char *key, const json_t *hold)
+{
+    const json_t *kin = json_object_get(hold, "kin");
+    bool is_so = false;
+    for (size_t i = 0; !is_so && i < json_array_size(entries); i++) {
+        const char *shown = dr_legal_text(json_array_get(entries, i), key);
+        is_so = shown == NULL || is_named(shown, dr_legal_text(hold, "table"));
+        for (size_t k = 0; !is_so && k < json_array_size(kin); k++) {
+            is_so = is_named(shown, json_string_value(json_array_get(kin, k)));
+        }
+    }
+    return is_so;
+}
+
+/* A summary that cannot be read, or names no table, proves nothing. */
+static bool may_contain(const json_t *summary, const json_t *hold)
+{
+    const json_t *parts = json_object_get(summary, "parts");
+    const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
+    return !was_obeyed(hold, summary) &&
+           (dr_legal_text(hold, "table") == NULL ||
+            json_array_size(parts) + json_array_size(tree) == 0 ||
+            has_table(parts, "collection", hold) || has_table(tree, "table", hold));
+}
+
+enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
+                                         struct dr_err *err)
+{
+    struct dr_undo_facts facts = {0};
+    json_t *holds = NULL;
+    json_t *summary = NULL;
+    int64_t version = 0;
+    if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_legal_hold_version(q, &version, err);
+    if (rc == DR_OK && version > 0) {
+        rc = dr_queue_undo_facts(q, op->id, &facts, err);
+    }
+    if (rc == DR_OK && version > 0) {
+        rc = legal_holds_on(q, op->store_url, facts.store.database, &holds, err);
+    }
+    if (json_array_size(holds) > 0 && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
+        summary = NULL;
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds); i++) {
+        const json_t *hold = json_array_get(holds, i);
+        if (may_contain(summary, hold)) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "the archive of operation %lld may contain items under legal hold %s, and "
+                         "stays until that is released",
+                         (long long)op->id, dr_legal_text(hold, "name"));
+        }
+    }
+    json_decref(summary);
+    json_decref(holds);
+    json_decref(facts.fit);
+    return rc;
+}

@@ -1,0 +1,372 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Adds, releases and lists legal holds. Any thread. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/json_build.h"
+#include "base/url.h"
+#include "engine/legal/legal_private.h"
+#include "engine/operation/logins.h"
+#include "engine/operation/paths.h"
+#include "obs/log.h"
+
+enum {
+    NAME_BYTES_MAX = 100,
+    REASON_BYTES_MAX = 4000,
+    NAMES_MAX = 1000000,
+    WHEN_BYTES = 40,
+    LINE_BYTES = 512,
+    POLL_MS = 20,
+    WAIT_MS_MAX = 5 * 60 * 1000,
+};
+
+/* The keys of a selection that people write, in the order in which they are shown. */
+static const struct {
+    const char *name;
+    json_type type;
+} selecting[] = {{"database", JSON_STRING}, {"table", JSON_STRING}, {"where", JSON_STRING},
+                 {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},  {"prefixes", JSON_ARRAY},
+                 {"keys", JSON_ARRAY}};
+enum { SELECTING_COUNT = sizeof selecting / sizeof selecting[0] };
+
+/* ---- records ---- */
+
+static json_t *written_part(const json_t *selection)
+{
+    json_t *part = json_object();
+    for (size_t i = 0; i < SELECTING_COUNT; i++) {
+        json_t *value = json_object_get(selection, selecting[i].name);
+        if (value != NULL) {
+            dr_json_put(&part, selecting[i].name, json_incref(value));
+        }
+    }
+    return part;
+}
+
+static json_t *describe(const json_t *selection)
+{
+    enum { KEYS_SHOWN_MAX = 5 };
+    const char *database = dr_legal_text(selection, "database");
+    const char *table = dr_legal_text(selection, "table");
+    struct dr_str text = {0};
+    dr_str_addf(&text, "%s%s%s", database != NULL ? database : "",
+                database != NULL && table != NULL ? "." : "", table != NULL ? table : "");
+    const size_t place_bytes = text.len;
+    for (size_t i = 2; i < SELECTING_COUNT; i++) {
+        const json_t *value = json_object_get(selection, selecting[i].name);
+        char *json = value == NULL || json_is_string(value) ? NULL : dr_json_text_in_order(value);
+        if (json_array_size(value) > KEYS_SHOWN_MAX) {
+            dr_str_addf(&text, " %s: %zu", selecting[i].name, json_array_size(value));
+        } else if (value != NULL) {
+            dr_str_addf(&text, " %s %s", selecting[i].name,
+                        json_is_string(value) ? json_string_value(value)
+                        : json != NULL        ? json
+                                              : "?");
+        }
+        dr_free(json);
+    }
+    dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
+    json_t *result = text.is_short ? NULL : json_string(dr_str_text(&text));
+    dr_str_fini(&text);
+    return result;
+}
+
+static void take_record(void *arg, const struct dr_legal_row *row)
+{
+    char added[WHEN_BYTES];
+    char released[WHEN_BYTES];
+    const bool is_active = row->released_at == 0;
+    json_t *selection = json_loads(row->selection, 0, NULL);
+    dr_json_push(
+        arg, json_pack("{s:s, s:b, s:s, s:o, s:o, s:s, s:I, s:s, s:s, s:s?, s:s?, s:s?}", "name",
+                       row->name, "active", is_active, "store", row->store_url, "selection",
+                       written_part(selection), "selection_text",
+                       selection == NULL ? json_string("(damaged)") : describe(selection), "reason",
+                       row->reason, "items", (json_int_t)row->items, "added_by", row->added_by,
+                       "added_at", dr_wall_text(row->added_at, added, sizeof added), "released_by",
+                       is_active ? NULL : row->released_by, "released_at",
+                       is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released),
+                       "release_reason", row->release_reason[0] ? row->release_reason : NULL));
+    json_decref(selection);
+}
+
+enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t **out,
+                                struct dr_err *err)
+{
+    *out = json_array();
+    enum dr_code rc = dr_queue_legal_holds(q, with_released, take_record, out, err);
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* The newest record of that name. */
+static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **out,
+                                struct dr_err *err)
+{
+    json_t *list = NULL;
+    enum dr_code rc = dr_legal_hold_list(q, true, &list, err);
+    *out = NULL;
+    for (size_t i = json_array_size(list); *out == NULL && i-- > 0;) {
+        json_t *record = json_array_get(list, i);
+        *out = strcmp(dr_legal_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
+    }
+    json_decref(list);
+    return rc == DR_OK && *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : rc;
+}
+
+static enum dr_code check_reason(const char *reason, struct dr_err *err)
+{
+    json_t *text = json_string(reason);
+    const bool is_good =
+        text != NULL && reason[strspn(reason, " \t\r\n")] != '\0' && strlen(reason) <= REASON_BYTES_MAX;
+    json_decref(text);
+    return is_good ? DR_OK
+                   : dr_fail(err, DR_INPUT, "reason: expected a text of 1 to %d bytes in UTF-8",
+                             REASON_BYTES_MAX);
+}
+
+enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const char *reason,
+                                   const char *by, json_t **out, struct dr_err *err)
+{
+    const struct dr_legal_row row = {
+        .name = name, .released_by = by, .release_reason = reason != NULL ? reason : ""};
+    char *line = dr_asprintf("released legal hold %s%s%s", name, reason != NULL ? ": " : "",
+                             row.release_reason);
+    enum dr_code rc = line == NULL     ? dr_fail_nomem(err)
+                      : reason != NULL ? check_reason(reason, err)
+                                       : DR_OK;
+    *out = NULL;
+    if (rc == DR_OK) {
+        rc = dr_queue_release_legal_hold(q, &row, line, err);
+    }
+    dr_free(line);
+    return rc == DR_OK ? find_record(q, name, out, err) : rc;
+}
+
+/* ---- a new hold ---- */
+
+struct addition {
+    json_t *request, *selection;
+    const char *url;
+    char shown_url[DR_URL_BYTES];
+    struct dr_store_identity identity;
+    struct dr_legal_count count;
+    struct dr_legal_row row;
+};
+
+static int order_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* One text or a list of them, as a sorted list. NULL if it is anything else. */
+static json_t *sorted_names(const json_t *value)
+{
+    const size_t count = json_is_string(value) ? 1 : json_array_size(value);
+    const char **name = count == 0 || count > NAMES_MAX ? NULL : dr_calloc(count, sizeof *name);
+    bool is_good = name != NULL;
+    for (size_t i = 0; is_good && i < count; i++) {
+        name[i] = json_string_value(json_is_string(value) ? value : json_array_get(value, i));
+        is_good = name[i] != NULL && name[i][0] != '\0';
+    }
+    json_t *list = is_good ? json_array() : NULL;
+    if (is_good) {
+        qsort(name, count, sizeof *name, order_texts);
+    }
+    for (size_t i = 0; is_good && i < count; i++) {
+        dr_json_push(&list, json_string(name[i]));
+    }
+    dr_free(name);
+    return list;
+}
+
+static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct dr_err *err)
+{
+    for (size_t i = 0; i < SELECTING_COUNT; i++) {
+        const json_t *value = NULL;
+        if (!dr_jr_any(jr, selecting[i].name, false, &value)) {
+            continue;
+        }
+        const json_type type = selecting[i].type;
+        json_t *own = type == JSON_ARRAY ? sorted_names(value) : json_deep_copy(value);
+        if (own == NULL || json_typeof(own) != type ||
+            (type == JSON_STRING && json_string_length(own) == 0)) {
+            json_decref(own);
+            return type == JSON_ARRAY
+                       ? dr_fail(err, DR_INPUT, "%s: expected 1 to %d texts that are not empty",
+                                 selecting[i].name, NAMES_MAX)
+                       : dr_fail(err, DR_INPUT, "%s: expected %s", selecting[i].name,
+                                 type == JSON_STRING ? "a text that is not empty" : "an object");
+        }
+        if (json_object_set_new(selection, selecting[i].name, own) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return dr_jr_finish(jr);
+}
+
+static enum dr_code read_request(struct addition *a, struct dr_err *err)
+{
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    struct dr_jr jr;
+    enum dr_code rc = dr_job_resolve_paths(a->request, err);
+    if (rc == DR_OK) {
+        rc = dr_logins_record_names(a->request, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_jr_init(&jr, a->request, "legal hold", err);
+    if (!dr_jr_string(&jr, "name", true, &a->row.name) ||
+        !dr_jr_string(&jr, "store", true, &a->url) ||
+        !dr_jr_string(&jr, "reason", true, &a->row.reason)) {
+        return jr.rc;
+    }
+    const size_t bytes = strspn(a->row.name, letters);
+    if (bytes == 0 || bytes > NAME_BYTES_MAX || a->row.name[bytes] != '\0' ||
+        strchr("-.", a->row.name[0]) != NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "name: expected 1 to %d letters, digits, \"-\", \"_\" or \".\", such as "
+                       "case-2024-17",
+                       NAME_BYTES_MAX);
+    }
+    rc = check_reason(a->row.reason, err);
+    return rc == DR_OK ? read_selection(&jr, a->selection, err) : rc;
+}
+
+static enum dr_code examine(struct addition *a, struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    enum dr_code rc = dr_store_open(a->url, &store, err);
+    if (rc == DR_OK) {
+        rc = dr_store_examine_legal(store, a->selection, &a->count, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_store_identify(store, NULL, &a->identity, err);
+    }
+    dr_store_close(store);
+    a->row.store_url = dr_url_redact(a->url, a->shown_url, sizeof a->shown_url);
+    a->row.identity = a->identity.database;
+    a->row.items = a->count.items;
+    return rc;
+}
+
+/* After DR_EXISTS: DR_OK if the active hold is this very one. */
+static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, struct dr_err *err)
+{
+    json_t *holds = NULL;
+    json_t *own = written_part(a->selection);
+    bool is_same = false;
+    enum dr_code rc = legal_holds_on(q, a->url, a->row.identity, &holds, err);
+    for (size_t i = 0; !is_same && i < json_array_size(holds); i++) {
+        const json_t *hold = json_array_get(holds, i);
+        json_t *other = written_part(hold);
+        is_same = strcmp(dr_legal_text(hold, "name"), a->row.name) == 0 && json_equal(own, other) &&
+                  (json_is_true(json_object_get(hold, "certain")) ||
+                   json_is_true(json_object_get(hold, "sharded")));
+        json_decref(other);
+    }
+    json_decref(own);
+    json_decref(holds);
+    return rc != DR_OK || is_same
+               ? rc
+               : dr_fail(err, DR_EXISTS,
+                         "legal hold %s exists already, and holds something else; choose another "
+                         "name",
+                         a->row.name);
+}
+
+static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
+{
+    char *selection = dr_json_text_in_order(a->selection);
+    json_t *shown = describe(a->selection);
+    char *line = shown == NULL ? NULL
+                               : dr_asprintf("added legal hold %s on %.*s: %s", a->row.name,
+                                             LINE_BYTES, json_string_value(shown), a->row.reason);
+    a->row.selection = selection;
+    enum dr_code rc = selection == NULL || line == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_queue_add_legal_hold(q, &a->row, line, err);
+    dr_free(selection);
+    dr_free(line);
+    json_decref(shown);
+    return rc == DR_EXISTS ? check_repeat(q, a, err) : rc;
+}
+
+/* A step reads the holds after it was leased, and is given back before its next batch if they have
+ * changed. So only the leases that exist now can still commit without the hold. */
+static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, struct dr_err *err)
+{
+    const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
+    json_t *steps = NULL;
+    enum dr_code rc = dr_queue_deleting_steps(q, &steps, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(steps);) {
+        const json_t *step = json_array_get(steps, i);
+        const char *url = dr_legal_text(step, "store");
+        bool is_busy = false;
+        if (dr_url_engine(url) == NULL || legal_is_same_kind(a->url, url)) {
+            rc = dr_queue_is_still_deleting(q, step, &is_busy, err);
+        }
+        if (!is_busy) {
+            i++;
+        } else if (dr_mono_now() < until) {
+            (void)dr_wait_ms(POLL_MS, NULL, NULL);
+        } else {
+            rc = dr_fail(err, DR_BUSY, "operation %lld is still in a batch that began without it",
+                         (long long)json_integer_value(json_object_get(step, "operation")));
+        }
+    }
+    json_decref(steps);
+    if (rc != DR_OK) {
+        dr_wrap(err, "legal hold %s is stored, but not confirmed; add it again", a->row.name);
+    }
+    return rc;
+}
+
+static json_t *warnings_of(const struct addition *a)
+{
+    json_t *list = json_array();
+    if (a->count.items == 0) {
+        dr_json_push(&list, json_string("it selects nothing at present; check the selection"));
+    }
+    if (a->count.undecided > 0) {
+        dr_json_push(&list, json_sprintf("%llu of the rows are held because the expression is NULL "
+                                         "for them; a hold on (...) IS TRUE would let those go",
+                                         (unsigned long long)a->count.undecided));
+    }
+    return list;
+}
+
+enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
+                               json_t **out, struct dr_err *err)
+{
+    struct addition a = {
+        .request = json_copy((json_t *)request), .selection = json_object(), .row.added_by = by};
+    enum dr_code rc =
+        a.request == NULL || a.selection == NULL ? dr_fail_nomem(err) : read_request(&a, err);
+    *out = NULL;
+    if (rc == DR_OK) {
+        rc = examine(&a, err);
+    }
+    if (rc == DR_OK) {
+        rc = keep(q, &a, err);
+    }
+    if (rc == DR_OK) {
+        rc = await_batches(q, &a, err);
+    }
+    if (rc == DR_OK) {
+        rc = find_record(q, a.row.name, out, err);
+    }
+    if (rc == DR_OK) {
+        dr_json_put(out, "warnings", warnings_of(&a));
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(a.request);
+    json_decref(a.selection);
+    return rc;
+}

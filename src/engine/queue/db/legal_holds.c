@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The statements of legal holds. A row is never removed. Any thread. */
+#include "engine/queue/legal_holds.h"
+
+#include "base/json_build.h"
+#include "engine/queue/db/queue_private.h"
+
+struct hold_work {
+    const struct dr_legal_row *row;
+    const char *line;
+};
+
+static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO legal_holds(name, store_url, identity_words, selection, reason, items,"
+        " added_by, added_at) SELECT ?1,?2,?3,?4,?5,?6,?7,?8"
+        " WHERE NOT EXISTS(SELECT 1 FROM legal_holds WHERE name=?1 AND released_at=0)";
+    const struct hold_work *w = job->arg;
+    const struct dr_legal_row *r = w->row;
+    uint64_t changed = 0;
+    enum dr_code rc =
+        dr_q_change(&q->w, &changed, err, sql, "sssssisi", r->name, r->store_url, r->identity,
+                    r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q));
+    if (rc == DR_OK && changed == 0) {
+        return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
+    }
+    return rc == DR_OK ? dr_q_audit(q, 0, r->added_by, w->line, err) : rc;
+}
+
+enum dr_code dr_queue_add_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
+                                     const char *line, struct dr_err *err)
+{
+    struct hold_work w = {row, line};
+    return dr_q_commit(q, run_add, &w, err);
+}
+
+static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE legal_holds SET released_at=?, released_by=?,"
+                              " release_reason=? WHERE name=? AND released_at=0";
+    const struct hold_work *w = job->arg;
+    const struct dr_legal_row *r = w->row;
+    uint64_t changed = 0;
+    enum dr_code rc = dr_q_change(&q->w, &changed, err, sql, "isss", dr_queue_now(q),
+                                  r->released_by, r->release_reason, r->name);
+    if (rc == DR_OK && changed == 0) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "there is no active legal hold \"%.100s\"; see drover legal-hold list --all",
+                       r->name);
+    }
+    return rc == DR_OK ? dr_q_audit(q, 0, r->released_by, w->line, err) : rc;
+}
+
+enum dr_code dr_queue_release_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
+                                         const char *line, struct dr_err *err)
+{
+    struct hold_work w = {row, line};
+    return dr_q_commit(q, run_release, &w, err);
+}
+
+struct listing {
+    void (*take)(void *arg, const struct dr_legal_row *row);
+    void *arg;
+};
+
+static void take_hold(struct queue_statement *st, void *arg)
+{
+    enum { NAME, URL, WORDS, SELECTION, REASON, ITEMS, BY, AT, END_BY, END_AT, END_REASON };
+    const struct listing *l = arg;
+    l->take(l->arg, &(struct dr_legal_row){.name = dr_q_text(st, NAME),
+                                           .store_url = dr_q_text(st, URL),
+                                           .identity = dr_q_text(st, WORDS),
+                                           .selection = dr_q_text(st, SELECTION),
+                                           .reason = dr_q_text(st, REASON),
+                                           .items = (uint64_t)dr_q_number(st, ITEMS),
+                                           .added_by = dr_q_text(st, BY),
+                                           .added_at = dr_q_number(st, AT),
+                                           .released_by = dr_q_text(st, END_BY),
+                                           .released_at = dr_q_number(st, END_AT),
+                                           .release_reason = dr_q_text(st, END_REASON)});
+}
+
+enum dr_code dr_queue_legal_holds(struct dr_queue *q, bool with_released,
+                                  void (*take)(void *arg, const struct dr_legal_row *row),
+                                  void *arg, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT name, store_url, identity_words, selection, reason, items, added_by, added_at,"
+        " released_by, released_at, release_reason FROM legal_holds WHERE ?=1 OR released_at=0"
+        " ORDER BY id";
+    struct listing l = {take, arg};
+    return dr_q_each(&q->r, take_hold, &l, err, sql, "i", (int64_t)with_released);
+}
+
+enum dr_code dr_queue_legal_version(struct dr_queue *q, int64_t *out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT count(*) + count(nullif(released_at, 0)) FROM legal_holds";
+    return dr_q_int(&q->r, out, 0, err, sql, "");
+}
+
+static void take_step(struct queue_statement *st, void *arg)
+{
+    dr_json_push(arg, json_pack("{s:I, s:I, s:I, s:o}", "operation", (json_int_t)dr_q_number(st, 0),
+                                "step", (json_int_t)dr_q_number(st, 1), "token",
+                                (json_int_t)dr_q_number(st, 2), "store",
+                                json_string_nocheck(dr_q_text(st, 3))));
+}
+
+enum dr_code dr_queue_deleting_steps(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT o.id, s.id, s.lease_token, o.store_url FROM operations o JOIN steps s ON"
+        " s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE o.steps_leased>0 AND"
+        " s.status={leased} AND s.is_undo=0 AND s.kind<>{kind_verify}";
+    *out = json_array();
+    enum dr_code rc = dr_q_each(&q->r, take_step, out, err, sql, "");
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,
+                                        struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT 1 FROM steps WHERE id=? AND lease_token=? AND status={leased} AND lease_until>?";
+    int64_t found = 0;
+    enum dr_code rc = dr_q_int(
+        &q->r, &found, 0, err, sql, "iii", (int64_t)json_integer_value(json_object_get(step, "step")),
+        (int64_t)json_integer_value(json_object_get(step, "token")), dr_queue_now(q));
+    *out = found != 0;
+    return rc;
+}
+
+struct held_work {
+    const struct dr_lease *lease;
+    uint64_t items;
+};
+
+static enum dr_code run_held(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark) VALUES(?1, ?2,"
+        " 'verify step ' || ?3, ?4 || ' items stay because of legal holds', 'held_items', ?3, ?4, '')";
+    const struct held_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "iiii", w->lease->op_id, dr_queue_now(q), w->lease->step_id,
+                    (int64_t)w->items);
+}
+
+enum dr_code dr_queue_note_held(struct dr_queue *q, const struct dr_lease *l, uint64_t items,
+                                struct dr_err *err)
+{
+    struct held_work w = {l, items};
+    return items == 0 ? DR_OK : dr_q_commit(q, run_held, &w, err);
+}
+
+enum dr_code dr_queue_held(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
+                           struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT sum(items) FROM audit WHERE id IN"
+        " (SELECT max(id) FROM audit WHERE op_id=? AND event='held_items' GROUP BY step_id)";
+    int64_t items = 0;
+    enum dr_code rc = dr_q_int(&q->r, &items, 0, err, sql, "i", op_id);
+    *items_out = (uint64_t)items;
+    return rc;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a step to the legal holds. It reads them when it begins, and is given back when they
+ * change, so that nothing it has read or cached outlives them. Runs on the step's thread. */
+#include <string.h>
+
+#include "engine/legal/legal_hold.h"
+#include "engine/queue/legal_holds.h"
+#include "engine/step/step_private.h"
+
+enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_session *s = &run->env->session;
+    struct dr_queue *q = run->lease->is_undo ? NULL : run->env->queue;
+    if (s->store == NULL) {
+        return dr_legal_hold_version(q, &run->legal_version, err);
+    }
+    enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
+    run->legal_version = dr_store_legal_holds(s->store)->version;
+    return rc == DR_OK ? dr_legal_hold_guard_session(s, err) : rc;
+}
+
+enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err)
+{
+    int64_t version = 0;
+    enum dr_code rc =
+        dr_legal_hold_version(run->lease->is_undo ? NULL : run->env->queue, &version, err);
+    return rc != DR_OK || version == run->legal_version
+               ? rc
+               : dr_fail(err, DR_STOPPED, "the legal holds have changed");
+}
+
+enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_session *s = &run->env->session;
+    struct dr_err why = {0};
+    enum dr_code rc = s->store == NULL || s->runner != NULL
+                          ? DR_OK
+                          : dr_store_guard_legal_commands(s->store, run->lease->query, &why);
+    return rc == DR_OK ? rc : dr_fail(err, rc == DR_REFUSED ? DR_BRAKED : rc, "%s", why.msg);
+}
+
+enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *err)
+{
+    const char *collection = run->spec.range.collection;
+    const size_t bytes = strcspn(collection, ".");
+    const char *database = dr_arena_printf(run->arena, "%.*s", (int)bytes, collection);
+    return database == NULL ? dr_fail_nomem(err)
+                            : dr_store_guard_legal_table(run->env->session.store, database,
+                                                         collection + bytes + 1, err);
+}
+
+enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    uint64_t sum = 0;
+    enum dr_code rc = DR_OK;
+    if (!dr_legal_has_holds(dr_store_legal_holds(store))) {
+        return DR_OK;
+    }
+    do {
+        uint64_t held = 0;
+        rc = dr_step_enter_slice(run, err);
+        if (rc == DR_OK) {
+            rc = dr_store_count_held(store, &run->spec.range, &held, err);
+        }
+        sum += held;
+    } while (rc == DR_OK && !dr_step_leave_slice(run));
+    return rc == DR_OK ? dr_queue_note_held(run->env->queue, run->lease, sum, err) : rc;
+}

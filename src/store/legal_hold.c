@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What legal holds mean for every store: names, patterns, and commands that must not run. */
+#include "store/legal_hold.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_scan.h"
+#include "base/str.h"
+#include "store/sql_table.h"
+#include "store/store_private.h"
+
+enum { BLOCK_BYTES = 4096 };
+
+void dr_store_set_legal_holds(struct dr_store *s, json_t *list)
+{
+    json_t *before = s->holds.list;
+    list = json_array_size(list) > 0 ? list : NULL;
+    if (before == list || json_equal(before, list)) {
+        return;
+    }
+    s->holds.list = json_incref(list);
+    if (s->ops->legal != NULL) {
+        s->ops->legal->use(s->impl, &s->holds);
+    }
+    json_decref(before);
+}
+
+struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s)
+{
+    return &s->holds;
+}
+
+enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err)
+{
+    return s->holds.list == NULL || s->ops->legal != NULL
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         "legal hold %s may concern %s, and this kind of store cannot leave held "
+                         "items out",
+                         dr_legal_text(json_array_get(s->holds.list, 0), "name"), s->shown_url);
+}
+
+enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
+                                    struct dr_legal_count *out, struct dr_err *err)
+{
+    const char *key;
+    json_t *value;
+    *out = (struct dr_legal_count){0};
+    if (s->ops->legal == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
+                       s->shown_url);
+    }
+    json_object_foreach(selection, key, value)
+    {
+        if (!dr_sql_is_listed(key, s->ops->legal->keys)) {
+            return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
+                           key, s->shown_url, s->ops->legal->keys);
+        }
+    }
+    return s->ops->legal->examine(s->impl, selection, out, err);
+}
+
+enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *range, uint64_t *out,
+                                 struct dr_err *err)
+{
+    *out = 0;
+    s->holds.is_inverted = true;
+    enum dr_code rc = s->holds.list == NULL ? DR_OK : dr_store_count(s, range, out, err);
+    s->holds.is_inverted = false;
+    return rc;
+}
+
+/* ---- names ---- */
+
+/* Some servers ignore case. Where they do not, this holds too much rather than too little. */
+static bool may_be_same(const char *a, const char *b)
+{
+    return a == NULL || b == NULL || strcasecmp(a, b) == 0;
+}
+
+bool dr_legal_names(const json_t *hold, const char *database, const char *table)
+{
+    return may_be_same(dr_legal_text(hold, "database"), database) &&
+           may_be_same(dr_legal_text(hold, "table"), table);
+}
+
+/* Whether `c` is in the class that begins after the [ at *at. Moves *at past the class. */
+static bool is_in_class(const char **at, unsigned char c)
+{
+    const unsigned char *p = (const unsigned char *)*at;
+    const bool is_negated = *p == '^';
+    bool is_in = false;
+    for (p += is_negated; *p != '\0' && *p != ']'; p++) {
+        if (p[0] == '\\' && p[1] != '\0') {
+            is_in = *++p == c || is_in;
+        } else if (p[1] == '-' && p[2] != '\0') {
+            is_in = is_in || (p[0] <= c && c <= p[2]) || (p[2] <= c && c <= p[0]);
+            p += 2;
+        } else {
+            is_in = is_in || *p == c;
+        }
+    }
+    *at = (const char *)p + (*p == ']');
+    return is_in != is_negated;
+}
+
+/* One byte against the next piece of a pattern, which is not a star. Moves *at past it. */
+static bool fits_piece(const char **at, char c)
+{
+    const char first = *(*at)++;
+    if (first == '[') {
+        return is_in_class(at, (unsigned char)c);
+    }
+    return first == '\\' && **at != '\0' ? *(*at)++ == c : first == '?' || first == c;
+}
+
+/* The patterns of Redis. A key may contain any byte. */
+static bool fits_pattern(const char *pattern, const char *key, size_t len)
+{
+    const char *after_star = NULL;
+    size_t star_at = 0;
+    for (size_t i = 0; i < len;) {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            star_at = i;
+        } else if (*pattern != '\0' && fits_piece(&pattern, key[i])) {
+            i++;
+        } else if (after_star != NULL) {
+            pattern = after_star;
+            i = ++star_at;
+        } else {
+            return false;
+        }
+    }
+    return pattern[strspn(pattern, "*")] == '\0';
+}
+
+/* "keys" is sorted by bytes. */
+static bool is_listed(const json_t *keys, const char *key, size_t len)
+{
+    for (size_t low = 0, high = json_array_size(keys); low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        const json_t *one = json_array_get(keys, middle);
+        const size_t own = json_string_length(one);
+        const int order = memcmp(json_string_value(one), key, own < len ? own : len);
+        if (order == 0 && own == len) {
+            return true;
+        }
+        if (order < 0 || (order == 0 && own < len)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return false;
+}
+
+static bool selects_key(const json_t *hold, const char *key, size_t len)
+{
+    const json_t *patterns = json_object_get(hold, "match");
+    const json_t *prefixes = json_object_get(hold, "prefixes");
+    const json_t *keys = json_object_get(hold, "keys");
+    bool is_so = (patterns == NULL && prefixes == NULL && keys == NULL) || is_listed(keys, key, len);
+    for (size_t i = 0; !is_so && i < json_array_size(patterns); i++) {
+        is_so = fits_pattern(json_string_value(json_array_get(patterns, i)), key, len);
+    }
+    for (size_t i = 0; !is_so && i < json_array_size(prefixes); i++) {
+        const json_t *prefix = json_array_get(prefixes, i);
+        is_so = json_string_length(prefix) <= len &&
+                memcmp(json_string_value(prefix), key, json_string_length(prefix)) == 0;
+    }
+    return is_so;
+}
+
+bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
+                      size_t len)
+{
+    for (size_t i = 0; holds != NULL && i < json_array_size(holds->list); i++) {
+        const json_t *hold = json_array_get(holds->list, i);
+        if (dr_legal_names(hold, database, NULL) && selects_key(hold, key, len)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- whole tables ---- */
+
+enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database, const char *table,
+                                        struct dr_err *err)
+{
+    const char *name = NULL;
+    enum dr_code rc = dr_store_guard_legal(s, err);
+    for (size_t i = 0; name == NULL && i < json_array_size(s->holds.list); i++) {
+        const json_t *hold = json_array_get(s->holds.list, i);
+        name = dr_legal_names(hold, database, table) ? dr_legal_text(hold, "name") : NULL;
+    }
+    if (rc == DR_OK && name == NULL && s->holds.list != NULL && table != NULL &&
+        s->ops->legal->find != NULL) {
+        rc = s->ops->legal->find(s->impl, database, table, &name, err);
+    }
+    if (rc != DR_OK || name == NULL) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s is under legal hold %s, so it cannot be dropped or emptied as a whole",
+                   table != NULL ? table : database, name);
+}
+
+/* A table that waits for its drop is also held under its former name. */
+static enum dr_code guard_renamed(struct dr_store *s, const struct dr_store_command *c,
+                                  struct dr_arena *a, struct dr_err *err)
+{
+    const char *former =
+        dr_arena_printf(a, "%.*s", (int)(strlen(c->table) - strlen(DR_HOLD_SUFFIX)), c->table);
+    enum dr_code rc = dr_store_guard_legal_table(s, c->schema, c->table, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return former == NULL ? dr_fail_nomem(err)
+                          : dr_store_guard_legal_table(s, c->schema, former, err);
+}
+
+static bool is_harmless_document(const char *document)
+{
+    static const char *const harmless[] = {"create",        "createIndexes",   "dropIndexes",
+                                           "balancerStop",  "balancerStart",   "shardCollection",
+                                           "enableSharding", "cleanupOrphaned", NULL};
+    for (const char *const *name = harmless; *name != NULL; name++) {
+        if (dr_json_scan_has_key(document, *name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code guard_command(struct dr_store *s, const struct dr_store_command *c,
+                                  struct dr_arena *a, struct dr_err *err)
+{
+    switch (c->action) {
+    case DR_DO_DROP_TABLE:
+    case DR_DO_TRUNCATE:
+    case DR_DO_RENAME:
+        return dr_store_guard_legal_table(s, c->schema, c->table, err);
+    case DR_DO_DROP_HELD:
+        return guard_renamed(s, c, a, err);
+    case DR_DO_DROP_DATABASE:
+        return dr_store_guard_legal_table(s, c->schema, NULL, err);
+    case DR_DO_DOCUMENT:
+        return is_harmless_document(c->document)
+                   ? DR_OK
+                   : dr_store_guard_legal_table(s, c->schema, NULL, err);
+    case DR_DO_CREATE_TABLE:
+    case DR_DO_CREATE_INDEX:
+    case DR_DO_DROP_INDEX:
+    case DR_DO_HOLD:
+    case DR_DO_ADD_MEMBER:
+    case DR_DO_REMOVE_MEMBER: /* only drover's own marks */
+    case DR_DO_STATEMENT:     /* a definition */
+    case DR_DO_ANALYZE:
+        break;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text, struct dr_err *err)
+{
+    struct dr_store_command *c = NULL;
+    enum dr_code rc = dr_store_guard_legal(s, err);
+    if (rc != DR_OK || s->holds.list == NULL) {
+        return rc;
+    }
+    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    rc = a == NULL ? dr_fail_nomem(err) : dr_store_command_decode(text, s->ops->legacy, a, &c, err);
+    for (; rc == DR_OK && c != NULL; c = c->next) {
+        rc = guard_command(s, c, a, err);
+    }
+    dr_arena_destroy(a);
+    return rc;
+}

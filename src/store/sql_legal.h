@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds (legal_hold.h) as a condition on the rows of a table, for every SQL purge. Calls
+ * block on the connection. */
+#ifndef DR_STORE_SQL_LEGAL_H
+#define DR_STORE_SQL_LEGAL_H
+
+#include "store/legal_hold.h"
+#include "store/sql_table.h"
+
+#define DR_SQL_LEGAL_KEYS "database table where"
+
+/* Zeroed, it holds nothing. */
+struct dr_sql_legal {
+    const struct dr_legal_holds *holds; /* NULL if the database has none */
+    const char *held;                   /* in parentheses, and never NULL for a row; NULL: no row */
+    const char *name;                   /* of one hold behind `held` */
+    const char *refusal;                /* why no row may go at all, or NULL */
+};
+
+/* `t` must have been read with DR_SQL_FOR_GUARDS. `holds` may be NULL. Texts are in the arena. */
+DR_MUST enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                                       const struct dr_sql_table *t, struct dr_arena *a,
+                                       struct dr_sql_legal *out, struct dr_err *err);
+/* Adds " WHERE ..." or " AND ..." for the rows that may go, if there is any need to. */
+void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is_first);
+DR_MUST enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err);
+
+/* As in struct dr_legal_ops. */
+DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
+                                          struct dr_legal_count *out, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                                       const char *schema, const char *table, const char **name_out,
+                                       struct dr_err *err);
+
+#endif
