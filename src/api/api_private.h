@@ -31,8 +31,8 @@ struct dr_tokens;
 DR_MUST enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err);
 void dr_tokens_destroy(struct dr_tokens *t); /* accepts NULL */
 struct dr_grant {
-    enum dr_api_role role; /* up to DR_ROLE_ADMIN */
-    bool has_rows;         /* DR_ROLE_ROWS */
+    enum dr_api_role role;    /* up to DR_ROLE_ADMIN */
+    bool has_rows, has_holds; /* DR_ROLE_ROWS, DR_ROLE_HOLDS */
 };
 /* Roles and name of a token, DR_ROLE_NONE for none. Takes the same time whatever the token is. */
 struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
@@ -117,7 +117,7 @@ struct dr_call {
     bool is_page_read; /* an open page asks all day, which must not fill the log */
     int64_t op_id;
     enum dr_api_role role;
-    bool has_rows; /* DR_ROLE_ROWS */
+    bool has_rows, has_holds; /* DR_ROLE_ROWS, DR_ROLE_HOLDS */
     bool is_http_1_0;
     bool has_turn;           /* a command has called dr_api_begin_plan */
     char who[DR_NAME_BYTES]; /* "api:NAME" */
@@ -253,6 +253,9 @@ DR_API_HANDLER(dr_api_submit);
 DR_API_HANDLER(dr_api_submit_form);
 DR_API_HANDLER(dr_api_kinds);
 DR_API_HANDLER(dr_api_stores);
+DR_API_HANDLER(dr_api_legal_holds);
+DR_API_HANDLER(dr_api_add_legal_hold);
+DR_API_HANDLER(dr_api_release_legal_hold);
 DR_API_HANDLER(dr_api_daemons);
 DR_API_HANDLER(dr_api_command);
 DR_API_HANDLER(dr_api_plan);

@@ -11,6 +11,7 @@ static const char *const no_query[] = {NULL};
 static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
 static const char *const event_query[] = {"operation", "search", "offset", NULL};
+static const char *const all_query[] = {"all", NULL};
 static const char *const format_query[] = {"format", NULL};
 
 #define OURS(method, path, name, role, query, body, run)                                           \
@@ -72,6 +73,12 @@ static const struct dr_route routes[] = {
      BODY_MUST,
      false,
      false},
+    OURS("GET", "/legal-holds", "listLegalHolds", DR_ROLE_READ, all_query, BODY_NONE,
+         dr_api_legal_holds),
+    OURS("POST", "/legal-holds", "addLegalHold", DR_ROLE_HOLDS, no_query, BODY_MUST,
+         dr_api_add_legal_hold),
+    OURS("POST", "/legal-holds/{name}/release", "releaseLegalHold", DR_ROLE_HOLDS, no_query,
+         BODY_MAY, dr_api_release_legal_hold),
     OURS("GET", "/daemons", "listDaemons", DR_ROLE_READ, no_query, BODY_NONE, dr_api_daemons),
     OURS("GET", "/session", "getSession", DR_ROLE_READ, no_query, BODY_NONE, dr_api_session),
     OURS("GET", "/events", "watchOperations", DR_ROLE_READ, event_query, BODY_NONE, dr_api_events),

@@ -46,7 +46,9 @@ enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key, int64_t
 
 static bool has_role(const struct dr_call *c, enum dr_api_role role)
 {
-    return role == DR_ROLE_ROWS ? c->has_rows : c->role >= role;
+    return role == DR_ROLE_ROWS    ? c->has_rows
+           : role == DR_ROLE_HOLDS ? c->has_holds
+                                   : c->role >= role;
 }
 
 enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const char *what,
@@ -61,10 +63,10 @@ enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const 
                        "--allow-rows, or set \"allow_rows\" in the configuration",
                        what);
     }
-    if (role == DR_ROLE_ROWS) {
+    if (role > DR_ROLE_ADMIN) {
         return dr_fail(err, DR_DENIED,
-                       "%s needs the role rows; write %s+rows for this token in the tokens file",
-                       what, dr_role_name(c->role));
+                       "%s needs the role %s; write %s+%s for this token in the tokens file", what,
+                       dr_role_name(role), dr_role_name(c->role), dr_role_name(role));
     }
     return dr_fail(err, DR_DENIED, "%s needs the role %s; this token has %s", what,
                    dr_role_name(role), dr_role_name(c->role));
@@ -134,6 +136,7 @@ static bool authenticate(struct dr_call *c)
     char name[DR_NAME_BYTES / 2] = "";
     if (c->api->tokens == NULL) {
         c->role = DR_ROLE_ADMIN; /* only loopback addresses are served like this */
+        c->has_holds = true;
         c->has_rows = c->api->serve->allows_rows || c->api->serve->config->allows_rows;
         dr_copy_text(c->who, sizeof c->who, "api:loopback");
         return true;
@@ -145,6 +148,7 @@ static bool authenticate(struct dr_call *c)
     const struct dr_grant grant = dr_tokens_find(c->api->tokens, token, name, sizeof name);
     c->role = grant.role;
     c->has_rows = grant.has_rows;
+    c->has_holds = grant.has_holds;
     (void)snprintf(c->who, sizeof c->who, "api:%s", name);
     return c->role != DR_ROLE_NONE;
 }

@@ -2,13 +2,14 @@
 /* Reads the tokens file at start-up, and checks tokens. The file has lines "ROLE:TOKEN" or
  * "ROLE:NAME:TOKEN"; empty lines and lines that start with # are skipped. It may also be JSON:
  * [{"role": "operate", "name": "console", "token": "..."}]. The audit shows the name.
- * ROLE may end with "+rows"; "rows" alone means "read+rows". */
+ * ROLE may end with "+rows" and "+holds"; "rows" alone means "read+rows". */
 #include <stdio.h>
 #include <string.h>
 
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/url.h"
 
 enum {
     TOKENS_MAX = 256,
@@ -43,24 +44,30 @@ const char *dr_role_name(enum dr_api_role role)
         return "admin";
     case DR_ROLE_ROWS:
         return "rows";
+    case DR_ROLE_HOLDS:
+        return "holds";
     }
     return "none";
 }
 
 static struct dr_grant parse_role(const char *text)
 {
-    static const enum dr_api_role roles[] = {DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN};
-    if (strcmp(text, dr_role_name(DR_ROLE_ROWS)) == 0) {
-        return (struct dr_grant){DR_ROLE_READ, true};
-    }
-    for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
-        const char *name = dr_role_name(roles[i]);
-        const char *rest = strncmp(text, name, strlen(name)) == 0 ? text + strlen(name) : NULL;
-        if (rest != NULL && (rest[0] == '\0' || strcmp(rest, "+rows") == 0)) {
-            return (struct dr_grant){roles[i], rest[0] != '\0'};
+    struct dr_grant grant = {.role = DR_ROLE_READ};
+    for (struct dr_url_part rest = {text, strlen(text)}; rest.at != NULL;) {
+        const bool is_first = rest.at == text;
+        const struct dr_url_part word = dr_url_next(&rest, '+');
+        enum dr_api_role role = DR_ROLE_HOLDS;
+        while (role != DR_ROLE_NONE && !dr_url_part_is(word, dr_role_name(role))) {
+            role--;
         }
+        if (role == DR_ROLE_NONE || (role <= DR_ROLE_ADMIN && !is_first)) {
+            return (struct dr_grant){.role = DR_ROLE_NONE};
+        }
+        grant.role = role <= DR_ROLE_ADMIN ? role : grant.role;
+        grant.has_rows = grant.has_rows || role == DR_ROLE_ROWS;
+        grant.has_holds = grant.has_holds || role == DR_ROLE_HOLDS;
     }
-    return (struct dr_grant){DR_ROLE_NONE, false};
+    return grant;
 }
 
 /* The characters of a bearer token (RFC 6750). The file format relies on the colon not being
@@ -91,8 +98,9 @@ static enum dr_code add_token(struct dr_tokens *t, const char *where, const char
     }
     one->grant = parse_role(role);
     if (one->grant.role == DR_ROLE_NONE) {
-        return dr_fail(err, DR_INPUT,
-                       "%s: the role must be read, operate or admin, with or without +rows", where);
+        return dr_fail(
+            err, DR_INPUT,
+            "%s: the role must be read, operate or admin, with or without +rows and +holds", where);
     }
     if (!is_token_text(text)) {
         return dr_fail(err, DR_INPUT,
@@ -259,7 +267,7 @@ bool dr_token_is(const char *expected, const char *given)
 struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
                                size_t name_bytes)
 {
-    const struct dr_grant none = {DR_ROLE_NONE, false};
+    const struct dr_grant none = {.role = DR_ROLE_NONE};
     unsigned char padded[TOKEN_BYTES] = {0};
     uint32_t at = TOKENS_MAX;
     size_t length = strnlen(token, TOKEN_BYTES);

@@ -7,8 +7,15 @@
 #include "care/serve.h"
 #include "engine/operation/job.h"
 
-/* Up to ADMIN each role includes those before it. ROWS is given in addition to one of them. */
-enum dr_api_role { DR_ROLE_NONE, DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN, DR_ROLE_ROWS };
+/* Up to ADMIN each role includes those before it. ROWS and HOLDS are given in addition. */
+enum dr_api_role {
+    DR_ROLE_NONE,
+    DR_ROLE_READ,
+    DR_ROLE_OPERATE,
+    DR_ROLE_ADMIN,
+    DR_ROLE_ROWS,
+    DR_ROLE_HOLDS
+};
 
 /* The values of the header Drover-Place, in the order of enum dr_place. */
 #define DR_PLACE_NAMES "request", "state", "store", "archive"

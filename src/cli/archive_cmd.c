@@ -8,9 +8,9 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
-#include "engine/legal/legal_hold.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/queue/import.h"
 
 enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };

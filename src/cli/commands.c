@@ -12,6 +12,7 @@
 #include "cli/erasure_cmd.h"
 #include "cli/import_cmd.h"
 #include "cli/key_cmd.h"
+#include "cli/legal_cmd.h"
 #include "cli/look_cmd.h"
 #include "cli/subject_cmd.h"
 #include "engine/option_shared.h"
@@ -504,6 +505,16 @@ static const struct dr_command other_commands[] = {
      "a "
      "place's table does not exist. It changes nothing (docs/drafts.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check},
+    {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
+     "Checks the selection, and says how many items it holds. Once it has returned, no operation "
+     "deletes or masks them or their parents, and archives that may contain them do not expire.",
+     dr_cli_legal_add_options, .action = dr_cli_legal_add},
+    {"legal-hold list", "", 0, 0, "list the legal holds",
+     "ITEMS is the count at the time when the hold was added.", dr_cli_legal_list_options,
+     .action = dr_cli_legal_list},
+    {"legal-hold release", "NAME", 1, 1, "end a legal hold",
+     "The hold stays on record. What no other hold selects can be deleted again.",
+     dr_cli_legal_release_options, .action = dr_cli_legal_release},
     {"stores", "", 0, 0, "list the databases that the configuration names",
      "A name can stand wherever a database's URL is expected, as in --url shop. Checks that each "
      "password can be found, and never shows one.",

@@ -14,8 +14,8 @@
 #include "care/mirror.h"
 #include "care/notify.h"
 #include "cli/remote_private.h"
-#include "engine/queue/legal_holds.h"
 #include "engine/operation/logins.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
 

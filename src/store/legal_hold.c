@@ -161,7 +161,8 @@ static bool selects_key(const json_t *hold, const char *key, size_t len)
     const json_t *patterns = json_object_get(hold, "match");
     const json_t *prefixes = json_object_get(hold, "prefixes");
     const json_t *keys = json_object_get(hold, "keys");
-    bool is_so = (patterns == NULL && prefixes == NULL && keys == NULL) || is_listed(keys, key, len);
+    bool is_so =
+        (patterns == NULL && prefixes == NULL && keys == NULL) || is_listed(keys, key, len);
     for (size_t i = 0; !is_so && i < json_array_size(patterns); i++) {
         is_so = fits_pattern(json_string_value(json_array_get(patterns, i)), key, len);
     }
@@ -224,8 +225,8 @@ static enum dr_code guard_renamed(struct dr_store *s, const struct dr_store_comm
 
 static bool is_harmless_document(const char *document)
 {
-    static const char *const harmless[] = {"create",        "createIndexes",   "dropIndexes",
-                                           "balancerStop",  "balancerStart",   "shardCollection",
+    static const char *const harmless[] = {"create",         "createIndexes",   "dropIndexes",
+                                           "balancerStop",   "balancerStart",   "shardCollection",
                                            "enableSharding", "cleanupOrphaned", NULL};
     for (const char *const *name = harmless; *name != NULL; name++) {
         if (dr_json_scan_has_key(document, *name)) {

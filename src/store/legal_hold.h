@@ -17,9 +17,9 @@
 #include "store/store.h"
 
 struct dr_legal_holds {
-    json_t *list;      /* NULL: there are none */
-    bool is_inverted;  /* for a count: select only what is held */
-    int64_t version; /* the engine's, of the list */
+    json_t *list;     /* NULL: there are none */
+    bool is_inverted; /* for a count: select only what is held */
+    int64_t version;  /* the engine's, of the list */
 };
 
 struct dr_legal_count {
@@ -35,8 +35,8 @@ struct dr_legal_ops {
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
-    enum dr_code (*find)(void *impl, const char *database, const char *table,
-                         const char **name_out, struct dr_err *err);
+    enum dr_code (*find)(void *impl, const char *database, const char *table, const char **name_out,
+                         struct dr_err *err);
 };
 
 /* Keeps a reference to `list`, which may be NULL or empty. */

@@ -34,8 +34,7 @@ bool legal_is_same_kind(const char *hold_url, const char *url)
     if (is_catalog(hold_url) || is_catalog(url)) {
         return is_sql(hold_url) && is_sql(url);
     }
-    return dr_url_is_same_engine(hold_url, url) ||
-           dr_url_part_equals(dr_url_plain_scheme(hold_url), dr_url_plain_scheme(url));
+    return dr_url_is_same_engine(hold_url, url);
 }
 
 /* A word of MySQL ends with the URL's database, but a job can name any other of that server. */

@@ -10,6 +10,7 @@
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "obs/log.h"
+#include "store/mongosh.h"
 
 enum {
     NAME_BYTES_MAX = 100,
@@ -121,8 +122,8 @@ static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **o
 static enum dr_code check_reason(const char *reason, struct dr_err *err)
 {
     json_t *text = json_string(reason);
-    const bool is_good =
-        text != NULL && reason[strspn(reason, " \t\r\n")] != '\0' && strlen(reason) <= REASON_BYTES_MAX;
+    const bool is_good = text != NULL && reason[strspn(reason, " \t\r\n")] != '\0' &&
+                         strlen(reason) <= REASON_BYTES_MAX;
     json_decref(text);
     return is_good ? DR_OK
                    : dr_fail(err, DR_INPUT, "reason: expected a text of 1 to %d bytes in UTF-8",
@@ -209,6 +210,20 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
     return dr_jr_finish(jr);
 }
 
+/* A filter of MongoDB may be written as in its shell. */
+static enum dr_code read_query(json_t *request, struct dr_err *err)
+{
+    const json_t *given = json_object_get(request, "filter");
+    const char *url = dr_legal_text(request, "store");
+    json_t *query = NULL;
+    if (given == NULL || url == NULL || !dr_url_is_same_engine(url, "mongodb://")) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_mongosh_read("filter", given, dr_wall_now(), &query, err);
+    return rc != DR_OK || json_object_set_new(request, "filter", query) == 0 ? rc
+                                                                             : dr_fail_nomem(err);
+}
+
 static enum dr_code read_request(struct addition *a, struct dr_err *err)
 {
     static const char letters[] =
@@ -217,6 +232,9 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     enum dr_code rc = dr_job_resolve_paths(a->request, err);
     if (rc == DR_OK) {
         rc = dr_logins_record_names(a->request, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_query(a->request, err);
     }
     if (rc != DR_OK) {
         return rc;

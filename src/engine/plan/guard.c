@@ -66,7 +66,8 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     if (c->filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
     }
-    bool is_all = c->rows_matched > 0 && c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
+    bool is_all =
+        c->rows_matched > 0 && c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
     if (is_all && dr_plan_is_estimate(p, c) && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64

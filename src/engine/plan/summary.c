@@ -170,7 +170,8 @@ static json_t *summary_json(const struct dr_plan *p)
         set(o, "estimate_known", json_boolean(p->is_estimate_known)) &&
         set_number(o, "total", p->total) && set_number(o, "archive_days", r->archive_days) &&
         set_number(o, "held", p->held) &&
-        set(o, "legal_holds", p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array()) &&
+        set(o, "legal_holds",
+            p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array()) &&
         set(o, "nothing_due", json_boolean(p->step_count == 0)) &&
         set(o, "rehearsed", json_boolean(is_rehearsed(p))) &&
         set(o, "scope", json_deep_copy(p->scope)) && set(o, "parts", parts_json(p))) {

@@ -34,8 +34,8 @@ DR_MUST enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t
                                                 struct dr_err *err);
 
 /* The selected items that a verify step has found held, and their sum for an operation. */
-DR_MUST enum dr_code dr_queue_note_held(struct dr_queue *q, const struct dr_lease *l, uint64_t items,
-                                        struct dr_err *err);
+DR_MUST enum dr_code dr_queue_note_held(struct dr_queue *q, const struct dr_lease *l,
+                                        uint64_t items, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_held(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
                                    struct dr_err *err);
 

@@ -72,7 +72,7 @@ struct dr_step_run {
     struct dr_lease *lease;
     struct dr_arena *arena; /* parsed commands */
     const struct step_way *way;
-    struct move *move; /* NULL unless a history table takes part */
+    struct move *move;     /* NULL unless a history table takes part */
     int64_t legal_version; /* of the holds that it obeys */
     /* erase */
     struct dr_erase_spec spec;

@@ -28,11 +28,11 @@ struct fam_db {
     const struct fam_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
-    bool may_skip_checks;      /* PostgreSQL: this login may switch its foreign keys off */
-    bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
+    bool may_skip_checks;               /* PostgreSQL: this login may switch its foreign keys off */
+    bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
-    struct dr_arena *arena;    /* of fam_alloc and fam_text; reset for each batch */
-    struct dr_value *param;    /* of the next statement */
+    struct dr_arena *arena;             /* of fam_alloc and fam_text; reset for each batch */
+    struct dr_value *param;             /* of the next statement */
     size_t param_count, param_room;
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
     dr_mono_ms locked_at, unlocked_at;

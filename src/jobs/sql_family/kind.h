@@ -35,8 +35,8 @@ enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample 
  * store's survey and to the job which tables are linked. The last adds the steps that empty those,
  * in stage 0. */
 #define DR_LINKED_TABLES "linked_tables"
-enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store, struct dr_survey *s,
-                                         struct dr_err *err);
+enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store,
+                                         struct dr_survey *s, struct dr_err *err);
 enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_survey *s,
                                           struct dr_err *err);
 bool dr_sql_family_is_linked(const struct dr_plan *p, const struct dr_collection *c);

@@ -321,7 +321,8 @@ static void find_restorable(struct fam_model *m, struct fam_table *t)
 static void add_legal_guards(struct fam_model *m, struct fam_table *t)
 {
     fam_legal_read(m, t);
-    for (const struct fam_link *l = t->links_up; l != NULL && t->legal.held != NULL; l = l->next_up) {
+    for (const struct fam_link *l = t->links_up; l != NULL && t->legal.held != NULL;
+         l = l->next_up) {
         if (l->action != FAM_KEEP) {
             struct fam_link guard = *l;
             guard.action = FAM_KEEP;

@@ -49,7 +49,7 @@ struct fam_link {
     bool is_declared;
     bool is_boundary;         /* keeps the rows of other tenants */
     bool is_guard;            /* keeps the rows that a rollback could not put back */
-    bool is_legal; /* a guard that keeps the rows under legal holds instead */
+    bool is_legal;            /* a guard that keeps the rows under legal holds instead */
     uint64_t rows;            /* census: rows first reached this way; FAM_KEEP: parents that stay */
     struct fam_link *next;    /* of the same parent */
     struct fam_link *next_up; /* of the same child */
@@ -117,7 +117,7 @@ struct fam_model {
     bool is_whole;       /* all rows of the chosen tables go; see whole.c */
     json_t *entries;     /* owns those of the layouts */
     json_t *links;       /* NULL until a frame needs them */
-    bool has_holds; /* legal holds concern one of its tables */
+    bool has_holds;      /* legal holds concern one of its tables */
     bool may_miss_links; /* the server may hide foreign keys from this user */
 };
 

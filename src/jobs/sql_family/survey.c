@@ -106,8 +106,8 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
         }
         const char *via = fam_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
                                    names_of(db, &l->to, ", "),
-                                   l->is_legal ? ", under legal hold"
- : l->is_guard      ? ", could not be put back"
+                                   l->is_legal      ? ", under legal hold"
+                                   : l->is_guard    ? ", could not be put back"
                                    : l->is_boundary ? ", other tenants"
                                                     : l->when);
         dr_json_push(&tree->lines,
@@ -151,8 +151,9 @@ static json_t *describe(const struct fam_model *m, const json_t *job, json_t *pr
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}", "held", (json_int_t)fam_legal_total(m), "layout",
-                     "chosen", chosen, "kept", kept, "tree", tree.lines, "rehearsed_rows",
+    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}",
+                     "held", (json_int_t)fam_legal_total(m), "layout", "chosen", chosen, "kept",
+                     kept, "tree", tree.lines, "rehearsed_rows",
                      (json_int_t)fam_count(promise, "rehearsed"), "promise", promise, "tables",
                      tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names, "shape",
                      fam_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
@@ -213,8 +214,8 @@ enum dr_code fam_survey_end(struct fam_run *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store, json_t *job,
-                                  struct dr_survey *s, struct dr_err *err)
+static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
+                                  json_t *job, struct dr_survey *s, struct dr_err *err)
 {
     struct fam_run r = {.job = job, .step = FAM_ERASE};
     struct fam_db *db = &r.db;

@@ -131,8 +131,8 @@ static json_t *survey_linked(struct fam_run *r, const json_t *wanted)
                      m->may_miss_links);
 }
 
-enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store, struct dr_survey *s,
-                                         struct dr_err *err)
+enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store,
+                                         struct dr_survey *s, struct dr_err *err)
 {
     const char *engine = dr_url_engine(r->store_url);
     if (engine == NULL || !dr_sql_is_listed(engine, "mysql postgres sqlite")) {

@@ -217,8 +217,10 @@ static enum dr_code count_held(const struct dr_request *r, struct dr_store *stor
     enum dr_code rc = DR_OK;
     c->rows_held = 0;
     for (uint64_t n = 0; rc == DR_OK && n < count; n++) {
-        struct dr_range range = {
-            .node = c->chunk[0].node, .collection = c->name, .access = DR_BY_SCAN, .epoch = c->epoch};
+        struct dr_range range = {.node = c->chunk[0].node,
+                                 .collection = c->name,
+                                 .access = DR_BY_SCAN,
+                                 .epoch = c->epoch};
         char *spec = NULL;
         uint64_t held = 0;
         rc = make_spec(r, moment, names_key, n, &spec, err);
@@ -268,8 +270,7 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     dr_json_put(&extra, "moment", json_incref(moment));
     dr_json_put(&extra, "advice", json_null());
     dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
-    dr_json_put(&extra, "matches_all",
-                json_boolean(c->rows_total > 0 && rows >= c->rows_total));
+    dr_json_put(&extra, "matches_all", json_boolean(c->rows_total > 0 && rows >= c->rows_total));
     if (dr_spool_count(r->slices) >
         1) { /* what the first slice shows need not hold for the others */
         (void)json_object_del(json_object_get(extra, "references"), "chained");

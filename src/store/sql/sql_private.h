@@ -139,8 +139,8 @@ struct sa_store {
     bool is_identity_reduced; /* a part of the statement in identity.c is forbidden */
     struct sa_pace pace;
     struct dr_legal_holds *holds; /* NULL until there are any */
-    struct dr_key_list keys; /* of a listed walk */
-    struct sa_ahead *ahead;  /* rows of a table without a key (keyless.c), or NULL */
+    struct dr_key_list keys;      /* of a listed walk */
+    struct sa_ahead *ahead;       /* rows of a table without a key (keyless.c), or NULL */
 };
 
 /* Text of a statement with the values to bind, in order. Values are borrowed. */

@@ -161,7 +161,7 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
         .take = sa_take, .probe = sa_probe, .restore = sa_restore, .run = sa_command,              \
         .legacy = (legacy_form), .survey_spec = sa_survey_spec, .shard = (shard_ops),              \
         .identify = sa_identify, .measure = measure, .check_undo = sa_check_undo,                  \
-        .legal = &sa_legal_ops, .partition = &sa_partition_ops,                                                            \
+        .legal = &sa_legal_ops, .partition = &sa_partition_ops,                                    \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

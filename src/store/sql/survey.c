@@ -223,7 +223,8 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
         }
     }
     if (rc == DR_OK && c->rows_matched > 0) {
-        rc = sa_count_held(s, &(struct sa_walk){.table = t, .filter = c->filter}, &c->rows_held, err);
+        rc = sa_count_held(s, &(struct sa_walk){.table = t, .filter = c->filter}, &c->rows_held,
+                           err);
         c->rows_matched -= c->rows_held < c->rows_matched ? c->rows_held : c->rows_matched;
     }
     c->is_counted = rc == DR_OK;

@@ -25,8 +25,9 @@ struct relation {
 
 static struct dr_value parameter(const char *text)
 {
-    return (struct dr_value){
-        .type = DR_V_TEXT, .data = text == NULL ? "" : text, .len = text == NULL ? 0 : strlen(text)};
+    return (struct dr_value){.type = DR_V_TEXT,
+                             .data = text == NULL ? "" : text,
+                             .len = text == NULL ? 0 : strlen(text)};
 }
 
 static bool is_certain(const json_t *hold)
@@ -118,8 +119,8 @@ static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct
         return DR_OK;
     }
     if (t->dialect == DR_SQL_POSTGRES) {
-        return dr_sqldb_query(db, postgres_held_sql, param,
-                              sizeof param / sizeof param[0], take_relation, r, err);
+        return dr_sqldb_query(db, postgres_held_sql, param, sizeof param / sizeof param[0],
+                              take_relation, r, err);
     }
     r->covers = dr_legal_names(hold, t->schema, t->name);
     return r->covers || table == NULL ? DR_OK : look_for_table(db, hold, r, err);
@@ -324,8 +325,9 @@ static enum dr_code examine_schema(struct dr_sqldb *db, const char *schema,
                                    struct dr_legal_count *out, struct dr_err *err)
 {
     static const char *const list[] = {
-        [DR_SQL_MARIADB] = "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? "
-                           "AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')",
+        [DR_SQL_MARIADB] =
+            "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? "
+            "AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')",
         [DR_SQL_POSTGRES] = "SELECT relname::text FROM pg_catalog.pg_class c JOIN "
                             "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE nspname = "
                             "?::text AND relkind IN ('r', 'p') AND NOT EXISTS (SELECT FROM "
@@ -396,8 +398,7 @@ static enum dr_code examine_table(struct dr_sqldb *db, const struct dr_sql_table
         return dr_fail_nomem(err);
     }
     return !is_postgres ? DR_OK
-                        : dr_sqldb_query(db, postgres_kin_sql, param,
-                                         2, take_kin, selection, err);
+                        : dr_sqldb_query(db, postgres_kin_sql, param, 2, take_kin, selection, err);
 }
 
 enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,

@@ -385,7 +385,8 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
         return dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known, err);
+        rc = count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known,
+                          err);
     }
     if (rc == DR_OK) {
         rc = survey_children(v, n, t, err);

@@ -37,8 +37,9 @@ static enum dr_code find(void *impl, DR_UNUSED const char *database, const char 
     struct sq_store *s = impl;
     struct sq_node *n = NULL;
     enum dr_code rc = s->is_plain ? open_main(s, &n, err) : DR_OK;
-    return rc == DR_OK && n != NULL ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err)
-                                    : rc;
+    return rc == DR_OK && n != NULL
+               ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err)
+               : rc;
 }
 
 const struct dr_legal_ops sq_legal_ops = {

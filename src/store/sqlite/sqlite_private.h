@@ -87,7 +87,7 @@ struct sq_node {
     struct dr_key_list keys;         /* of a listed walk */
     struct sq_twins *twins;          /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
-    struct dr_legal_holds *holds; /* NULL until there are any */
+    struct dr_legal_holds *holds;    /* NULL until there are any */
 };
 
 struct sq_store {

@@ -124,9 +124,10 @@ enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, 
     static const char sql[] =
         "SELECT 1 FROM steps WHERE id=? AND lease_token=? AND status={leased} AND lease_until>?";
     int64_t found = 0;
-    enum dr_code rc = dr_q_int(
-        &q->r, &found, 0, err, sql, "iii", (int64_t)json_integer_value(json_object_get(step, "step")),
-        (int64_t)json_integer_value(json_object_get(step, "token")), dr_queue_now(q));
+    enum dr_code rc =
+        dr_q_int(&q->r, &found, 0, err, sql, "iii",
+                 (int64_t)json_integer_value(json_object_get(step, "step")),
+                 (int64_t)json_integer_value(json_object_get(step, "token")), dr_queue_now(q));
     *out = found != 0;
     return rc;
 }
@@ -140,7 +141,8 @@ static enum dr_code run_held(struct dr_queue *q, struct queue_job *job, struct d
 {
     static const char sql[] =
         "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark) VALUES(?1, ?2,"
-        " 'verify step ' || ?3, ?4 || ' items stay because of legal holds', 'held_items', ?3, ?4, '')";
+        " 'verify step ' || ?3, ?4 || ' items stay because of legal holds', 'held_items', ?3, ?4, "
+        "'')";
     const struct held_work *w = job->arg;
     return dr_q_run(&q->w, err, sql, "iiii", w->lease->op_id, dr_queue_now(q), w->lease->step_id,
                     (int64_t)w->items);

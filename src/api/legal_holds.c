@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The routes of legal holds. Runs in the connection's thread. */
+#include "api/api_private.h"
+#include "engine/legal/legal_hold.h"
+#include "store/sqldb_url.h"
+
+enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
+{
+    json_t *list = NULL;
+    int64_t all = 0;
+    enum dr_code rc = dr_call_query_i64(c, "all", 0, 1, &all, err);
+    if (rc == DR_OK) {
+        c->place = DR_AT_DATA;
+        rc = dr_legal_hold_list(c->api->serve->queue, all != 0, &list, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->status = MHD_HTTP_OK;
+    c->reply = json_pack("{s:o}", "legal_holds", list);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
+{
+    const char *url = dr_legal_text(c->json, "store");
+    enum dr_code rc =
+        url != NULL && dr_sqldb_url_borrows_login(url)
+            ? dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
+            : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_api_begin_plan(c->api, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->place = DR_AT_STORE;
+    c->status = MHD_HTTP_OK;
+    rc = dr_legal_hold_add(c->api->serve->queue, c->json, c->who, &c->reply, err);
+    dr_api_end_plan(c->api);
+    return rc;
+}
+
+enum dr_code dr_api_release_legal_hold(struct dr_call *c, struct dr_err *err)
+{
+    const char *reason = NULL;
+    if (c->json != NULL) {
+        struct dr_jr jr;
+        dr_jr_init(&jr, c->json, "body", err);
+        (void)dr_jr_string(&jr, "reason", false, &reason);
+        if (dr_jr_finish(&jr) != DR_OK) {
+            return jr.rc;
+        }
+    }
+    c->status = MHD_HTTP_OK;
+    return dr_legal_hold_release(c->api->serve->queue, c->param, reason, c->who, &c->reply, err);
+}

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands legal-hold add, list and release. Main thread, or a connection's in the daemon. */
+#include "cli/legal_cmd.h"
+
+#include <stdio.h>
+
+#include "cli/served.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/paths.h"
+#include "engine/plan/columns.h"
+#include "store/sqldb_url.h"
+
+const struct dr_option dr_cli_legal_add_options[] = {
+    {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
+     .key = "store", .is_required = true, .is_url = true},
+    {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
+     .is_required = true},
+    {"database", "NAME", "the database or schema; without a table, all of it is held", DR_OPT_TEXT,
+     .key = "database"},
+    {"table", "NAME", "the table or collection; without a condition, all of it is held",
+     DR_OPT_TEXT, .key = "table"},
+    {"collection", "NAME", "the same as --table", .type = DR_OPT_ALIAS},
+    {"where", "EXPRESSION", "SQL: the rows for which this is true or NULL", DR_OPT_TEXT,
+     .key = "where"},
+    {"filter", "QUERY", "MongoDB and Qdrant: the documents or points that match", DR_OPT_QUERY,
+     .key = "filter"},
+    {"match", "PATTERN", "Redis: the keys that match, such as 'user:42:*'; may be repeated",
+     DR_OPT_TEXT, .key = "match", .is_many = true},
+    {"prefix", "FOLDER", "S3: the objects below this folder; may be repeated", DR_OPT_TEXT,
+     .key = "prefixes", .is_many = true},
+    {"key", "KEY", "Redis and S3: the key or object with this name; may be repeated", DR_OPT_TEXT,
+     .key = "keys", .is_many = true},
+    {0},
+};
+const struct dr_option dr_cli_legal_list_options[] = {
+    {"all", NULL, "also show the holds that were released", .type = DR_OPT_FLAG},
+    {0},
+};
+const struct dr_option dr_cli_legal_release_options[] = {
+    {"reason", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT},
+    {0},
+};
+
+static uint64_t items_of(const json_t *record)
+{
+    return (uint64_t)json_integer_value(json_object_get(record, "items"));
+}
+
+static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
+{
+    if (url == NULL || !dr_args_has(c->args, "reason")) {
+        return dr_fail(err, DR_USAGE,
+                       "drover legal-hold add needs --%s; see drover help legal-hold add",
+                       url == NULL ? "url" : "reason");
+    }
+    if (c->served != NULL && dr_url_is_relative(url)) {
+        return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
+    }
+    return dr_sqldb_url_borrows_login(url)
+               ? dr_cli_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
+               : DR_OK;
+}
+
+static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct dr_err *err)
+{
+    const json_t *warnings = json_object_get(record, "warnings");
+    struct dr_str out = {0};
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        dr_cli_say(c, "warning: %s", json_string_value(json_array_get(warnings, i)));
+    }
+    dr_str_addf(&out, "legal hold %s is in force: ", dr_legal_text(record, "name"));
+    dr_print_count(&out, items_of(record));
+    dr_str_add(&out, items_of(record) == 1 ? " item in " : " items in ");
+    dr_print_cell(&out, dr_legal_text(record, "selection_text"), 0, false);
+    dr_str_addc(&out, '\n');
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *record = NULL;
+    json_t *request = json_pack("{s:s}", "name", c->word[0]);
+    enum dr_code rc = request == NULL ? dr_fail(err, DR_INPUT, "the name is not valid UTF-8")
+                                      : check_address(c, dr_args_text(c->args, "url", NULL), err);
+    (void)exit_out;
+    if (rc == DR_OK) {
+        rc = dr_cli_add_options(c, request, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, false, err);
+    }
+    if (rc == DR_OK) {
+        c->place = DR_AT_STORE;
+        rc = dr_legal_hold_add(c->queue, request, c->who, &record, err);
+    }
+    if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record, err);
+    }
+    json_decref(record);
+    json_decref(request);
+    return rc;
+}
+
+static void add_event(const json_t *record, const char *what, const char *by, const char *at,
+                      const char *reason, struct dr_str *out)
+{
+    const char *why = dr_legal_text(record, reason);
+    dr_str_addf(out, "    %s %.16s UTC by ", what, dr_legal_text(record, at));
+    dr_print_cell(out, dr_legal_text(record, by), 0, false);
+    dr_str_add(out, why != NULL ? ": " : "");
+    dr_print_cell(out, why != NULL ? why : "", 0, false);
+    dr_str_addc(out, '\n');
+}
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    enum { NAME, STATE, ITEMS, STORE, SELECTION, NOTES };
+    const json_t *record = json_array_get(list, row);
+    const bool is_active = json_is_true(json_object_get(record, "active"));
+    dr_str_add(&cell[NAME], dr_legal_text(record, "name"));
+    dr_str_add(&cell[STATE], is_active ? "active" : "released");
+    dr_print_count(&cell[ITEMS], items_of(record));
+    dr_str_add(&cell[STORE], dr_legal_text(record, "store"));
+    dr_str_add(&cell[SELECTION], dr_legal_text(record, "selection_text"));
+    add_event(record, "added", "added_by", "added_at", "reason", &cell[NOTES]);
+    if (!is_active) {
+        add_event(record, "released", "released_by", "released_at", "release_reason", &cell[NOTES]);
+    }
+    return true;
+}
+
+static enum dr_code print_list(json_t *list, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"NAME", false, 0},
+                                               {"STATE", false, 0},
+                                               {"ITEMS", true, 0},
+                                               {"STORE", false, 0},
+                                               {"SELECTION", false, 0}};
+    struct dr_str out = {0};
+    if (json_array_size(list) == 0) {
+        (void)puts("no legal holds");
+        return DR_OK;
+    }
+    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
+                     list, &out);
+    if (!out.is_short) {
+        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+        dr_str_clear(&out);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *list = NULL;
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    (void)exit_out;
+    if (rc == DR_NOT_FOUND) {
+        dr_cli_say(c, "nothing is stored in %s yet",
+                   c->state_url != NULL ? "the state" : c->data_dir);
+        list = json_array();
+        rc = DR_OK;
+    } else if (rc == DR_OK) {
+        rc = dr_legal_hold_list(c->queue, dr_args_has(c->args, "all"), &list, err);
+    }
+    if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_pack("{s:O}", "legal_holds", list), err)
+                        : print_list(list, err);
+    }
+    json_decref(list);
+    return rc;
+}
+
+enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    json_t *record = NULL;
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    (void)exit_out;
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
+                                   c->who, &record, err);
+    }
+    if (rc != DR_OK || c->is_json) {
+        return rc == DR_OK ? dr_cli_put_json(record, err) : rc;
+    }
+    (void)printf("legal hold %s is released; the next run may delete what it held\n",
+                 dr_legal_text(record, "name"));
+    json_decref(record);
+    return DR_OK;
+}
