@@ -9,8 +9,8 @@ extern const struct dr_option dr_cli_legal_add_options[];
 extern const struct dr_option dr_cli_legal_list_options[];
 extern const struct dr_option dr_cli_legal_release_options[];
 
-DR_CLI_ACTION(dr_cli_legal_add);
-DR_CLI_ACTION(dr_cli_legal_list);
-DR_CLI_ACTION(dr_cli_legal_release);
+DR_MUST enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err);
 
 #endif

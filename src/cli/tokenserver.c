@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command `drover tokenserver purge`: its options, secret and log format. The purge itself
- * lives in tokenserver/. It needs no data folder: the database is the queue. */
+ * lives in tokenserver/. The database is its queue; a data folder is only asked for legal holds. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "cli/cli_private.h"
 #ifdef DROVER_TOKENSERVER
+#include "engine/legal/legal_hold.h"
 #include "obs/statsd.h"
 #include "tokenserver/purge.h"
 #endif
@@ -218,10 +219,42 @@ static const char *choose_authorities(const struct dr_args *a, struct dr_log *lo
     return path;
 }
 
+/* The purge cannot leave single records out, so it ends when a legal hold concerns their table. */
+struct hold_watch {
+    struct dr_cli *cli;
+    const char *url;
+    int64_t version; /* of the holds that allowed it */
+    dr_mono_ms next_look;
+    struct dr_err why;
+};
+
+static enum dr_code look_at_holds(struct hold_watch *w)
+{
+    enum { LOOK_EVERY_MS = 100 };
+    struct dr_cli *c = w->cli;
+    struct dr_err err = {0};
+    int64_t version = 0;
+    if (w->why.code != DR_OK || dr_mono_now() < w->next_look) {
+        return w->why.code;
+    }
+    enum dr_code rc = dr_cli_queue(c, true, &err);
+    rc = rc == DR_NOT_FOUND ? DR_OK : rc;
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_version(c->queue, &version, &err);
+    }
+    if (rc == DR_OK && version != w->version) {
+        rc = dr_legal_hold_guard_sql_table(c->queue, w->url, NULL, "users", &err);
+    }
+    c->place = DR_AT_STORE;
+    w->version = version;
+    w->next_look = dr_mono_now() + LOOK_EVERY_MS;
+    return rc == DR_OK ? rc : dr_fail(&w->why, rc, "%s", err.msg);
+}
+
 static bool is_asked_to_stop(void *arg)
 {
-    const struct dr_cli *c = arg;
-    return atomic_load(&c->stop->is_asked);
+    struct hold_watch *w = arg;
+    return atomic_load(&w->cli->stop->is_asked) || look_at_holds(w) != DR_OK;
 }
 
 /* With --json the result goes to standard output. A plain-text log gets a summary; a JSON log
@@ -299,7 +332,11 @@ static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, 
     }
     if (rc == DR_OK) {
         dr_cli_become_graceful(c);
-        rc = dr_tokenserver_run(purge, is_asked_to_stop, c, &result, err);
+        struct hold_watch watch = {.cli = c, .url = g->database_url};
+        if (look_at_holds(&watch) == DR_OK) {
+            rc = dr_tokenserver_run(purge, is_asked_to_stop, &watch, &result, err);
+        }
+        rc = watch.why.code == DR_OK ? rc : dr_fail(err, watch.why.code, "%s", watch.why.msg);
         c->place = rc == DR_OK ? DR_AT_NOTHING : c->place;
     }
     if (rc == DR_OK) {

@@ -205,7 +205,7 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
         return rc;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s is under legal hold %s, so it cannot be dropped or emptied as a whole",
+                   "%s is under legal hold %s, and this job cannot leave held items out",
                    table != NULL ? table : database, name);
 }
 

@@ -25,6 +25,10 @@ DR_MUST enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_lega
 void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is_first);
 DR_MUST enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err);
 
+/* Checks an expression (NULL: all rows), and adds the rows that a hold on it would keep. */
+DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
+                                        const char *where, struct dr_legal_count *sum,
+                                        struct dr_err *err);
 /* As in struct dr_legal_ops. */
 DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
                                           struct dr_legal_count *out, struct dr_err *err);

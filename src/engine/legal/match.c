@@ -57,15 +57,26 @@ static bool is_same_name(const char *a, const char *b)
     return dr_named_name_of(a, x) != NULL && dr_named_name_of(b, y) != NULL && strcmp(x, y) == 0;
 }
 
-static uint32_t redis_port(const char *url)
+static uint32_t next_redis_port(struct dr_url_part *hosts)
 {
-    struct dr_url_part hosts = dr_url_split(url, true).hosts;
     struct dr_url_part host;
     uint32_t port = REDIS_PORT;
-    if (hosts.at != NULL) {
-        (void)dr_url_address(dr_url_next(&hosts, ','), &host, &port);
-    }
+    (void)dr_url_address(dr_url_next(hosts, ','), &host, &port);
     return port;
+}
+
+static bool shares_redis_port(const char *a, const char *b)
+{
+    struct dr_url_part x = dr_url_split(a, true).hosts;
+    const struct dr_url_part others = dr_url_split(b, true).hosts;
+    bool is_so = x.at == NULL || others.at == NULL;
+    while (!is_so && x.at != NULL) {
+        const uint32_t port = next_redis_port(&x);
+        for (struct dr_url_part y = others; !is_so && y.at != NULL;) {
+            is_so = next_redis_port(&y) == port;
+        }
+    }
+    return is_so;
 }
 
 static bool have_both(const char *a, const char *b, const char *prefix)
@@ -84,7 +95,7 @@ static bool is_proven_other(const struct dr_legal_row *hold, const char *url, co
                have_both(hold->identity, identity, "mongodb-cluster:");
     }
     /* After a restart, Redis is known only by the address that was written. */
-    return !has_engine(url, "redis") || redis_port(hold->store_url) != redis_port(url);
+    return !has_engine(url, "redis") || !shares_redis_port(hold->store_url, url);
 }
 
 enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,
@@ -192,5 +203,32 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
         }
     }
     json_decref(list);
+    return rc;
+}
+
+enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, const char *schema,
+                                           const char *table, struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    struct dr_sqldb *db = NULL;
+    int64_t version = 0;
+    enum dr_code rc = dr_legal_hold_version(q, &version, err);
+    if (rc != DR_OK || version == 0) {
+        return rc;
+    }
+    if (schema == NULL && (rc = dr_sqldb_open(url, &db, err)) == DR_OK) {
+        schema = dr_sqldb_info(db)->schema;
+    }
+    if (rc == DR_OK) {
+        rc = dr_store_open(url, &store, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_apply(q, url, store, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_store_guard_legal_table(store, schema, table, err);
+    }
+    dr_store_close(store);
+    dr_sqldb_close(db);
     return rc;
 }

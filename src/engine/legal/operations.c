@@ -129,15 +129,30 @@ static bool has_table(const json_t *entries, const char *key, const json_t *hold
     return is_so;
 }
 
+static bool has_database(const json_t *parts, const char *database)
+{
+    bool is_so = database == NULL || json_array_size(parts) == 0;
+    for (size_t i = 0; !is_so && i < json_array_size(parts); i++) {
+        const char *shown = dr_legal_text(json_array_get(parts, i), "collection");
+        is_so = shown == NULL || (strncasecmp(shown, database, strlen(database)) == 0 &&
+                                  shown[strlen(database)] == '.');
+    }
+    return is_so;
+}
+
 /* A summary that cannot be read, or names no table, proves nothing. */
 static bool may_contain(const json_t *summary, const json_t *hold)
 {
     const json_t *parts = json_object_get(summary, "parts");
     const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
-    return !was_obeyed(hold, summary) &&
-           (dr_legal_text(hold, "table") == NULL ||
-            json_array_size(parts) + json_array_size(tree) == 0 ||
-            has_table(parts, "collection", hold) || has_table(tree, "table", hold));
+    if (was_obeyed(hold, summary)) {
+        return false;
+    }
+    if (dr_legal_text(hold, "table") == NULL) {
+        return has_database(parts, dr_legal_text(hold, "database"));
+    }
+    return json_array_size(parts) + json_array_size(tree) == 0 ||
+           has_table(parts, "collection", hold) || has_table(tree, "table", hold);
 }
 
 enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,

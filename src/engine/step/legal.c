@@ -22,8 +22,8 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err)
 {
     int64_t version = 0;
-    enum dr_code rc =
-        dr_legal_hold_version(run->lease->is_undo ? NULL : run->env->queue, &version, err);
+    const bool is_harmless = run->lease->is_undo && run->move == NULL;
+    enum dr_code rc = dr_legal_hold_version(is_harmless ? NULL : run->env->queue, &version, err);
     return rc != DR_OK || version == run->legal_version
                ? rc
                : dr_fail(err, DR_STOPPED, "the legal holds have changed");
@@ -47,6 +47,21 @@ enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *e
     return database == NULL ? dr_fail_nomem(err)
                             : dr_store_guard_legal_table(run->env->session.store, database,
                                                          collection + bytes + 1, err);
+}
+
+enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
+{
+    json_t *job = json_loads(run->spec.range.spec, 0, NULL);
+    enum dr_code rc = job == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_legal_hold_version(run->env->queue, &run->legal_version, err);
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_guard_sql_table(run->env->queue, dr_legal_text(job, "dest"),
+                                           dr_legal_text(job, "dest_database"),
+                                           dr_legal_text(job, "dest_table"), err);
+    }
+    json_decref(job);
+    return rc;
 }
 
 enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err)

@@ -348,6 +348,9 @@ enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_dest_recognise(run->move->dest, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_step_guard_history(run, err);
+    }
     if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
         const struct dr_err cause = *err;
         rc = dr_fail(err, rc,

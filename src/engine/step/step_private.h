@@ -130,7 +130,7 @@ const struct step_way *dr_step_way_copy(void);
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
 
-/* --- legal.c: legal holds; an undo knows none --- */
+/* --- legal.c: legal holds --- */
 
 DR_MUST enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err);
 /* Before each batch: DR_STOPPED if they have changed. */
@@ -139,6 +139,8 @@ DR_MUST enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct d
 DR_MUST enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err);
 /* DR_REFUSED if a hold concerns the table of the step's range. */
 DR_MUST enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *err);
+/* The same for the history table, before the undo of a move takes rows out of it. */
+DR_MUST enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err);
 /* At the end of a verification: records how many items of the range are held. */
 DR_MUST enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err);
 

@@ -424,6 +424,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
 }
 
 const struct dr_runner promote_runner = {
+    .obeys_legal_holds = true,
     .needs_folder = true,
     .name = PROMOTE_RUNNER,
     .open = open_runner,

@@ -440,14 +440,16 @@ static enum dr_code query_from_spec(struct mg_store *s, const struct dr_range *r
     return rc;
 }
 
-static char *filter_text(const struct dr_range *r)
+/* What the query depends on. */
+static char *filter_text(const struct mg_store *s, const struct dr_range *r)
 {
-    if (r->filter == NULL) {
-        return dr_asprintf("spec %s %s", r->collection == NULL ? "" : r->collection, r->spec);
-    }
-    json_t *j = dr_filter_to_json(r->filter);
+    json_t *j = r->filter == NULL ? NULL : dr_filter_to_json(r->filter);
     char *json = j == NULL ? NULL : dr_json_text(j);
-    char *text = json == NULL ? NULL : dr_asprintf("filter %s", json);
+    const char *own = r->filter != NULL ? json : r->spec != NULL ? r->spec : "";
+    char *text = own == NULL ? NULL
+                             : dr_asprintf("%s %d %s %s", r->filter != NULL ? "filter" : "spec",
+                                           s->holds != NULL && s->holds->is_inverted,
+                                           r->collection == NULL ? "" : r->collection, own);
     json_decref(j);
     dr_free(json);
     return text;
@@ -458,10 +460,10 @@ enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const b
 {
     struct mg_filter *f = &s->filter;
     *query_out = NULL;
-    if (r->filter == NULL && r->spec == NULL) {
+    if (r->filter == NULL && r->spec == NULL && !dr_legal_has_holds(s->holds)) {
         return DR_OK;
     }
-    char *text = filter_text(r);
+    char *text = filter_text(s, r);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -472,8 +474,13 @@ enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const b
     }
     bson_t *query = NULL;
     enum dr_code rc = r->filter != NULL ? mg_query_from_filter(r->filter, &query, err)
-                                        : query_from_spec(s, r, &query, err);
+                      : r->spec != NULL ? query_from_spec(s, r, &query, err)
+                                        : DR_OK;
+    if (rc == DR_OK && r->collection != NULL) {
+        rc = mg_legal_narrow(s, r->collection, &query, err);
+    }
     if (rc != DR_OK) {
+        bson_destroy(query);
         dr_free(text);
         return rc;
     }

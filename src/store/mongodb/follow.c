@@ -161,9 +161,14 @@ enum dr_code mg_follow_erase(void *impl, const struct dr_range *range, const str
 enum dr_code mg_follow_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
                              struct dr_err *err)
 {
+    struct mg_store *s = impl;
     struct dr_range now;
-    enum dr_code rc = mg_follow(impl, range, &now, err);
-    return rc == DR_OK ? mg_count(impl, &now, rows_out, err) : rc;
+    bool has_any = true;
+    enum dr_code rc = mg_follow(s, range, &now, err);
+    if (rc == DR_OK && s->holds != NULL && s->holds->is_inverted) {
+        rc = mg_legal_concerns(s, range->collection, &has_any, err);
+    }
+    return rc == DR_OK && has_any ? mg_count(s, &now, rows_out, err) : rc;
 }
 
 /* Every batch of an erase begins here, before anything is read. */

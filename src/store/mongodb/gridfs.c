@@ -111,3 +111,16 @@ enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *q
     bson_destroy(&left);
     return rc;
 }
+
+enum dr_code mg_gridfs_chunks_of(struct mg_store *s, const char *files_ns, bson_t *query,
+                                 struct dr_err *err)
+{
+    bson_t ids = BSON_INITIALIZER;
+    enum dr_code rc = read_ids(s, files_ns, query, &ids, err);
+    bson_reinit(query);
+    if (rc == DR_OK && bson_count_keys(&ids) <= FILES_MAX) {
+        BCON_APPEND(query, "files_id", "{", "$in", BCON_ARRAY(&ids), "}");
+    }
+    bson_destroy(&ids);
+    return rc;
+}

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "store/legal_hold.h"
 #include "store/mongodb/mongodb_store.h"
 
 enum {
@@ -109,6 +110,7 @@ struct mg_store {
     bson_t *key_padding;    /* completes a shard key to a bound in that index */
     uint64_t key_hint_epoch;
     struct mg_filter filter;
+    struct dr_legal_holds *holds; /* NULL until there are any */
     struct mg_live live;
     struct mg_watch watch;
     uint64_t rekeyed_epoch; /* see follow.c */
@@ -242,6 +244,17 @@ DR_MUST enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r,
                                    const bson_t **query_out, struct dr_err *err);
 /* Order of two values as the server sorts them (simple collation). <0, 0, >0. */
 int mg_compare(const bson_iter_t *a, const bson_iter_t *b);
+
+/* ---- legal.c ---- */
+extern const struct dr_legal_ops mg_legal_ops;
+/* Replaces *query, which may be NULL, by one that leaves out what is held in the collection. */
+DR_MUST enum dr_code mg_legal_narrow(struct mg_store *s, const char *ns, bson_t **query,
+                                     struct dr_err *err);
+DR_MUST enum dr_code mg_legal_concerns(struct mg_store *s, const char *ns, bool *out,
+                                       struct dr_err *err);
+/* Sets c->rows_held for a query (NULL: everything) on s->coll. */
+DR_MUST enum dr_code mg_legal_survey(struct mg_store *s, const bson_t *query,
+                                     struct dr_collection *c, struct dr_err *err);
 
 /* ---- bson_json.c: extended JSON that may use $type and $regex. DR_INPUT if it is not valid ----
  */

@@ -122,6 +122,9 @@ bool mg_gridfs_sibling(const char *name, const char *suffix, const char *other,
 /* Restricts the scope to the files that match now, and gives the query for their chunks, or NULL
  * if there are no such files. */
 DR_MUST enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr_err *err);
+/* Turns a query for files into one for their chunks; into an empty one if they are too many. */
+DR_MUST enum dr_code mg_gridfs_chunks_of(struct mg_store *s, const char *files_ns, bson_t *query,
+                                         struct dr_err *err);
 /* Narrows the query for chunks to those whose file is gone from `files_ns`. */
 DR_MUST enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *query,
                                      struct dr_err *err);

@@ -408,6 +408,10 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     }
     const struct mg_use *chosen = w->query == NULL ? NULL : use;
     if (rc == DR_OK) {
+        rc = mg_legal_survey(w->s, w->query, to, err);
+        use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
+    }
+    if (rc == DR_OK) {
         rc = w->s->coll.kind == MG_SHARDED
                  ? fill_sharded(w, chosen, has_collation, to, warning, err)
                  : fill_unsharded(w, chosen, to, err);

@@ -15,6 +15,7 @@ enum { FIRST_POINTS = 16 /* until their size is known */, BATCH_BYTES_MAX = 8 * 
 struct selection {
     json_t *name, *resolved;
     struct dr_json_span filter;
+    struct dr_str narrowed; /* holds the filter, if legal holds have changed it */
     struct qdrant_group group;
 };
 
@@ -25,8 +26,9 @@ static json_t *read_name(struct dr_json_span spec, const char *key)
 }
 
 /* `batch` may be NULL. Release *out in any case. */
-static enum dr_code select_points(const struct dr_range *range, const struct dr_batch *batch,
-                                  struct selection *out, struct dr_err *err)
+static enum dr_code select_points(struct qdrant_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct selection *out,
+                                  struct dr_err *err)
 {
     const struct dr_json_span spec =
         dr_json_scan_value(range->spec, range->spec == NULL ? 0 : strlen(range->spec));
@@ -51,7 +53,9 @@ static enum dr_code select_points(const struct dr_range *range, const struct dr_
             g->item[g->count] = &batch->item[g->count];
         }
     }
-    return DR_OK;
+    return s->holds != NULL && s->holds->is_inverted
+               ? DR_OK
+               : qdrant_narrow(s, g->collection, false, &out->filter, &out->narrowed, err);
 }
 
 static void release(struct selection *s)
@@ -59,15 +63,19 @@ static void release(struct selection *s)
     json_decref(s->name);
     json_decref(s->resolved);
     dr_free(s->group.item);
+    dr_str_fini(&s->narrowed);
 }
 
 enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *count_out,
                           struct dr_err *err)
 {
-    const struct qdrant_store *s = impl;
+    struct qdrant_store *s = impl;
     struct selection chosen;
-    enum dr_code rc = select_points(range, NULL, &chosen, err);
-    if (rc == DR_OK) {
+    enum dr_code rc = select_points(impl, range, NULL, &chosen, err);
+    if (rc == DR_OK && s->holds != NULL && s->holds->is_inverted) {
+        rc = qdrant_count_held(s, chosen.group.collection, chosen.filter, chosen.group.key,
+                               count_out, err);
+    } else if (rc == DR_OK) {
         rc = dr_qdrant_count(s->client, chosen.group.collection, chosen.filter, chosen.group.key,
                              count_out, err);
     }
@@ -183,7 +191,7 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
     struct qdrant_store *s = impl;
     struct dr_qdrant_collection c = {0};
     struct selection chosen;
-    enum dr_code rc = select_points(range, NULL, &chosen, err);
+    enum dr_code rc = select_points(impl, range, NULL, &chosen, err);
     if (rc == DR_OK) {
         rc = check_alias(s, &chosen, err);
     }
@@ -244,7 +252,7 @@ enum dr_code qdrant_probe(void *impl, const struct dr_range *range, const struct
                           struct dr_tally *tally, struct dr_err *err)
 {
     struct selection chosen;
-    enum dr_code rc = select_points(range, batch, &chosen, err);
+    enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
         rc = compare(impl, &chosen.group, tally, err);
     }
@@ -287,7 +295,7 @@ enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct
                           struct dr_tally *tally, struct dr_err *err)
 {
     struct selection chosen;
-    enum dr_code rc = select_points(range, batch, &chosen, err);
+    enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
         rc = compare(impl, &chosen.group, tally, err);
     }

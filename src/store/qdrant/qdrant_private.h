@@ -4,13 +4,15 @@
 #ifndef DR_STORE_QDRANT_QDRANT_PRIVATE_H
 #define DR_STORE_QDRANT_QDRANT_PRIVATE_H
 
+#include "store/legal_hold.h"
 #include "store/qdrant/collection.h"
 
 enum { QDRANT_BLOCK_BYTES = 16 * 1024 };
 
 struct qdrant_store {
     struct dr_qdrant *client;
-    uint64_t point_bytes; /* the average in the last batch; 0: not known */
+    uint64_t point_bytes;         /* the average in the last batch; 0: not known */
+    struct dr_legal_holds *holds; /* NULL until there are any */
 };
 
 static inline struct dr_json_span qdrant_id_of(const struct dr_item *item)
@@ -45,6 +47,16 @@ static inline const char *qdrant_filter_key(struct dr_json_span job)
 {
     return dr_json_scan_member(job, "older_than").at != NULL ? "planned_filter" : "filter";
 }
+/* ---- legal.c: `collection` is not an alias ---- */
+
+extern const struct dr_legal_ops qdrant_legal_ops;
+/* If holds concern the collection, points *filter at a narrower one in the empty `buffer`. */
+DR_MUST enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool is_inverted,
+                                   struct dr_json_span *filter, struct dr_str *buffer,
+                                   struct dr_err *err);
+DR_MUST enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
+                                       struct dr_json_span filter, struct dr_json_span key,
+                                       uint64_t *out, struct dr_err *err);
 
 /* ---- survey.c, erase.c, restore.c: as in struct dr_store_ops ---- */
 

@@ -130,6 +130,7 @@ const struct dr_store_ops *dr_store_qdrant_ops(void)
         .epoch = read_epoch,
         .health = read_health,
         .identify = identify,
+        .legal = &qdrant_legal_ops,
         .count = qdrant_count,
         .scan = qdrant_scan,
         .erase = qdrant_erase,

@@ -13,6 +13,7 @@ struct survey {
     struct dr_qdrant_collection today;
     const char *filter_key;
     struct dr_json_span filter;
+    uint64_t held;
 };
 
 /* Keys without a match get no chunk. */
@@ -83,6 +84,7 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     *c = (struct dr_collection){
         .name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
                                 json_string_value(json_object_get(spec, "collection"))),
+        .rows_held = s->held,
         .is_counted = true};
     survey->database = DR_QDRANT_DATABASE;
     survey->collection = c;
@@ -115,6 +117,7 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
                        .filter_key = qdrant_filter_key(text),
                        .filter = dr_json_scan_member(text, qdrant_filter_key(text))};
     json_t *job = NULL;
+    struct dr_str narrowed = {0};
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     const char *name = json_string_value(json_object_get(job, "collection"));
     if (rc == DR_OK) {
@@ -126,8 +129,15 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
         rc = dr_qdrant_describe(s.client, s.name, &s.today, err);
     }
     if (rc == DR_OK) {
+        rc = qdrant_count_held(impl, s.name, s.filter, (struct dr_json_span){0}, &s.held, err);
+    }
+    if (rc == DR_OK) {
+        rc = qdrant_narrow(impl, s.name, false, &s.filter, &narrowed, err);
+    }
+    if (rc == DR_OK) {
         rc = fill(&s, job, survey, err);
     }
+    dr_str_fini(&narrowed);
     dr_qdrant_collection_fini(&s.today);
     dr_free(s.name);
     json_decref(job);

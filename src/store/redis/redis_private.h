@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "store/age.h"
 #include "store/key_selection.h"
+#include "store/legal_hold.h"
 #include "store/redis/redis_store.h"
 
 enum {
@@ -204,6 +205,7 @@ struct rd_store {
     uint64_t watched;   /* how many of its items, from the first on, are watched */
     struct dr_arena *scratch;
     struct rd_spec *spec;
+    struct dr_legal_holds *holds;                          /* NULL until there are any */
     bool lacks_unlink, lacks_pexpiretime, lacks_scan_type; /* some server does not know these */
     struct dr_batch *rest; /* keys that SCAN has found and no batch has taken yet */
     uint64_t rest_from;    /* its first item not given yet */
@@ -553,5 +555,10 @@ DR_MUST enum dr_code rd_command(void *impl, const char *node, const struct dr_st
 /* ---- outline.c ---- */
 DR_MUST enum dr_code rd_outline(void *impl, const char *database, json_t *tables,
                                 struct dr_err *err);
+
+/* ---- legal.c ---- */
+extern const struct dr_legal_ops rd_legal_ops;
+/* For a store with holds: whether a key may be picked. */
+bool rd_legal_admits(const struct rd_store *s, const struct dr_item *item);
 
 #endif

@@ -103,6 +103,7 @@ static const struct dr_store_ops ops = {
     .probe = rd_probe,
     .restore = rd_restore,
     .identify = rd_identify,
+    .legal = &rd_legal_ops,
     .run = rd_command,
     .outline = rd_outline,
     .legacy = DR_LEGACY_REDIS,

@@ -195,7 +195,7 @@ static enum dr_code pick_general(struct rd_store *s, const struct dr_range *rang
     return rc == DR_OK && rd_has_conditions(p) ? keep_fitting(s, range->node, out, err) : rc;
 }
 
-static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *range,
+static enum dr_code pick_matching(struct rd_store *s, const struct dr_range *range,
                                   const struct rd_spec *p, const struct dr_budget *budget,
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
@@ -229,6 +229,25 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
         rc = keep_types(s, range->node, p, out, err);
     }
     return rc == DR_OK && p->zero_values ? keep_zeroes(s, range->node, out, err) : rc;
+}
+
+static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *range,
+                                  const struct rd_spec *p, const struct dr_budget *budget,
+                                  const struct dr_item *item, size_t count, struct picked *out,
+                                  struct dr_err *err)
+{
+    enum dr_code rc = pick_matching(s, range, p, budget, item, count, out, err);
+    if (rc != DR_OK || !dr_legal_has_holds(s->holds)) {
+        return rc;
+    }
+    const size_t matching = out->count;
+    out->count = 0;
+    for (size_t i = 0; i < matching; i++) {
+        if (rd_legal_admits(s, &out->item[i])) {
+            pick(out, &out->item[i], out->type[i], out->index[i]);
+        }
+    }
+    return DR_OK;
 }
 
 /* The counter was incremented between being picked and being read. */

@@ -287,9 +287,19 @@ static enum dr_code survey_nodes(struct rd_store *s, struct facts *f, struct dr_
 static enum dr_code take_census(struct rd_store *s, struct facts *f, const struct dr_survey *survey,
                                 struct dr_err *err)
 {
-    return f->has_scan || json_object_get(f->job, "keys") != NULL
-               ? rd_census(s, f->spec, f->job, survey->collection, &f->census, err)
-               : DR_OK;
+    json_t *held = NULL;
+    if (!f->has_scan && json_object_get(f->job, "keys") == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = rd_census(s, f->spec, f->job, survey->collection, &f->census, err);
+    if (rc == DR_OK && dr_legal_has_holds(s->holds)) {
+        s->holds->is_inverted = true;
+        rc = rd_census(s, f->spec, f->job, survey->collection, &held, err);
+        s->holds->is_inverted = false;
+        survey->collection->rows_held = (uint64_t)json_integer_value(json_object_get(held, "keys"));
+    }
+    json_decref(held);
+    return rc;
 }
 
 enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *survey,

@@ -210,6 +210,10 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
     if (rc != DR_OK) {
         return rc;
     }
+    if (s->holds != NULL) {
+        dr_store_set_legal_holds(out->node->store, s->holds->list);
+        dr_store_legal_holds(out->node->store)->is_inverted = s->holds->is_inverted;
+    }
     out->schema = dr_sqldb_info(out->node->db)->schema;
     if (range == NULL) {
         return DR_OK;

@@ -3,6 +3,7 @@
 #ifndef DR_STORE_SHARDED_PRIVATE_H
 #define DR_STORE_SHARDED_PRIVATE_H
 
+#include "store/legal_hold.h"
 #include "store/sharded.h"
 #include "store/sqldb.h"
 
@@ -15,10 +16,11 @@ struct sharded_node {
 
 struct sharded_store {
     struct sharded_node *nodes;
-    struct dr_arena *arena; /* of the present call */
-    const char *table;      /* in the arena */
-    json_t *map;            /* as of the present or the last call */
-    uint32_t shard;         /* the one that was scanned last */
+    struct dr_arena *arena;       /* of the present call */
+    const char *table;            /* in the arena */
+    json_t *map;                  /* as of the present or the last call */
+    struct dr_legal_holds *holds; /* NULL until there are any */
+    uint32_t shard;               /* the one that was scanned last */
 };
 
 /* One copy of a shard. Valid during a call. */
@@ -48,6 +50,9 @@ DR_MUST enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint3
 DR_MUST enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c,
                                   const char *spec, const char **out, struct dr_err *err);
 void sharded_disconnect(struct sharded_store *s);
+
+/* ---- legal.c ---- */
+extern const struct dr_legal_ops sharded_legal_ops;
 
 /* ---- survey.c ---- */
 DR_MUST enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *survey,

@@ -75,6 +75,7 @@ const struct dr_store_ops *dr_store_sharded_ops(void)
         .probe = sharded_probe,
         .restore = sharded_restore,
         .check_undo = sharded_check_undo,
+        .legal = &sharded_legal_ops,
     };
     return &ops;
 }

@@ -12,7 +12,7 @@ struct sum {
     json_t *extra;               /* the model's */
     json_t *last_key, *last_row; /* the greatest of all shards; JSON's null: there is no order */
     json_t *key;                 /* of the first shard */
-    uint64_t rows_total, rows_matched, bytes;
+    uint64_t rows_total, rows_matched, rows_held, bytes;
     bool is_known;
 };
 
@@ -45,6 +45,7 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
     json_t *key = json_object_get(extra, "key");
     sum->rows_total += c->rows_total;
     sum->rows_matched += c->rows_matched;
+    sum->rows_held += c->rows_held;
     sum->bytes += c->bytes_total;
     sum->is_known = sum->is_known && c->chunk[0].is_rows_known;
     sum->key = sum->key == NULL ? json_incref(key) : sum->key;
@@ -121,8 +122,9 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
     bad |= json_object_update_new(
         sum->extra,
         json_pack("{s:b, s:n, s:{s:s, s:s, s:s}}", "matches_all",
-                  sum->rows_total > 0 && sum->rows_matched == sum->rows_total, "advice", "model",
-                  "url", copy.node->url, "schema", copy.schema, "table", copy.table));
+                  sum->rows_total > 0 && sum->rows_matched + sum->rows_held == sum->rows_total,
+                  "advice", "model", "url", copy.node->url, "schema", copy.schema, "table",
+                  copy.table));
     char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     dr_free(text);
@@ -146,6 +148,7 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     c->table = NULL; /* no command can name it */
     c->epoch = 0;
     c->rows_total = sum->rows_total;
+    c->rows_held = sum->rows_held;
     c->rows_matched = chunk->rows = sum->rows_matched;
     c->bytes_total = chunk->bytes = sum->bytes;
     chunk->is_rows_known = sum->is_known;

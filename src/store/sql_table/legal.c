@@ -9,6 +9,7 @@
 #include <text/store/sql_table/catalog/postgres_kin.sql.h>
 
 #include "base/json_build.h"
+#include "store/sharded.h"
 #include "store/sql_legal.h"
 #include "store/sqltext.h"
 
@@ -84,22 +85,17 @@ static enum dr_code take_relation(void *arg, const struct dr_value *v, DR_UNUSED
 static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold, struct relation *r,
                                    struct dr_err *err)
 {
+    const char *table = dr_legal_text(hold, "table");
     struct dr_str sql = {0};
-    uint64_t stamp = 0;
-    enum dr_code rc = dr_sql_table_stamp(db, dr_legal_text(hold, "database"),
-                                         dr_legal_text(hold, "table"), &stamp, err);
-    r->is_missing = stamp == 0;
-    if (rc != DR_OK || !r->is_missing || dr_sqldb_info(db)->dialect != DR_SQL_MARIADB) {
-        return rc;
-    }
     dr_str_add(&sql, "SELECT 1 FROM ");
     dr_sql_quote_name(&sql, dr_legal_text(hold, "database"));
     dr_str_addc(&sql, '.');
-    dr_sql_quote_name(&sql, dr_legal_text(hold, "table"));
+    dr_sql_quote_name(&sql, table);
     dr_str_add(&sql, " LIMIT 0");
-    rc = ask(db, &sql, ignore_row, NULL, err);
+    const enum dr_code rc = ask(db, &sql, ignore_row, NULL, err);
+    r->is_missing = is_rejection(rc);
     r->is_hidden = rc == DR_DENIED;
-    return is_rejection(rc) ? DR_OK : rc;
+    return r->is_missing ? DR_OK : rc;
 }
 
 static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
@@ -297,10 +293,16 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED u
     return DR_OK;
 }
 
-static enum dr_code count_held(struct dr_sqldb *db, const char *schema, const char *table,
-                               const char *where, struct dr_legal_count *out, struct dr_err *err)
+enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
+                                const char *where, struct dr_legal_count *sum, struct dr_err *err)
 {
     struct dr_str sql = {0};
+    where = where != NULL ? where : "1 = 1";
+    enum dr_code rc =
+        dr_sql_check_where("where", where, dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     dr_str_add(&sql, "SELECT count(*), count(CASE WHEN ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " THEN 1 END) FROM ");
@@ -310,7 +312,8 @@ static enum dr_code count_held(struct dr_sqldb *db, const char *schema, const ch
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " IS NOT FALSE");
-    return ask(db, &sql, take_counts, out, err);
+    rc = ask(db, &sql, take_counts, sum, err);
+    return is_rejection(rc) && rc != DR_DENIED ? (err->code = DR_INPUT) : rc;
 }
 
 static enum dr_code take_name(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
@@ -342,7 +345,8 @@ static enum dr_code examine_schema(struct dr_sqldb *db, const char *schema,
         rc = dr_fail(err, DR_NOT_FOUND, "%s has no tables that this login can see", schema);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
-        rc = count_held(db, schema, json_string_value(json_array_get(names, i)), "1 = 1", out, err);
+        rc = dr_sql_legal_count(db, schema, json_string_value(json_array_get(names, i)), NULL, out,
+                                err);
     }
     json_decref(names);
     return rc;
@@ -364,12 +368,13 @@ static enum dr_code find_table(struct dr_sqldb *db, const char *schema, const ch
                                struct dr_arena *a, struct dr_sql_table **out, struct dr_err *err)
 {
     const char *dot = strchr(name, '.');
-    enum dr_code rc = schema == NULL ? dr_fail(err, DR_NOT_FOUND, "the URL names no database")
-                                     : dr_sql_table_read(db, schema, name, 0, out, err);
+    enum dr_code rc = schema == NULL
+                          ? dr_fail(err, DR_NOT_FOUND, "the URL names no database")
+                          : dr_sql_table_read(db, schema, name, DR_SQL_STORAGE, out, err);
     if (rc == DR_NOT_FOUND && dot != NULL) {
         schema = dr_arena_printf(a, "%.*s", (int)(dot - name), name);
         rc = schema == NULL ? dr_fail_nomem(err)
-                            : dr_sql_table_read(db, schema, dot + 1, 0, out, err);
+                            : dr_sql_table_read(db, schema, dot + 1, DR_SQL_STORAGE, out, err);
     }
     if (rc == DR_OK && (*out)->is_view) {
         return dr_fail(err, DR_INPUT, "%s is a view; hold the tables that it reads", name);
@@ -383,14 +388,15 @@ static enum dr_code examine_table(struct dr_sqldb *db, const struct dr_sql_table
     const char *where = dr_legal_text(selection, "where");
     const struct dr_value param[] = {parameter(t->schema), parameter(t->name)};
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
-    enum dr_code rc = where == NULL ? DR_OK : dr_sql_check_where("where", where, is_postgres, err);
+    if (t->shard_of != NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "%s is a shard, which may move; hold the table with --url " DR_SHARDED_URL
+                       " --table %s, or through its front",
+                       t->name, t->shard_of);
+    }
+    enum dr_code rc = dr_sql_legal_count(db, t->schema, t->name, where, out, err);
     if (rc != DR_OK) {
         return rc;
-    }
-    rc = count_held(db, t->schema, t->name, where != NULL ? where : "1 = 1", out, err);
-    if (rc != DR_OK) {
-        dr_wrap(err, "where");
-        return rc == DR_NOT_FOUND ? DR_INPUT : rc;
     }
     if (json_object_update_new(selection,
                                json_pack("{s:s, s:s, s:o, s:[]}", "database", t->schema, "table",

@@ -252,6 +252,7 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
     if (f == NULL) {
         return dr_fail_nomem(err);
     }
+    f->context = context;
     f->catalog = context->catalog;
     *impl_out = f;
     return DR_OK;

@@ -36,6 +36,7 @@ struct fl_table {
 };
 
 struct fl_fleet {
+    const struct dr_context *context;
     const struct dr_catalog_port *catalog;
     uint64_t clock;
     struct dr_table_names locked; /* fronts; the names are those of `locked_record` */
@@ -45,6 +46,11 @@ struct fl_fleet {
     struct fl_node node[FL_NODES_OPEN_MAX];
     struct fl_table seen; /* one: the commands of an operation are about one table */
 };
+
+/* ---- legal.c ---- */
+/* DR_REFUSED if a legal hold forbids the statement, or with NULL the drop of the table. */
+DR_MUST enum dr_code table_guard_legal(const struct fl_fleet *f, const char *table,
+                                       const char *statement, struct dr_err *err);
 
 /* ---- fleet.c ---- */
 /* Reads the record again. The caller owns the reference. */

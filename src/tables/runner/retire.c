@@ -171,6 +171,10 @@ enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, str
     if (rc == DR_OK) {
         rc = check_retire(record, c, err);
     }
+    if (rc == DR_OK && is_dropping(record, c) &&
+        (rc = table_guard_legal(f, c->shard.table, NULL, err)) == DR_REFUSED) {
+        rc = err->code = DR_BRAKED; /* until the hold is released */
+    }
     if (rc == DR_OK && c->uncapture != NULL) {
         rc = fl_open_node(f, c->shard.table, c->uncapture, &s, err);
         if (rc == DR_OK) {

@@ -301,6 +301,9 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
     if (rc == DR_OK) {
         rc = pass_verb(&c, "", err);
     }
+    if (rc == DR_OK && c.verb == DR_TC_EXEC) {
+        rc = table_guard_legal(f, c.shard.table, c.statement, err);
+    }
     if (rc == DR_OK) {
         rc = run(f, node, &c, err);
     }

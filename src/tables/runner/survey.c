@@ -435,6 +435,10 @@ static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **ou
         return dr_fail(err, DR_INPUT, "request.table is missing");
     }
     enum dr_code rc = fl_read_record(f, p->table, &p->record, err);
+    if (rc == DR_OK && (strcmp(p->kind, "table.drop") == 0 || strcmp(p->kind, "table.exec") == 0)) {
+        rc = table_guard_legal(f, p->table, json_string_value(json_object_get(p->request, "do")),
+                               err);
+    }
     return rc == DR_OK || rc == DR_NOT_FOUND ? survey_table(p, out, err) : rc;
 }
 
