@@ -72,6 +72,7 @@ IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_clus
 WITH_LONG_FORM = {"test_ages_sql", "test_nights",
                   "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting", "test_daemons",
                   "test_encryption", "test_export", "test_export_readers", "test_import", "test_mongodb_purge",
+                  "test_legal_holds_redis", "test_legal_holds_sql",
                   "test_named_stores", "test_passwords", "test_peers", "test_redis", "test_redis_archive",
                   "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_restore",
                   "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",

@@ -321,7 +321,11 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
 static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
+    char holder[DR_NAME_BYTES];
     json_t *steps = NULL;
+    if (!dr_queue_is_shared(q) && !dr_queue_is_owned(q, holder, sizeof holder)) {
+        return DR_OK; /* any leases are those of a process that has died */
+    }
     enum dr_code rc = dr_queue_deleting_steps(q, &steps, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps);) {
         const json_t *step = json_array_get(steps, i);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats operations and steps, for people and as JSON. Any thread. */
-#include "engine/queue/legal_holds.h"
 #include "engine/operation/show.h"
+#include "engine/queue/legal_holds.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -187,7 +187,8 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
                      "misfits", (json_int_t)op->items_misfit, "damaged",
                      (json_int_t)op->items_damaged, "left_out", (json_int_t)op->items_left_out,
-                     "late", is_known ? json_integer((json_int_t)late) : json_null(), "held", has_held ? json_integer((json_int_t)held) : json_null());
+                     "late", is_known ? json_integer((json_int_t)late) : json_null(), "held",
+                     has_held ? json_integer((json_int_t)held) : json_null());
 }
 
 static json_t *steps_json(const struct dr_op *op)

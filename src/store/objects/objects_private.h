@@ -3,7 +3,6 @@
 #ifndef DR_STORE_OBJECTS_OBJECTS_PRIVATE_H
 #define DR_STORE_OBJECTS_OBJECTS_PRIVATE_H
 
-#include "store/legal_hold.h"
 #include "store/objects.h"
 #include "store/parts.h"
 #include "store/s3.h"
@@ -18,10 +17,7 @@ struct objects_store {
     char *spec;                       /* the last one, and what it selects */
     struct dr_arena *arena;
     struct dr_objects_selection selection;
-    struct dr_legal_holds *holds; /* NULL until there are any */
 };
-
-extern const struct dr_legal_ops objects_legal_ops;
 
 static inline bool objects_has_versions(const struct objects_store *s)
 {

@@ -161,7 +161,6 @@ const struct dr_store_ops *dr_store_objects_ops(void)
         .epoch = read_epoch,
         .health = read_health,
         .identify = identify,
-        .legal = &objects_legal_ops,
         .count = objects_count,
         .scan = objects_scan,
         .erase = objects_erase,

@@ -27,8 +27,6 @@ bool objects_is_selected(const struct objects_store *s, const char *name, dr_wal
 {
     const struct dr_objects_selection *chosen = &s->selection;
     return (chosen->spared == NULL || !starts_with(name, chosen->spared)) &&
-           (!dr_legal_has_holds(s->holds) ||
-            dr_legal_has_key(s->holds, NULL, name, strlen(name)) == s->holds->is_inverted) &&
            (!chosen->has_age || (changed_at > 0 && changed_at < chosen->before));
 }
 

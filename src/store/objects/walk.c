@@ -260,13 +260,6 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
         rc = list_entries(&first, left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE, add_to_census,
                           &c, err);
     }
-    if (rc == DR_OK && dr_legal_has_holds(s->holds)) {
-        const struct dr_range all = {
-            .access = DR_BY_KEYS, .spec = spec, .length = s->selection.count};
-        s->holds->is_inverted = true;
-        rc = objects_count(s, &all, &c.collection->rows_held, err);
-        s->holds->is_inverted = false;
-    }
     survey->database = "s3";
     survey->collection = c.collection;
     survey->collection_count = 1;

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Legal holds in Qdrant. usage: legal_holds_qdrant.py BUILD [NAME...]"""
+import json
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from qdrant_cases import INPUT, REFUSED, Site, case, main  # noqa: E402
+
+ACME = json.dumps({"must": [{"key": "tenant", "match": {"value": "acme"}}]})
+LOW = json.dumps({"must": [{"key": "n", "range": {"lt": 10}}]})
+
+
+@case
+def held_points_stay_under_any_name(s):
+    s.create()
+    s.alias("held_alias", s.name)
+    hold = "legal-hold", "add", "low", "--url", s.server.url, "--reason", "case 17", "--collection", "held_alias"
+    purge = "qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter", ACME, "--allow-scan", "--yes"
+    s.drover(*hold, "--filter", '{"mst": []}', code=INPUT)
+    assert s.json(*hold, "--filter", LOW)["items"] == 10
+    plan = s.json(*purge, "--dry-run")
+    assert (plan["estimated"], plan["held"]) == (26, 4), plan
+    items = s.json(*purge)["items"]
+    assert (items["done"], items["held"], items["late"]) == (26, 4, 0), items
+    assert len(s.points()) == 64
+    s.drover("qdrant", "reshard", "--url", s.server.url, "--collection", s.name, "--alias", "held_alias",
+             "--shard-key-field", "tenant", "--yes", code=REFUSED)
+    s.drover("legal-hold", "release", "low")
+    s.drover(*hold)
+    again = s.json(*purge)
+    assert (again["nothing_due"], again["held"], len(s.points())) == (True, 4, 64), again
+
+
+sys.exit(main(Site))

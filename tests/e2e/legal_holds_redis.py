@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Legal holds in Redis. usage: legal_holds_redis.py BUILD [--long] [NAME...]"""
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from redis_cases import REDIS, case, main  # noqa: E402
+
+
+def hold(site, name, url, *words):
+    return site.run("legal-hold", "add", name, "--url", url, "--reason", "case 17", *words)["items"]
+
+
+@case(REDIS)
+def held_keys_are_neither_deleted_nor_given_an_expiry(site):
+    server = site.server()
+    server.many(("SET", f"user:{n}:name", n) for n in range(100))
+    server.many(("HSET", f"user:{n}:cart", "a", n) for n in range(100))
+    server("SET", b"user:42:\0\xff", 1)
+    assert hold(site, "one", server.url, "--match", "user:42:*", "--key", "user:7:cart") == 4
+    assert hold(site, "two", server.url.replace("127.0.0.1", "localhost"), "--match", "user:[1-2]:nam?") == 2
+    assert hold(site, "other-database", server.url + "/1") == 0
+    held = {key: value for key, value in server.contents().items()
+            if key.startswith(b"user:42:") or key in (b"user:7:cart", b"user:1:name", b"user:2:name")}
+    purge = "redis", "purge", "--url", server.url, "--match", "user:*", "--allow-scan", "--yes"
+    plan = site.run(*purge, "--dry-run")
+    assert (plan["estimated"], plan["held"]) == (195, 6), plan
+    site.run(*purge, "--expire", "1d")
+    assert {key: value for key, value in server.contents().items() if value[2] == -1} == held
+    items = site.run(*purge)["items"]
+    assert (items["done"], items["held"], items["late"]) == (195, 6, 0), items
+    assert server.contents() == held
+    pathlib.Path(site.folder, "keys").write_text("user:7:cart\nuser:1:name\nuser:3:name\n")
+    server("SET", "user:3:name", 1)
+    site.run("redis", "purge", "--url", server.url, "--keys-from", f"{site.folder}/keys", "--irreversible", "--yes")
+    assert server.contents() == held
+
+
+@case(REDIS)
+def held_statistics_stay(site):
+    server = site.server()
+    keys = [f"stats/{{service:7}}/metric:{n}/eternity" for n in range(20)]
+    server.many(("SET", key, 1) for key in keys)
+    assert hold(site, "metric", server.url, "--match", "stats/*/metric:3/*") == 1
+    assert site.purge(server.url)["items"]["held"] == 1
+    assert list(server.contents()) == [keys[3].encode()]
+
+
+sys.exit(main())
