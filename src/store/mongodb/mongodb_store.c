@@ -46,8 +46,7 @@ static void rest(void *impl)
         .erase = mg_follow_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,     \
         .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_follow_take,                \
         .confirm = confirm, .identify = mg_identify, .recreate = mg_recreate,                      \
-        .check_undo = mg_check_undo, .rest = rest, .outline = mg_outline,                          \
-        .legal = &mg_legal_ops,                         \
+        .check_undo = mg_check_undo, .rest = rest, .outline = mg_outline, .legal = &mg_legal_ops,  \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");
