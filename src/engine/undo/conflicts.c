@@ -167,14 +167,14 @@ static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, st
     return rc;
 }
 
-struct family_head {
+struct list_head {
     struct dr_queue *queue;
     json_t *head;
 };
 
 static enum dr_code read_child(void *arg, const struct dr_op *child, struct dr_err *err)
 {
-    struct family_head *f = arg;
+    struct list_head *f = arg;
     json_t *own = NULL;
     enum dr_code rc = read_own(f->queue, child->id, &own, err);
     if (own == NULL || f->head == NULL) {
@@ -192,7 +192,7 @@ static enum dr_code read_child(void *arg, const struct dr_op *child, struct dr_e
 
 enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    struct family_head f = {.queue = q};
+    struct list_head f = {.queue = q};
     enum dr_code rc = read_own(q, op_id, &f.head, err);
     if (rc == DR_OK) {
         rc = dr_each_child(q, op_id, read_child, &f, err);
@@ -253,12 +253,12 @@ enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, in
     return rc;
 }
 
-struct family_walk {
+struct list_walk {
     struct dr_queue *queue;
     struct dr_conflicts_visit visit;
 };
 
-static enum dr_code walk_own(const struct family_walk *f, int64_t op_id, struct dr_err *err)
+static enum dr_code walk_own(const struct list_walk *f, int64_t op_id, struct dr_err *err)
 {
     struct dr_queue *q = f->queue;
     struct dr_conflicts_visit v = f->visit;
@@ -288,7 +288,7 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                void (*visit)(void *arg, const json_t *line), void *arg,
                                struct dr_err *err)
 {
-    struct family_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
+    struct list_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
     enum dr_code rc = walk_own(&f, op_id, err);
     return rc == DR_OK ? dr_each_child(q, op_id, walk_child, &f, err) : rc;
 }
