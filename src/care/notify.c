@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares inactive operations with those seen before, and keeps an outbox for each hook. */
+/* Compares inactive operations with those seen before, and sends what is new through an outbox. */
 #include "care/notify.h"
 
 #include <pthread.h>
@@ -12,6 +12,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "care/hook.h"
+#include "care/outbox.h"
 #include "engine/custody/secrecy.h"
 #include "engine/erasure/erasure.h"
 #include "engine/operation/show.h"
@@ -21,27 +22,15 @@
 
 enum {
     LOOK_MS = 1000,
-    APPROVAL_MS = 60000, /* whoever stores a plan usually approves it at once */
-    OVERLAP_MS = 600000, /* an ending becomes visible only when its transaction commits */
-    SEND_MS_MAX = 10000,
+    APPROVAL_MS = 60000,  /* whoever stores a plan usually approves it at once */
+    OVERLAP_MS = 600000,  /* an ending becomes visible only when its transaction commits */
     IDLE_LOOK_MS = 10000, /* while shared state does not change */
-    OUTBOX_MAX = 500,
-    HOOKS = 2,
-};
-
-struct hook {
-    const char *name;
-    enum dr_code (*send)(const char *target, const char *text, struct dr_err *err);
-    const char *target; /* NULL: not configured */
-    json_t *outbox;
-    uint32_t failures;
-    dr_mono_ms retry_at;
 };
 
 struct dr_notifier {
     struct dr_queue *queue;
     struct dr_log *log;
-    struct hook hook[HOOKS];
+    struct dr_outbox outbox;
     int64_t term;     /* of the leader that has loaded the rest, or 0 */
     uint64_t version; /* of shared state at the last poll */
     dr_mono_ms looked_at;
@@ -52,27 +41,26 @@ struct dr_notifier {
     pthread_t thread;
 };
 
-static enum dr_code read_hooks(const json_t *config, struct hook *hook, struct dr_err *err)
+static enum dr_code read_hooks(const json_t *config, const char **webhook_out,
+                               const char **command_out, struct dr_err *err)
 {
     struct dr_jr r;
     const json_t *section = json_object_get(config, "notify");
-    hook[0] = (struct hook){.name = "webhook", .send = dr_hook_post};
-    hook[1] = (struct hook){.name = "command", .send = dr_hook_run};
+    *webhook_out = *command_out = NULL;
     if (section == NULL) {
         return DR_OK;
     }
     dr_jr_init(&r, section, "notify", err);
-    for (int i = 0; i < HOOKS; i++) {
-        (void)dr_jr_string(&r, hook[i].name, false, &hook[i].target);
-    }
+    (void)dr_jr_string(&r, "webhook", false, webhook_out);
+    (void)dr_jr_string(&r, "command", false, command_out);
     enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK ? dr_hook_check("notify", hook[0].target, hook[1].target, err) : rc;
+    return rc == DR_OK ? dr_hook_check("notify", *webhook_out, *command_out, err) : rc;
 }
 
 enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
 {
-    struct hook hook[HOOKS];
-    return read_hooks(config, hook, err);
+    const char *webhook, *command;
+    return read_hooks(config, &webhook, &command, err);
 }
 
 /* False: try again later. A damaged record is not worth waiting for. */
@@ -93,11 +81,7 @@ static bool load(struct dr_notifier *n)
     n->looked_at = 0;
     json_decref(n->seen);
     n->seen = json_incref(json_object_get(state, "seen"));
-    for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
-        json_t *outbox = json_object_get(state, h->name);
-        json_decref(h->outbox);
-        h->outbox = h->target != NULL && json_is_array(outbox) ? json_incref(outbox) : json_array();
-    }
+    dr_outbox_load(&n->outbox, state);
     json_decref(state);
     return true;
 }
@@ -108,10 +92,8 @@ static void save(struct dr_notifier *n)
     if (!n->is_unsaved || !dr_queue_is_leader(n->queue)) {
         return;
     }
-    json_t *state =
-        json_pack("{s:I, s:O*, s:O, s:O}", "since", (json_int_t)n->since, "seen", n->seen,
-                  n->hook[0].name, n->hook[0].outbox, n->hook[1].name, n->hook[1].outbox);
-    char *text = state == NULL ? NULL : dr_json_text(state);
+    json_t *state = json_pack("{s:I, s:O*}", "since", (json_int_t)n->since, "seen", n->seen);
+    char *text = dr_outbox_store(&n->outbox, state) != 0 ? NULL : dr_json_text(state);
     enum dr_code rc = text == NULL
                           ? dr_fail_nomem(&err)
                           : dr_queue_save_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, text, &err);
@@ -192,17 +174,8 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
 
 static enum dr_code enqueue(struct dr_notifier *n, json_t *payload, struct dr_err *err)
 {
-    int failed = 0;
-    for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
-        if (json_array_size(h->outbox) >= OUTBOX_MAX) {
-            dr_log(n->log, DR_LOG_WARN, "the oldest unsent notification is dropped", "by=%s",
-                   h->name);
-            (void)json_array_remove(h->outbox, 0);
-        }
-        failed |= h->target != NULL && json_array_append(h->outbox, payload) != 0;
-    }
-    json_decref(payload);
-    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+    n->is_unsaved = true;
+    return dr_outbox_add(&n->outbox, payload, err);
 }
 
 /* Sends an event, unless the last poll has seen it. */
@@ -288,29 +261,18 @@ static void look(struct dr_notifier *n)
     n->seen = seen;
 }
 
-static void deliver(struct dr_notifier *n, struct hook *h)
+static bool is_leader(void *arg)
 {
-    static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
-    const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
-    while (json_array_size(h->outbox) > 0 && dr_mono_now() < until &&
-           dr_queue_is_leader(n->queue)) {
-        struct dr_err err = {0};
-        char *text = dr_json_text(json_array_get(h->outbox, 0));
-        enum dr_code rc = text == NULL ? dr_fail_nomem(&err) : h->send(h->target, text, &err);
-        dr_free(text);
-        if (rc != DR_OK) {
-            dr_log(n->log, DR_LOG_WARN, "a notification could not be sent and is kept",
-                   "by=%s why=%s", h->name, err.msg);
-            h->retry_at =
-                dr_mono_now() + (dr_mono_ms)dr_backoff_ms(&backoff, ++h->failures, dr_random());
-            return;
-        }
-        h->failures = 0;
-        (void)json_array_remove(h->outbox, 0);
-        n->is_unsaved = true;
-        if (dr_queue_is_shared(n->queue)) {
-            save(n);
-        }
+    const struct dr_notifier *n = arg;
+    return dr_queue_is_leader(n->queue);
+}
+
+static void note_sent(void *arg)
+{
+    struct dr_notifier *n = arg;
+    n->is_unsaved = true;
+    if (dr_queue_is_shared(n->queue)) {
+        save(n);
     }
 }
 
@@ -341,11 +303,10 @@ static void look_and_send(struct dr_notifier *n, bool is_last)
         look(n);
     }
     save(n);
-    for (struct hook *h = n->hook; h < n->hook + HOOKS && !n->is_unsaved; h++) {
-        if (is_last || dr_mono_now() >= h->retry_at) {
-            deliver(n, h);
-            save(n);
-        }
+    if (!n->is_unsaved) {
+        const struct dr_delivery delivery = {is_last, is_leader, note_sent, n};
+        dr_outbox_deliver(&n->outbox, &delivery);
+        save(n);
     }
 }
 
@@ -372,19 +333,19 @@ static void destroy(struct dr_notifier *n)
     if (n == NULL) {
         return;
     }
-    for (int i = 0; i < HOOKS; i++) {
-        json_decref(n->hook[i].outbox);
-    }
+    dr_outbox_fini(&n->outbox);
     json_decref(n->seen);
     dr_free(n);
 }
 
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
-    enum dr_code rc = read_hooks(config, n->hook, err);
+    const char *webhook, *command;
+    enum dr_code rc = read_hooks(config, &webhook, &command, err);
     if (rc != DR_OK) {
         return rc;
     }
+    dr_outbox_init(&n->outbox, webhook, command, "notification", n->log);
     n->since = dr_queue_now(n->queue);
     if (!dr_queue_is_shared(n->queue) && load(n)) {
         n->term = 1;

@@ -6,6 +6,7 @@ import {count, wordsOf} from './format.js';
 import {planSentence, scopeFacts} from './plan.js';
 
 const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
+const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${op.store})` : op.store));
 const reasonInput = () => h('input', {maxlength: 200});
 
 /** As on the command line: typing the name makes the operator read it. */
@@ -19,7 +20,7 @@ export function askForName(verb, name, content, submit) {
 
 export async function approve(op) {
   const {plan} = await get(`operations/${op.id}/plan`);
-  askForName('Start', op.target, [plan && planSentence(plan), scopeFacts(plan)], () => steer(op, 'resume'));
+  askForName('Start', op.target, [plan && planSentence(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
 }
 
 async function rollBack(op) {
@@ -27,7 +28,7 @@ async function rollBack(op) {
   const share = op.can_roll_back_again ? 'what is missing of the ' : '';
   const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${count(op.items.done)} ${wordsOf(op).items}`;
   const reason = reasonInput();
-  const content = [h('p', `This ${what} of ${op.target}.`), scopeFacts(plan), field('Reason (optional)', reason)];
+  const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Reason (optional)', reason)];
   askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));
 }
 

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages on their way to a webhook and a command, for alerts and notifications alike. Each hook
+ * gets them in order and at least once, and one that fails does not hold up the other. The owner
+ * stores the unsent ones in its document. One thread at a time. */
+#ifndef DR_CARE_OUTBOX_H
+#define DR_CARE_OUTBOX_H
+
+#include "base/clock.h"
+#include "base/json.h"
+#include "obs/log.h"
+
+enum { DR_OUTBOX_HOOKS = 2, DR_OUTBOX_MESSAGES_MAX = 500 };
+
+struct dr_outbox {
+    struct dr_outbox_hook {
+        const char *target; /* borrowed; NULL: not configured */
+        json_t *unsent;
+        uint32_t failures;
+        dr_mono_ms retry_at;
+    } hook[DR_OUTBOX_HOOKS];
+    const char *what; /* "alert", for the log */
+    struct dr_log *log;
+};
+
+/* Borrows all arguments. `webhook` and `command` may be NULL. */
+void dr_outbox_init(struct dr_outbox *o, const char *webhook, const char *command, const char *what,
+                    struct dr_log *log);
+void dr_outbox_fini(struct dr_outbox *o);
+/* Reads and writes the keys "webhook" and "command" of a document. Storing returns 0, or -1 when
+ * memory is short. */
+void dr_outbox_load(struct dr_outbox *o, const json_t *document);
+int dr_outbox_store(const struct dr_outbox *o, json_t *document);
+/* Takes `message`; NULL means that memory is short. A full outbox drops its oldest message. */
+DR_MUST enum dr_code dr_outbox_add(struct dr_outbox *o, json_t *message, struct dr_err *err);
+
+struct dr_delivery {
+    bool is_urgent;              /* also try a hook that is backing off */
+    bool (*may_send)(void *arg); /* asked before each message; may be NULL */
+    void (*sent)(void *arg);     /* called when a message has left the outbox */
+    void *arg;
+};
+/* Blocks for up to twenty seconds for each hook. Failures are logged. */
+void dr_outbox_deliver(struct dr_outbox *o, const struct dr_delivery *delivery);
+
+#endif
