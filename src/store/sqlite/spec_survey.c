@@ -44,7 +44,9 @@ static enum dr_code check_where(struct evidence *e, struct dr_err *err)
     struct sq_walk w = {.where = e->spec.where};
     sq_add_where(&q, &w, &is_first);
     enum dr_code rc = sq_query_start(e->node, &q, &st, err);
-    if (rc != DR_OK && rc != DR_NOMEM) {
+    if (rc == DR_INPUT) {
+        rc = dr_fail(err, DR_INPUT, "where: %s", sqlite3_errmsg(e->node->sql.db));
+    } else if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "where");
         rc = DR_INPUT;
     } else if (rc == DR_OK &&
