@@ -174,6 +174,29 @@ def an_unfinished_or_held_erasure_does_not_become_final(site):
 
 
 @case("sqlite")
+def earlier_attempts_go_with_the_erasure_that_becomes_final(site):
+    shop = Shop(site)
+    shop.purge("items", "id = 5")
+    undone = shop.erase()
+    shop.json("rollback", undone, "--yes")
+    stopped = []
+    for who in "bob@example.com", ANN:
+        shop.vault.run("subject", "erase", "--map", shop.map, f"email={who}", "--yes", fault="child.stored@2=kill",
+                       code=KILLED)
+        stopped.append(shop.json("subject", "list")["erasures"][0]["operation"])
+        shop.json("stop", stopped[-1])
+    op = shop.erase()
+    shop.json("subject", "finalize", op, "--yes")
+    assert shop.states() == ["final", "given up", "open", "rolled back"]
+    shop.json("archive", "expire", stopped[0], "--yes")
+    assert shop.states()[2] == "given up" and [path.name for path in shop.vault.data.glob("archive/*")] == ["op-1"]
+    assert shop.replay()["nothing_due"]
+    certificate = json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
+    assert certificate["final_on"] < certificate["due_on"]
+    assert certificate["older_archives"] > 0 and certificate["older_archives_until"] > certificate["final_on"]
+
+
+@case("sqlite")
 def an_older_job_forgets_the_name_with_its_archive(site):
     shop = Shop(site)
     quoted = ANN.replace("'", "''")

@@ -78,11 +78,14 @@ enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const
     int64_t erasure = 0;
     *bytes_out = 0;
     enum dr_code rc = dr_erasure_keeps(q, op, &erasure, err);
+    if (rc == DR_OK && erasure == op->id) {
+        return dr_erasure_give_up(q, erasure, by, bytes_out, err);
+    }
     if (rc == DR_OK && erasure != 0) {
         rc = dr_fail(err, DR_REFUSED,
-                     "the archives of erasure %" PRId64 " go when it becomes final; to end its "
-                     "undo period now, use drover subject finalize %" PRId64,
-                     erasure, erasure);
+                     "operation %" PRId64 " is part of erasure %" PRId64
+                     ", and their archives go together",
+                     op->id, erasure);
     }
     if (rc == DR_OK) {
         rc = dr_inventory_take(q, op, &v, err);

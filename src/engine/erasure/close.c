@@ -3,13 +3,18 @@
  * go; only then is the erasure called final. A crash in between leaves it closing, and the next
  * sweep goes on. No state; any thread. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "archive/keys.h"
 #include "base/fault.h"
+#include "base/json_build.h"
 #include "engine/custody/custody.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/certificate.h"
 #include "engine/queue/passwords.h"
+
+enum { WHEN_BYTES = 32 };
 
 typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op, void *arg,
                                      struct dr_err *err);
@@ -34,10 +39,7 @@ static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, vo
                                   struct dr_err *err)
 {
     (void)arg;
-    (void)q;
-    (void)op;
-    (void)err;
-    return DR_OK; /* GUARD */
+    return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
 }
 
 enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
@@ -83,12 +85,27 @@ static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, v
     return rc;
 }
 
-static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
-                                  struct dr_err *err)
+/* It has named the day on which the undo period would end. */
+static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    enum dr_code rc = dr_erasure_check_final(q, e, err);
+    char when[WHEN_BYTES];
+    json_t *facts = NULL;
+    enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
+    if (json_object_get(facts, "final_on") != NULL) {
+        (void)dr_wall_text(dr_queue_now(q), when, sizeof when);
+        dr_json_put(&facts, "final_on", json_stringn(when, strcspn(when, "T")));
+        rc = facts == NULL ? dr_fail_nomem(err) : dr_certificate_write(q, op_id, facts, err);
+    }
+    json_decref(facts);
+    return rc;
+}
+
+static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct removal *r, struct dr_err *err)
+{
+    enum dr_code rc = each_of_family(q, e->op_id, guard_archive, NULL, err);
     if (rc == DR_OK && !e->is_closing) {
-        rc = dr_erasure_trace(q, err); /* needs the erasure's own archives */
+        rc = erasure_trace_now(q, err); /* needs the erasure's own archives */
     }
     if (rc == DR_OK && !e->is_closing) {
         rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
@@ -101,12 +118,98 @@ static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e
     if (rc == DR_OK) {
         rc = each_of_family(q, e->op_id, remove_archive, r, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
     dr_fault_mark("erasure.removed");
+    return rc;
+}
+
+enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
+                                uint64_t *bytes_out, struct dr_err *err)
+{
+    struct removal r = {.by = by};
+    struct dr_erasure e;
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc == DR_OK && op.status != DR_O_STOPPED && op.status != DR_O_ROLLED_BACK) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "the archives of erasure %" PRId64 " go when it becomes final; to end its "
+                     "undo period now, use drover subject finalize %" PRId64,
+                     op_id, op_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_erasure(q, op_id, &e, err);
+    }
+    if (rc == DR_OK) {
+        rc = destroy_family(q, &e, &r, err);
+    }
+    *bytes_out = r.bytes;
+    return rc == DR_OK ? dr_queue_end_closing(q, op_id, err) : rc;
+}
+
+struct succession {
+    struct dr_queue *queue;
+    struct erasure_marks *marks; /* of the erasure that becomes final */
+    const char *by;
+};
+
+/* An identity's name has no dot. */
+static bool has_all_identities(const struct erasure_marks *m, const struct erasure_marks *other)
+{
+    const char *name = NULL;
+    json_t *set = NULL;
+    size_t count = 0;
+    json_object_foreach(other->sets, name, set)
+    {
+        const json_t *own = json_object_get(m->sets, name);
+        for (void *at = strchr(name, '.') == NULL ? json_object_iter(set) : NULL; at != NULL;
+             at = json_object_iter_next(set, at), count++) {
+            if (json_object_get(own, json_object_iter_key(at)) == NULL) {
+                return false;
+            }
+        }
+    }
+    return count > 0;
+}
+
+/* An earlier attempt for the same people has them in its archives. */
+static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct succession *s = arg;
+    struct erasure_marks *other = NULL;
+    struct dr_err why = {0};
+    uint64_t bytes = 0;
+    if (e->id >= s->marks->stored.record.id || erasure_is_done(e) || e->is_closed) {
+        return DR_OK;
+    }
+    enum dr_code rc = erasure_marks_add(s->queue, e, false, &other, err);
+    if (rc == DR_OK && has_all_identities(s->marks, other) &&
+        dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
+        why.code != DR_REFUSED) {
+        rc = dr_fail(err, why.code, "%s", why.msg);
+    }
+    erasure_marks_destroy(other);
+    return rc;
+}
+
+static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
+                                  struct dr_err *err)
+{
+    struct succession s = {.queue = q, .by = r->by};
+    enum dr_code rc = dr_erasure_check_final(q, e, err);
+    if (rc == DR_OK) {
+        rc = destroy_family(q, e, r, err);
+    }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = erasure_marks_add(q, e, false, &s.marks, err);
+    }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err);
+    }
+    erasure_marks_destroy(s.marks);
+    if (rc == DR_OK) {
+        rc = date_certificate(q, e->op_id, err);
+    }
     (void)dr_queue_empty_log(q);
-    return dr_queue_end_closing(q, e->op_id, err);
+    return rc == DR_OK ? dr_queue_end_closing(q, e->op_id, err) : rc;
 }
 
 enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,

@@ -3,7 +3,8 @@
  * keyed hashes. Calls block; any thread.
  *
  *   open ──> done ──> final          the keys of its operations are destroyed
- *     └───────┴─────> rolled back    it no longer keeps anybody out of older archives
+ *     ├───────┴─────> rolled back    it no longer keeps anybody out of older archives
+ *     └─────────────> given up       it was stopped, and its keys are destroyed
  *
  * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
  * then stored in the transaction of the operation. That operation and its children are *private*
@@ -71,6 +72,15 @@ DR_MUST enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_
 /* The erasure that still needs an operation's archive for its undo, or 0. */
 DR_MUST enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op,
                                       int64_t *erasure_out, struct dr_err *err);
+/* Destroys the keys and archives of an erasure that was stopped or rolled back. DR_REFUSED for
+ * any other. */
+DR_MUST enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
+                                        uint64_t *bytes_out, struct dr_err *err);
+/* The archives of other operations in its databases, which may still hold its people: how many
+ * there are, and when the last of them expires. */
+DR_MUST enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                               uint64_t *count_out, dr_wall_ms *until_out,
+                                               struct dr_err *err);
 /* Two parts of dr_custody_expire_due: finalizes the erasures whose undo period has ended, and takes
  * the names of finally erased people out of the texts of operations without an archive. */
 DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,

@@ -75,5 +75,11 @@ bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name
 
 /* Whether an erasure has deleted anything that is still to stay away. Pure. */
 bool erasure_is_in_force(const struct dr_erasure *e);
+static inline bool erasure_is_done(const struct dr_erasure *e)
+{
+    return e->state == DR_ERASURE_DONE || e->state == DR_ERASURE_FINAL;
+}
+/* dr_erasure_trace, even if this process has just done it. */
+DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);
 
 #endif

@@ -13,7 +13,8 @@ const char *dr_erasure_state_name(enum dr_erasure_state state)
     static const char *const names[] = {[DR_ERASURE_OPEN] = "open",
                                         [DR_ERASURE_DONE] = "done",
                                         [DR_ERASURE_FINAL] = "final",
-                                        [DR_ERASURE_ROLLED_BACK] = "rolled back"};
+                                        [DR_ERASURE_ROLLED_BACK] = "rolled back",
+                                        [DR_ERASURE_GIVEN_UP] = "given up"};
     return names[state];
 }
 
@@ -42,8 +43,8 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "people", json_integer((json_int_t)e->people));
     dr_json_put(&j, "received_at", when_json(e->received_at));
     dr_json_put(&j, "due_at", when_json(e->due_at));
-    dr_json_put(&j, "done_at", when_json(e->done_at));
-    dr_json_put(&j, "final_at", when_json(e->state == DR_ERASURE_ROLLED_BACK ? 0 : e->final_at));
+    dr_json_put(&j, "done_at", when_json(erasure_is_done(e) ? e->done_at : 0));
+    dr_json_put(&j, "final_at", when_json(erasure_is_done(e) ? e->final_at : 0));
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
     return j;
@@ -110,8 +111,8 @@ static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct
     struct listing *l = arg;
     struct dr_erasure_draft d = {0};
     const enum dr_code rc =
-        e->done_at == 0 ? DR_OK : dr_queue_erasure_hashes(l->queue, e->id, &d, err);
-    if (rc == DR_OK && e->done_at != 0) {
+        !erasure_is_done(e) ? DR_OK : dr_queue_erasure_hashes(l->queue, e->id, &d, err);
+    if (rc == DR_OK && erasure_is_done(e)) {
         dr_json_push(&l->list,
                      json_pack("{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people",
                                (json_int_t)e->people, "received_ms", (json_int_t)e->received_at,

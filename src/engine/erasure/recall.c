@@ -22,7 +22,7 @@ struct dr_recall {
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct dr_recall *r = arg;
-    if (e->done_at == 0 || e->done_at < r->since) {
+    if (!erasure_is_done(e) || e->done_at < r->since) {
         return DR_OK;
     }
     r->erasures++;

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Follows erased people through the archives. An order that was purged last week is known only to
  * its archive, and so are the identifiers by which its items belong to the person. Their hashes are
- * added to the record, until a pass finds no more. No state; any thread. */
+ * added to the record, until a pass finds no more. Any thread. */
+#include "base/hash.h"
 #include "engine/custody/look.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/operation/steer.h"
 
+enum { REST_FACTOR = 10 };
+
 struct tracing {
     struct dr_queue *queue;
     struct erasure_marks *list;
+    uint64_t work; /* a hash of the erasures in the list */
     bool has_added;
     bool has_unread; /* so it is tried again the next time */
 };
@@ -21,9 +25,18 @@ bool erasure_is_in_force(const struct dr_erasure *e)
 static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct tracing *t = arg;
-    return e->is_traced || !erasure_is_in_force(e)
-               ? DR_OK
-               : erasure_marks_add(t->queue, e, false, &t->list, err);
+    const int64_t facts[] = {e->id, e->received_at, e->done_at};
+    if (e->is_traced || !erasure_is_in_force(e)) {
+        return DR_OK;
+    }
+    t->work = dr_fnv1a(t->work, facts, sizeof facts);
+    return erasure_marks_add(t->queue, e, false, &t->list, err);
+}
+
+static bool may_have_items(const struct dr_op *op)
+{
+    return op->archive_until != 0 && !op->is_archive_expired && !op->is_irreversible &&
+           op->source_op == 0 && op->started_at != 0 && !op->has_children;
 }
 
 struct gift {
@@ -128,8 +141,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     struct tracing *t = arg;
     struct dr_rows *rows = NULL;
     bool is_concerned = false;
-    if (op->is_archive_expired || op->is_irreversible || op->source_op != 0 ||
-        op->started_at == 0 || op->has_children) {
+    if (!may_have_items(op)) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
@@ -143,7 +155,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     }
     dr_rows_close(rows);
     if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
-        t->has_unread = true;
+        t->has_unread |= rc != DR_CORRUPT;
         dr_err_clear(err);
         rc = DR_OK;
     }
@@ -166,17 +178,80 @@ static enum dr_code store_marks(const struct tracing *t, const struct erasure_ma
     return rc;
 }
 
-enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err)
+static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
-    struct tracing t = {.queue = q, .has_added = true};
-    enum dr_code rc = dr_queue_each_erasure(q, 0, add_untraced, &t, err);
-    while (rc == DR_OK && t.list != NULL && t.has_added) {
-        t.has_added = false;
-        rc = dr_each_op(q, follow_op, &t, err);
+    enum dr_code rc = DR_OK;
+    for (t->has_added = t->list != NULL; rc == DR_OK && t->has_added;) {
+        t->has_added = false;
+        rc = dr_each_op(t->queue, follow_op, t, err);
     }
-    for (const struct erasure_marks *m = t.list; rc == DR_OK && m != NULL; m = m->next) {
-        rc = store_marks(&t, m, err);
+    for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+        rc = store_marks(t, m, err);
+    }
+    return rc;
+}
+
+/* An open erasure, or one with an archive that cannot be read, never becomes traced. Each step of a
+ * rollback would then read all archives again, so the same work rests for a multiple of its time.
+ */
+static enum dr_code trace_unless_fresh(struct dr_queue *q, bool may_rest, struct dr_err *err)
+{
+    static _Atomic uint64_t last_work;
+    static _Atomic dr_mono_ms rests_until;
+    const dr_mono_ms begin = dr_mono_now();
+    struct tracing t = {.queue = q, .work = DR_FNV_START};
+    enum dr_code rc = dr_queue_each_erasure(q, 0, add_untraced, &t, err);
+    if (rc == DR_OK && !(may_rest && t.work == last_work && begin < rests_until)) {
+        rc = trace(&t, err);
+        rests_until = rc == DR_OK ? dr_mono_now() + (dr_mono_now() - begin) * REST_FACTOR : 0;
+        last_work = t.work;
     }
     erasure_marks_destroy(t.list);
+    return rc;
+}
+
+enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err)
+{
+    return trace_unless_fresh(q, true, err);
+}
+
+enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err)
+{
+    return trace_unless_fresh(q, false, err);
+}
+
+/* ---- what remains ---- */
+
+struct census {
+    struct dr_queue *queue;
+    struct erasure_marks *marks;
+    uint64_t count;
+    dr_wall_ms until;
+};
+
+static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct census *c = arg;
+    bool is_concerned = false;
+    const enum dr_code rc = may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
+                                ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
+                                : DR_OK;
+    c->count += is_concerned;
+    c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
+    return rc;
+}
+
+enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                       uint64_t *count_out, dr_wall_ms *until_out,
+                                       struct dr_err *err)
+{
+    struct census c = {.queue = q};
+    enum dr_code rc = erasure_marks_add(q, e, false, &c.marks, err);
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, count_archive, &c, err);
+    }
+    erasure_marks_destroy(c.marks);
+    *count_out = c.count;
+    *until_out = c.until;
     return rc;
 }

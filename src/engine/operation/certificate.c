@@ -72,6 +72,9 @@ static const char *meaning_of(const json_t *facts, const char *key)
 {
     static const char *const of_people[][2] = {
         {"final_on", "until then, an encrypted copy allows a rollback"},
+        {"older_archives", "earlier archives of these stores, whose files may still hold the "
+                           "person; drover gives none of that out"},
+        {"older_archives_until", "when the last of them is to be deleted"},
         {"masked", "items that stay without their personal values"},
         {"kept", "items that stay unchanged, for the reasons below"},
         {"held", "items that stay because of a legal hold"},

@@ -12,6 +12,7 @@ enum dr_erasure_state {
     DR_ERASURE_DONE,
     DR_ERASURE_FINAL,
     DR_ERASURE_ROLLED_BACK,
+    DR_ERASURE_GIVEN_UP,
 };
 
 struct dr_erasure {
@@ -69,8 +70,8 @@ DR_MUST enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr
 /* --- closing ---------------------------------------------------------------------------------- */
 
 /* In one transaction: the archives of the operation and its children count as expired, and what the
- * queue has of their jobs is removed. DR_REFUSED unless it is done or rolled back, and no restore
- * reads those archives. */
+ * queue has of their jobs is removed. DR_REFUSED unless it is done, stopped or rolled back, and no
+ * restore reads those archives. */
 DR_MUST enum dr_code dr_queue_begin_closing(struct dr_queue *q, int64_t op_id, const char *by,
                                             struct dr_err *err);
 DR_MUST enum dr_code dr_queue_end_closing(struct dr_queue *q, int64_t op_id, struct dr_err *err);

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "engine/erasure/erasure.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/children.h"
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
-#include "engine/queue/erasures.h"
 #include "engine/step/step.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -75,6 +75,8 @@ struct certifier {
     const json_t *sites;
     json_t *places; /* a row for each site */
     json_int_t cleared, remaining;
+    uint64_t older_archives;
+    dr_wall_ms older_until;
     struct dr_err *err;
 };
 
@@ -253,6 +255,9 @@ static json_t *facts_json(const struct certifier *c, const json_t *command,
     dr_json_put(&facts, "references_cleared", json_integer(c->cleared));
     dr_json_put(&facts, "remaining", json_integer(c->remaining));
     dr_json_put(&facts, "places_not_searched", json_integer(unsearched));
+    dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
+    dr_json_put(&facts, "older_archives_until",
+                c->older_archives > 0 ? day_json(c->older_until) : json_null());
     dr_json_put(&facts, "verified", json_boolean(c->remaining == 0 && unsearched == 0));
     dr_json_put(&facts, "stores", stores_json(c->places));
     dr_json_put(&facts, "places", json_incref(c->places));
@@ -277,6 +282,10 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
                           : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
         rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
+    }
+    if (rc == DR_OK) {
+        rc = dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until,
+                                       c->err);
     }
     if (rc != DR_OK) {
         return rc;

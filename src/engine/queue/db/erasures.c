@@ -8,6 +8,7 @@
 #include "engine/queue/db/queue_private.h"
 
 enum { PAGE_RECORDS = 64 };
+enum { ENDED_DONE, ENDED_ROLLED_BACK, ENDED_STOPPED }; /* erasures.rolled_back */
 
 #define ERASURE_COLUMNS                                                                            \
     "id, op_id, people, received_at, due_at, started_at, done_at, final_at, rolled_back,"          \
@@ -37,9 +38,10 @@ static void take_record(struct queue_statement *st, void *arg)
         .done_at = dr_q_number(st, 6),
         .final_at = dr_q_number(st, 7),
         .is_closing = dr_q_number(st, 7) != 0,
-        .state = dr_q_number(st, 8) != 0   ? DR_ERASURE_ROLLED_BACK
-                 : dr_q_number(st, 9) != 0 ? DR_ERASURE_FINAL
-                                           : DR_ERASURE_DONE,
+        .state = dr_q_number(st, 8) == ENDED_ROLLED_BACK ? DR_ERASURE_ROLLED_BACK
+                 : dr_q_number(st, 8) == ENDED_STOPPED   ? DR_ERASURE_GIVEN_UP
+                 : dr_q_number(st, 9) != 0               ? DR_ERASURE_FINAL
+                                                         : DR_ERASURE_DONE,
         .is_closed = dr_q_number(st, 9) != 0,
         .is_traced = dr_q_number(st, 10) != 0,
     };
@@ -255,7 +257,7 @@ static enum dr_code check_closing(struct dr_queue *q, const struct dr_op *op, st
     static const char busy[] = "SELECT min(id) FROM operations WHERE ended_at=0 AND"
                                " (id IN " FAMILY_OF_1 " OR source_op IN " FAMILY_OF_1 ")";
     int64_t other = 0;
-    if (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK) {
+    if (!dr_op_status_is_final(op->status)) {
         return dr_fail(err, DR_REFUSED, "erasure %" PRId64 " is %s, so it cannot become final",
                        op->id, dr_op_status_name(op->status));
     }
@@ -310,8 +312,11 @@ static enum dr_code run_begin_closing(struct dr_queue *q, struct queue_job *job,
         return rc;
     }
     const bool is_done = op.status == DR_O_DONE;
+    const int64_t ending = is_done                     ? ENDED_DONE
+                           : op.status == DR_O_STOPPED ? ENDED_STOPPED
+                                                       : ENDED_ROLLED_BACK;
     rc = dr_q_change(&q->w, &changed, err, sql, "iiiii", op.id, op.started_at,
-                     is_done ? op.ended_at : 0, dr_queue_now(q), (int64_t)!is_done);
+                     ending == ENDED_ROLLED_BACK ? 0 : op.ended_at, dr_queue_now(q), ending);
     if (rc != DR_OK || changed == 0) {
         return rc;
     }
