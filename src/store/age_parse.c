@@ -217,7 +217,7 @@ static void read_tenants(struct dr_jr *jr, unsigned abilities, struct dr_arena *
     }
     if ((abilities & DR_AGE_BY_TENANT) == 0) {
         jr->rc = dr_fail(jr->err, DR_INPUT,
-                         "%s.tenant: ages by tenant work in sql.purge and mongodb.purge; here, "
+                         "%s.tenant: ages by tenant work on SQL and MongoDB; in this kind of job, "
                          "write one job for each age",
                          jr->path);
     } else if (dr_jr_any(jr, "ages", true, &ages)) {
@@ -390,12 +390,12 @@ enum dr_code dr_age_parse(struct dr_jr *jr, unsigned abilities, struct dr_arena 
     if (age.has_limit) {
         read_older_than(jr, limit, abilities, a, &age);
     }
-    if (dr_jr_any(jr, "keep_newest", false, &newest)) {
-        (void)snprintf(path, sizeof path, "%.460s.keep_newest", jr->path);
-        jr->rc =
-            (abilities & DR_AGE_NEWEST) != 0
-                ? read_newest(newest, path, a, &age, err)
-                : dr_fail(err, DR_INPUT, "%s: works only in sql.purge and mongodb.purge", path);
+    (void)snprintf(path, sizeof path, "%.460s.keep_newest", jr->path);
+    if ((abilities & DR_AGE_NEWEST) != 0 && dr_jr_any(jr, "keep_newest", false, &newest)) {
+        jr->rc = read_newest(newest, path, a, &age, err);
+    } else if (jr->rc == DR_OK && json_object_get(jr->object, "keep_newest") != NULL) {
+        jr->rc = dr_fail(err, DR_INPUT, "%s: works on SQL and MongoDB, and not in this kind of job",
+                         path);
     }
     if (jr->rc != DR_OK || (limit == NULL && newest == NULL)) {
         return jr->rc;

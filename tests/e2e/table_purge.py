@@ -100,6 +100,17 @@ def what_would_split_the_copies_is_refused(case):
     check_purged(case)
 
 
+def an_age_is_read_on_every_shard(case):
+    case.create(3, 2).fill(300)
+    age = "--older-than", "30d", "--field", "id"
+    case.drover.must(*purge(*age), wanted=REFUSED)
+    plan = case.drover.json(*purge(*age, "--field-type", "seconds", "--dry-run"))
+    must(plan["oldest_overdue"] == "1970-01-01T00:00:01.000Z", plan)
+    must(case.drover.json(*purge("--older-than", "199y", *age[2:], "--field-type", "seconds"))["nothing_due"], "due")
+    case.drover.must(*purge(*age, "--field-type", "seconds"))
+    check_purged(case)
+
+
 def archived_rows_go_into_an_ordinary_table(case):
     case.create(2, 1).fill(300)
     case.drover.must(*purge())
@@ -135,6 +146,7 @@ CASES = ((every_copy_loses_the_rows_and_gets_them_back, KINDS),
          (a_reshard_comes_between_batches_and_before_the_rollback, SOME),
          (a_move_logs_what_a_purge_and_its_rollback_write, KINDS), (an_irreversible_purge_runs_beside_writers, SOME),
          (what_would_split_the_copies_is_refused, KINDS), (archived_rows_go_into_an_ordinary_table, SOME),
+         (an_age_is_read_on_every_shard, SOME),
          (a_front_purges_by_name_and_the_rollback_finds_the_shards, SERVERS))
 
 if __name__ == "__main__":

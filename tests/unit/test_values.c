@@ -192,7 +192,8 @@ static bool has_own_wording(const char *name)
                                         "whole-collection",
                                         "default-shard-key",
                                         "into",
-                                        "keys-from"};
+                                        "keys-from",
+                                        "older-than"};
     for (size_t i = 0; i < COUNT(names); i++) {
         if (strcmp(names[i], name) == 0) {
             return true;

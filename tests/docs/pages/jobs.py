@@ -61,6 +61,8 @@ def check_keys(host):
     same(set(host.page.keys("Keys of every job")) - host.known_keys("plan", jobs["purge"] | UNKNOWN), set())
     relation = jobs["sql.purge-family"]["relations"][0]
     for title, kind, change in (("Tuning", "purge", {"tuning": UNKNOWN}),
+                                ("Ages", "sql.purge", {"older_than": {"age": 0} | UNKNOWN}),
+                                ("The newest", "sql.purge", {"keep_newest": {"count": 1, "by": "a"} | UNKNOWN}),
                                 ("Layout", "redis.purge-stats", {"layout": UNKNOWN}),
                                 ("Relations", "sql.purge-family", {"relations": [relation | UNKNOWN]})):
         same(set(host.page.keys(title)), host.known_keys("plan", jobs[kind] | change))
