@@ -122,7 +122,7 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
         p->action == DR_SUBJECT_MASK || (p->root == NULL && p->action == DR_SUBJECT_DELETE);
     site->values = memset(values, 0, bytes);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        values[i] = (struct subject_values){json_array(), json_object(), json_object()};
+        values[i] = (struct subject_values){json_array(), json_object(), json_object(), false};
         want_values(s, &p->lookup[i]);
     }
 }

@@ -13,7 +13,8 @@
 struct subject_values {
     json_t *tuples;
     json_t *people; /* by the id of each tuple: the positions of the people that it names */
-    json_t *starts; /* the same by the plain start of a pattern or prefix */
+    json_t *starts; /* the same by a key, a prefix, or the plain text around a pattern's value */
+    bool has_wild_start; /* that text may stand anywhere in a key */
 };
 
 /* A place of the map, or a child table that the map does not list. */

@@ -156,7 +156,9 @@ struct maker {
     struct subject_values *values;
     long person; /* -1: the values are not identities */
     json_t *texts[DR_SUBJECT_TERMS_MAX][DR_SUBJECT_PIECES_MAX]; /* of each reference */
-    struct dr_str value, text, start, id;
+    struct dr_str value, text, id;
+    struct dr_str start; /* the text around the first value, up to the wildcards */
+    enum { BEFORE_VALUE, AFTER_VALUE, AFTER_RUN } run;
 };
 
 /* With "4:cart" for its value, user:{id}:* would take the keys of user 4. What an application has
@@ -184,14 +186,20 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
     }
 }
 
-static void add_piece(struct maker *m, const char *text, bool is_value, bool *is_plain)
+static void add_piece(struct maker *m, const char *text, bool is_value)
 {
     const bool is_pattern = m->lookup->by == DR_SUBJECT_BY_PATTERN;
     for (; *text != '\0'; text++) {
         const bool is_special = is_pattern && strchr("*?[]\\", *text) != NULL;
-        *is_plain = *is_plain && (is_value || !is_special);
-        if (*is_plain) {
+        const bool is_wildcard = is_special && !is_value;
+        if (is_wildcard && m->run == BEFORE_VALUE) {
+            dr_str_clear(&m->start);
+            m->values->has_wild_start = true;
+        } else if (is_wildcard || m->run == AFTER_RUN) {
+            m->run = AFTER_RUN;
+        } else {
             dr_str_addc(&m->start, *text);
+            m->run = is_value ? AFTER_VALUE : m->run;
         }
         if (is_value && is_special) {
             dr_str_addc(&m->text, '\\');
@@ -216,13 +224,13 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
 {
     const struct dr_subject_term *t = &m->lookup->term[term];
     const bool is_object = m->site->place->kind == DR_SUBJECT_OBJECTS;
-    bool is_plain = true;
+    m->run = BEFORE_VALUE;
     dr_str_clear(&m->text);
     dr_str_clear(&m->start);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const json_t *texts = m->texts[term][i];
         if (texts == NULL) {
-            add_piece(m, t->piece[i].text, false, &is_plain);
+            add_piece(m, t->piece[i].text, false);
             continue;
         }
         dr_str_clear(&m->value);
@@ -236,7 +244,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
             m->value.data[--m->value.len] = '\0'; /* a stored folder that has its slash */
         }
         check_separators(m, t, i);
-        add_piece(m, dr_str_text(&m->value), true, &is_plain);
+        add_piece(m, dr_str_text(&m->value), true);
     }
     if (is_object && has_dot_segment(dr_str_text(&m->text))) {
         subject_fail(m->search, DR_REFUSED, "%s: a value makes \".\" or \"..\" a part of the path",
@@ -421,9 +429,12 @@ bool subject_values_match(struct subject_search *s, const struct subject_site *s
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
                               uint32_t lookup, const char *key, size_t bytes)
 {
-    const json_t *starts = site->values[lookup].starts;
+    const struct subject_values *v = &site->values[lookup];
     const bool is_whole = site->place->lookup[lookup].by == DR_SUBJECT_BY_KEY;
-    for (size_t len = is_whole ? bytes : 0; json_object_size(starts) > 0 && len <= bytes; len++) {
-        (void)mark_people(s, json_object_getn(starts, key, len));
+    const size_t froms = json_object_size(v->starts) == 0 ? 0 : v->has_wild_start ? bytes : 1;
+    for (size_t from = 0; from < froms; from++) {
+        for (size_t upto = is_whole ? bytes : from + 1; upto <= bytes; upto++) {
+            (void)mark_people(s, json_object_getn(v->starts, key + from, upto - from));
+        }
     }
 }

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Erasing people in the five stores of support/shop.py. Usage: BUILD [--long] [NAME...]"""
+import json
+import os
+import pathlib
+import re
+import stat
+import sys
+import tempfile
+import traceback
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from redis_site import wait_until  # noqa: E402
+from s3_client import send  # noqa: E402
+from secrecy import spellings, unpacked  # noqa: E402
+from shop import Shop, email, mark, why_missing  # noqa: E402
+
+REFUSED, INPUT, KILLED = 3, 4, -9
+IS_LONG = "--long" in sys.argv
+cases = []
+case = cases.append
+
+
+def erase(n):
+    return "subject", "erase", f"email={email(n)}", "--yes"
+
+
+def about(lines, *customers):
+    return [line for line in lines if any(mark(n) in line for n in customers)]
+
+
+def certificate(shop, operation=1):
+    return json.loads((shop.data / f"certificates/op-{operation}.json").read_text())
+
+
+def counts(found):
+    return {place["place"]: place["count"] for place in found["places"] if place["count"]}
+
+
+def traces(shop, n):
+    pattern = re.compile(b"|".join(map(re.escape, spellings(mark(n)))))
+    return [path.name for path in shop.data.rglob("*")
+            if path.is_file() and any(pattern.search(data) for data in unpacked(path.read_bytes()))]
+
+
+def write_map(shop, places, identities="[id]"):
+    (shop.data / "subject-map.yaml").write_text(f"identities: {identities}\nplaces:\n{places}")
+
+
+@case
+def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
+    before = shop.dump()
+    shop.run(*erase(4), "--note", "request 17", code=KILLED, fault="child.planned=kill")
+    said = shop.messages
+    shop.run("run", "1", code=KILLED, fault="erase.before=kill")
+    shop.redis("SAVE")
+    shop.redis.kill()
+    try:
+        process = shop.start("run", "1", "--log-level", "debug", fault="family.committed=kill",
+                             stderr=open(shop.folder / "log", "w"))
+        wait_until(lambda: shop.postgres.number("SELECT count(*) FROM newsletter") == 3
+                   and len(shop.documents.find("shop", "carts")) == 9 and len(shop.objects()) == 9)
+        assert shop.postgres.number("SELECT count(*) FROM users") == 4, "the identity must go last"
+    finally:
+        shop.redis.start()
+    process.communicate(timeout=300)
+    assert process.returncode == KILLED
+    shop.redis("SET", "session:4:late", mark(4))
+    shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
+    shop.run("run", "1", code=KILLED, fault="subject.certified=kill")
+    said += shop.run("run", "1") + shop.messages + (shop.folder / "log").read_text()
+
+    after = shop.dump()
+    assert not about(after, 4)
+    assert about(after, 42, 44) == about(before, 42, 44)
+    assert len(about(after, 14)) == len(about(before, 14))  # whom customer 4 had invited
+    assert [line for line in before if "cust" not in line and line not in after] == []
+    facts = certificate(shop)
+    assert [facts[key] for key in ("deleted", "masked", "kept", "references_cleared", "verified")] == [31, 6, 4, 1, True]
+    assert {row["store"]: row["deleted"] for row in facts["stores"]} == {
+        "shop": 13, "docs": 4, "cache": 8, "s3://uploads": 3, "search": 3}
+    assert {"place": "consents", "action": "keep", "reason": "proof of consent"} in facts["reasons"]
+    assert mark(4) not in said + shop.run("audit") + shop.run("status", "--json") and not traces(shop, 4)
+
+    shop.run("rollback", "1", "--yes")
+    assert [line for line in shop.dump() if "late" not in line] == before
+    assert not (shop.data / "certificates/op-1.json").exists()
+
+
+@case
+def a_list_of_people_is_one_operation_that_becomes_final(shop):
+    before = shop.dump()
+    people = shop.folder / "people.csv"
+    people.write_bytes(f"Name;E-Mail;User ID\r\nA;{email(4)};\r\nB;;44\r\nC;{email(7)};\r\n".encode("utf-16"))
+    plan = shop.json("subject", "erase", "--people-from", people, "--dry-run")
+    assert (plan["layout"]["not_found"], shop.dump()) == ([3], before)
+    shop.run("subject", "erase", "--people-from", people, "--yes", "--max-items", "69", code=REFUSED)
+    shop.run("subject", "erase", "--people-from", people, "--yes")
+    after = shop.dump()
+    assert not about(after, 4, 44) and about(after, 42) == about(before, 42)
+    assert [certificate(shop)[key] for key in ("people", "people_found", "deleted")] == [3, 2, 58]
+    shop.run("subject", "finalize", "1", "--yes")
+    shop.run("rollback", "1", "--yes", code=REFUSED)
+    assert not traces(shop, 4) and not traces(shop, 7)
+
+
+@case
+def find_and_export_show_one_person(shop):
+    shop.postgres.sql("UPDATE orders SET address = '<script>x</script>' WHERE id = 4000;")
+    found = shop.json("subject", "find", "user_id=4")
+    assert counts(found) == {
+        "users": 1, "orders": 3, "items": 6, "reviews": 1, "invoices": 3, "invoice_lines": 3, "newsletter": 1,
+        "events": 1, "consents": 1, "carts": 3, "shipments": 3, "sessions": 7, "uploads": 3, "embeddings": 3}
+    folder = shop.data / "report"
+    shop.run("subject", "export", f"email={email(4)}", "--output", folder)
+    text, page = (folder / "report.json").read_text(), (folder / "report.html").read_text()
+    assert {place["place"]: len(place["items"]) for place in json.loads(text)["places"]} == counts(found)
+    assert set(re.findall(r"cust\d+x", text + page)) == {mark(4)}
+    assert "<script>" in text and "<script>" not in page
+    assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
+    shop.run("subject", "export", f"email={email(42)}", "--output", folder, code=INPUT)
+
+
+@case
+def odd_values_select_nothing_else(shop):
+    write_map(shop, """
+      users: {store: shop, find: [{id: id}, {email: id}], action: keep, reason: test}
+      carts: {store: docs, database: shop, find: [{owner.id: id}, {owner.name: {from: id, ignore_case: true}}]}
+      points: {store: search, collection: embeddings, find: {user_id: id}, keys: id}
+      sessions: {store: cache, keys: "user:{id}", patterns: ["session:{id}:*", "*:x{id}"]}
+      uploads: {store: "s3://uploads", prefixes: "users/{id}"}""")
+    odd = ["*", "?", "[0-9]", "4*", "\\", "4abc", "04", "4.0", "' OR ''='", '"4"', "$ne", ".*", "%", "null", "é 🐑"]
+    shop.redis("SET", "session:*:own", "x")
+    shop.redis("SET", "user:[0-9]", "x")
+    send("PUT", "/uploads/users/4*/own", b"x")
+    before = shop.dump()
+    shop.run("subject", "erase", *(f"id={value}" for value in odd), "--yes")
+    assert len(set(before) - set(shop.dump())) == certificate(shop)["deleted"] == 3
+    assert certificate(shop)["people_found"] == 3
+    for value, code in (("4:0", REFUSED), ("..", REFUSED), ("4/", REFUSED), ('{"$ne":null}', REFUSED), (" ", INPUT)):
+        shop.run("subject", "erase", f"id={value}", "--yes", code=code)
+    write_map(shop, "  carts: {store: docs, database: shop, find: {owner.id: {from: id, as: integer}}}")
+    assert counts(shop.json("subject", "find", 'id={"$ne":null}', "id=4")) == {"carts": 2}
+
+
+@case
+def a_collation_finds_nobody_else_and_a_stranger_gets_a_record(shop):
+    shop.documents.run("shop", {"create": "leads", "collation": {"locale": "en", "strength": 1}})
+    shop.documents.insert("shop", "leads", [{"_id": n, "name": name} for n, name in enumerate(("jose", "José"))])
+    write_map(shop, "  leads: {store: docs, database: shop, find: {name: id}}")
+    shop.run("subject", "erase", "id=nobody", "--yes")
+    assert [certificate(shop)[key] for key in ("people_found", "deleted", "verified")] == [0, 0, True]
+    shop.run("subject", "erase", "id=jose", "--yes")
+    assert [lead["name"] for lead in shop.documents.find("shop", "leads")] == ["José"]
+
+
+def killed_at_every_point_there_and_back(shop):
+    before = shop.dump()
+    for point in ("child.planned", "child.stored", "archive.put.synced", "erase.before", "erase.after"):
+        for nth in (1, 3, 6):
+            shop.new_data_folder()
+            shop.run(*erase(4), code=KILLED, fault=f"{point}@{nth}=kill")
+            shop.run("run", "1")
+            assert not about(shop.dump(), 4) and certificate(shop)["deleted"] == 29, (point, nth)
+            shop.run("rollback", "1", "--yes", code=KILLED, fault=f"child.turned_back@{nth}=kill")
+            shop.run("rollback", "1", "--yes")
+            assert shop.dump() == before, (point, nth)
+
+
+def main():
+    names = [word for word in sys.argv[2:] if word != "--long"] or [""]
+    chosen = [function for function in cases + [killed_at_every_point_there_and_back] * IS_LONG
+              if any(name in function.__name__ for name in names)]
+    if reason := why_missing():
+        print(f"SKIP the shop: {reason}\n0 passed, 0 failed, {len(chosen)} skipped")
+        return 0
+    failed = 0
+    with tempfile.TemporaryDirectory() as folder, Shop(os.path.abspath(f"{sys.argv[1]}/drover"), folder) as shop:
+        for function in chosen:
+            try:
+                shop.new_data_folder()
+                shop.fill()
+                function(shop)
+            except Exception:
+                failed += 1
+                print(f"FAIL {function.__name__}\n{traceback.format_exc()}", flush=True)
+    print(f"{len(chosen) - failed} passed, {failed} failed, 0 skipped")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
