@@ -57,6 +57,8 @@ bench/bench_mongodb.sh build/bench "$dir/mongodb" "${BENCH_DOCUMENTS:-20000}" "$
 python3 bench/bench_mongodb_purge.py build/bench/drover "$dir" "${BENCH_PURGED_DOCUMENTS:-1000000}" "${BENCH_MONGODB_ROUNDS:-3}"
 echo "== users with their rows"
 python3 bench/bench_family.py build/bench "$dir/family" "${BENCH_USERS:-100000}"
+echo "== erasing people in five stores"
+python3 bench/bench_subject.py build/bench/drover "${BENCH_PEOPLE:-10000}"
 echo "== a table behind a front"
 python3 bench/bench_front.py build/bench
 echo "== distributing, resharding and gathering a table"

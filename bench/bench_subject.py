@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Erasures in the sample shop: one person with 1,000 items, and many people against the same deletions as separate
+jobs, which are handed every identifier. bench_subject.py DROVER PEOPLE"""
+import json
+import os
+import pathlib
+import resource
+import sys
+import tempfile
+import time
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
+from shop import Shop, email  # type: ignore[import]  # noqa: E402
+
+EACH = 3
+OBJECTS_MAX = 6000
+
+
+def separate_jobs(people: range) -> list[dict[str, Any]]:
+    ids, items = list(people), [n * 1000 + k for n in people for k in range(EACH)]
+    sql, documents = {"store": "shop"}, {"store": "docs", "database": "shop"}
+    return [
+        {"kind": "sql.mask", **sql, "table": "invoices", "keys": ids, "keys_columns": ["user_id"],
+         "mask": {"user_id": None, "order_id": None, "name": {"text": "erased"}}},
+        {"kind": "sql.purge", **sql, "table": "newsletter", "keys": [email(n) for n in ids]},
+        {"kind": "sql.purge", **sql, "table": "events", "keys": ids, "keys_columns": ["actor_id"],
+         "where": "actor_type = 'User'"},
+        {"kind": "sql.purge-family", **sql, "table": "users", "keys": ids, "cut_chain": ["invited_by"],
+         "relations": [{"table": "reviews", "column": "user_id", "of": "users"}]},
+        {"kind": "mongodb.mask", **documents, "collections": ["shipments"], "mask": {"to.name": "random"},
+         "filter": {"cart": {"$in": [{"$oid": f"{item:024x}"} for item in items]}}},
+        {"kind": "mongodb.purge", **documents, "collections": ["carts"],
+         "filter": {"owner.id": {"$in": [*ids, *map(str, ids)]}}},
+        {"kind": "redis.purge", "store": "cache",
+         "keys": [f"user:{n}" for n in ids] + [f"coupon:c{item}" for item in items]},
+        {"kind": "redis.purge", "store": "cache", "match": [f"session:{n}:*" for n in ids]},
+        {"kind": "s3.purge", "store": "s3://uploads", "prefixes": [f"users/{n}/" for n in ids]},
+        {"kind": "qdrant.purge", "store": "search", "collection": "embeddings",
+         "filter": {"must": [{"key": "user_id", "match": {"any": ids}}]}}]
+
+
+def measure(shop: Shop, *words: object) -> tuple[float, float, int]:
+    """Seconds, processor seconds and items."""
+    begin, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
+    items = shop.json(*words, "--yes")["items"]["done"]
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return time.monotonic() - begin, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, items
+
+
+def one_person(shop: Shop) -> None:
+    shop.new_data_folder()
+    shop.fill(each=100)
+    seconds, processor, items = measure(shop, "subject", "erase", f"email={email(4)}")
+    print(f"one person, {items} items: {seconds:.2f} s, {processor:.2f} s of processor time", flush=True)
+
+
+def many_people(shop: Shop, count: int) -> None:
+    people, path = range(1, 2 * count, 2), shop.folder / "input"
+    shop.new_data_folder()
+    shop.fill(range(1, 2 * count + 1), EACH, OBJECTS_MAX)
+    apart = []
+    for job in separate_jobs(people):
+        path.write_text(json.dumps({**job, "allow_scan": True}))
+        apart.append(measure(shop, "run", path))
+    seconds, processor, items = map(sum, zip(*apart))
+    print(f"{count} people, {items} items, in {len(apart)} jobs: {seconds:.1f} s, {processor:.1f} s of processor time",
+          flush=True)
+    shop.fill(range(1, 2 * count + 1), EACH, OBJECTS_MAX)
+    path.write_text("email\n" + "".join(f"{email(n)}\n" for n in people))
+    together = measure(shop, "subject", "erase", "--people-from", path)
+    if together[2] != items:
+        raise RuntimeError(f"the erasure took {together[2]} items")
+    print(f"as one erasure: {together[0]:.1f} s, {together[1]:.1f} s of processor time; "
+          f"{together[0] / seconds:.2f} of the time")
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder, Shop(os.path.abspath(sys.argv[1]), folder) as shop:
+        one_person(shop)
+        many_people(shop, int(sys.argv[2]))
+
+
+if __name__ == "__main__":
+    main()
