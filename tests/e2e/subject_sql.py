@@ -112,6 +112,7 @@ def a_child_that_is_written_late_is_masked_and_its_parent_goes(s):
         INSERT INTO payers VALUES (1); INSERT INTO slips VALUES (1, 1);""")
     s.write_map("\n  payers: {store: db, find: {id: id}, children: {slips: {mask: {payer: null}}}}")
     s.subject("erase", "id=1", "--yes", code=KILLED, fault="child.planned=kill")
+    assert "drover run 1" in s.subject("erase", "id=1", "--yes", code=REFUSED)
     s.sql("INSERT INTO slips VALUES (2, 1);")
     s.drover("run", "1")
     assert (s.rows("payers"), s.rows("slips", "payer = 1"), s.certificate()["masked"]) == ([], [], 2)

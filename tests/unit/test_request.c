@@ -171,7 +171,7 @@ static void the_list_of_kinds_is_true(void **state)
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
                         "sql.purge-family sql.mask mongodb.drop mongodb.purge mongodb.mask "
                         "qdrant.purge qdrant.reshard "
-                        "qdrant.promote s3.purge archive.restore "
+                        "qdrant.promote s3.purge subject.erase archive.restore "
                         "table.create table.rebalance table.reshard table.distribute "
                         "table.undistribute table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a search into the jobs of children, in their order, and has each one planned without
  * running it, so that what would fail later is refused now. Runs on the planning thread. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/array.h"
+#include "engine/erasure/erasure.h"
 #include "engine/operation/children.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -212,12 +214,39 @@ static void identify_stores(struct subject_search *s, const json_t *places)
     json_decref(known);
 }
 
+/* A command that is typed again after a crash would miss what only the erased items led to. */
+static enum dr_code refuse_unfinished(struct dr_queue *q, const json_t *person, struct dr_err *err)
+{
+    json_t *earlier = NULL;
+    enum dr_code rc = dr_erasure_list(q, person, &earlier, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(earlier); i++) {
+        const int64_t id =
+            json_integer_value(json_object_get(json_array_get(earlier, i), "operation"));
+        struct dr_op op;
+        if (id != 0 && dr_queue_op(q, id, &op, NULL) == DR_OK && op.ended_at == 0 &&
+            op.status != DR_O_PLANNED) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "operation %" PRId64 " erases this person and has not ended; finish it "
+                         "with drover run %" PRId64 ", or roll it back",
+                         id, id);
+        }
+    }
+    json_decref(earlier);
+    return rc;
+}
+
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err)
 {
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
-    const enum dr_code rc = e->is_replay ? subject_replay_prepare(r, context, err) : DR_OK;
+    enum dr_code rc = DR_OK;
+    if (e->is_replay) {
+        rc = subject_replay_prepare(r, context, err);
+    } else if (context != NULL && context->queue != NULL && !r->is_dry_run &&
+               json_array_size(e->people) > 0) {
+        rc = refuse_unfinished(context->queue, json_array_get(e->people, 0), err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -13,6 +13,7 @@ WITHOUT_EXAMPLE = {"table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"t
                    "table.distribute": {"table": "t", "url": "mysql://a/b", "nodes": ["mysql://c/d"], "shards": 2},
                    "mongodb.mask": {"store": "mongodb://a", "database": "d", "tenant_field": "t", "tenant": 1,
                                     "mask": {"name": None}},
+                   "subject.erase": {"people_count": 1},
                    "table.undistribute": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}
 # The purge of a family shares its parser with sql.purge, and then refuses these.
