@@ -187,6 +187,7 @@ static void the_list_of_kinds_is_true(void **state)
         bool is_node = strncmp(at, "table.node-", 11) == 0;
         const char *other = strncmp(at, "archive.", 8) == 0 ? "\"operation\"" : "\"store\"";
         other = strncmp(at, "qdrant.promote", 14) == 0 ? "\"collection\"" : other;
+        other = strncmp(at, "subject.", 8) == 0 ? "\"people\"" : other;
         assert_has(err.msg, is_node ? "\"node\"" : is_table ? "\"table\"" : other);
         at += length + (at[length] == ' ' ? 1 : 0);
     }

@@ -124,7 +124,9 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
         dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, c->err);
     if (rc == DR_OK && left == NULL && last->id != 0 && last->items_done == 0) {
         rc = dr_job_read_summary(c->queue, last->id, &summary, c->err);
-        held = (uint64_t)number_in(summary, "held");
+        if (rc == DR_OK) {
+            rc = dr_legal_hold_count_left(c->queue, last->id, &held, c->err);
+        }
         left = left_json(summary);
         add_to(left, "held", (json_int_t)held - number_in(left, "held"));
     }
