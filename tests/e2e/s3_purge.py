@@ -8,6 +8,7 @@ import random
 import subprocess
 import sys
 import tempfile
+import time
 import traceback
 import xml.etree.ElementTree as ElementTree
 
@@ -138,7 +139,25 @@ def a_long_list_and_an_age_select_exactly(s):
     assert json.loads(s.purge("--older-than", "1h", "--json").stdout)["items"]["done"] == 0
     s.purge("--prefixes-from", str(listed), "--irreversible", prefix=None)
     assert set(s.objects()) == {"1/file", "1000/file"}
+    second = int(time.time())
+    while int(time.time()) == second:  # a cutoff is a whole second
+        time.sleep(0.05)
     s.purge("--older-than", "0")
+    assert s.objects() == {}
+
+
+@case
+def a_hold_that_comes_in_mid_run_keeps_its_objects(s):
+    for name in ("4/a", "4/b", "42/a", "c", "d"):
+        s.put(name)
+    s.purge(code=KILLED, DROVER_FAULT="erase.before=kill")
+    hold = s.json("legal-hold", "add", "case", "--url", "s3://files", "--prefix", s.top + "4", "--key", s.top + "c",
+                  "--reason", "a test")
+    s.drover("work")
+    assert (set(s.objects()), hold["items"]) == ({"4/a", "4/b", "c"}, 3)
+    assert json.loads(s.purge("--dry-run", "--json").stdout)["held"] == 3
+    s.drover("legal-hold", "release", "case", "--yes")
+    s.purge()
     assert s.objects() == {}
 
 

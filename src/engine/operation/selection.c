@@ -10,7 +10,7 @@
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 
-enum { HIDDEN_BYTES = 8192 };
+enum { HIDDEN_BYTES = 8192, PRINTED_ENTRIES_MAX = 100 };
 
 static json_t *hide_text(const char *key, json_t *text)
 {
@@ -87,6 +87,10 @@ json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
 
 static void print_value(const json_t *value, struct dr_str *out)
 {
+    if (json_array_size(value) > PRINTED_ENTRIES_MAX) {
+        dr_str_addf(out, "%zu entries; --json lists them\n", json_array_size(value));
+        return;
+    }
     char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
     const char *shown = text != NULL ? text : json_string_value(value);
     out->is_short = out->is_short || shown == NULL;

@@ -62,7 +62,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "s3 purge",
-    .summary = "erase objects in S3 by name, folder or age (short form of run)",
+    .summary = "erase objects in S3 by name, folder or age",
     .help = "Builds an s3.purge job and runs it. A prefix is a folder: users/4 does not include "
             "users/42. An object goes with all its versions. The endpoint and the credentials come "
             "from the AWS_* variables (docs/s3-purge.md).",

@@ -51,6 +51,7 @@ static enum dr_code is_still_selected(const struct look *l, size_t i, bool *is_o
     }
     const json_t *latest = json_array_get(history, json_array_size(history) - 1);
     *is_out =
+        !objects_is_held(l->store, l->name[i]) &&
         objects_is_selected(l->store, l->name[i], (dr_wall_ms)objects_number(latest, "changed_ms"));
     json_decref(listed.history);
     return rc;

@@ -3,6 +3,7 @@
 #ifndef DR_STORE_OBJECTS_OBJECTS_PRIVATE_H
 #define DR_STORE_OBJECTS_OBJECTS_PRIVATE_H
 
+#include "store/legal_hold.h"
 #include "store/objects.h"
 #include "store/parts.h"
 #include "store/s3.h"
@@ -13,6 +14,7 @@ enum { OBJECTS_PART_BYTES = 4 << 20, OBJECTS_BLOCK_BYTES = 16384 };
 struct objects_store {
     struct dr_s3 *s3;
     const char *bucket;
+    struct dr_legal_holds *holds;     /* or NULL */
     enum dr_s3_versioning versioning; /* as of objects_begin() */
     char *spec;                       /* the last one, and what it selects */
     struct dr_arena *arena;
@@ -57,6 +59,8 @@ bool objects_has_dot_part(const char *name);
 /* For a name that an entry covers, with the time of its last change. */
 bool objects_is_selected(const struct objects_store *s, const char *name, dr_wall_ms changed_at);
 
+bool objects_is_held(const struct objects_store *s, const char *name);
+
 /* ---- history.c: any thread, but `parts` belongs to the step's ---- */
 
 enum objects_depth {
@@ -84,6 +88,8 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
                             struct dr_err *err);
 enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *count_out,
                            struct dr_err *err);
+enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                             struct dr_err *err);
 enum dr_code objects_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
                           const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
 enum dr_code objects_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,

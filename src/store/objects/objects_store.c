@@ -149,8 +149,15 @@ static enum dr_code identify(void *impl, DR_UNUSED const char *node, struct dr_s
     return DR_OK;
 }
 
+static void use_holds(void *impl, struct dr_legal_holds *holds)
+{
+    ((struct objects_store *)impl)->holds = holds;
+}
+
 const struct dr_store_ops *dr_store_objects_ops(void)
 {
+    static const struct dr_legal_ops legal = {
+        .keys = "keys prefixes", .examine = objects_examine, .use = use_holds};
     static const struct dr_store_ops ops = {
         .scheme = "s3",
         .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
@@ -161,6 +168,7 @@ const struct dr_store_ops *dr_store_objects_ops(void)
         .epoch = read_epoch,
         .health = read_health,
         .identify = identify,
+        .legal = &legal,
         .count = objects_count,
         .scan = objects_scan,
         .erase = objects_erase,

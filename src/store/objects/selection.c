@@ -30,6 +30,11 @@ bool objects_is_selected(const struct objects_store *s, const char *name, dr_wal
            (!chosen->has_age || (changed_at > 0 && changed_at < chosen->before));
 }
 
+bool objects_is_held(const struct objects_store *s, const char *name)
+{
+    return dr_legal_has_holds(s->holds) && dr_legal_has_key(s->holds, NULL, name, strlen(name));
+}
+
 static const char *find_fault(const json_t *json, bool is_prefix)
 {
     const char *text = json_string_value(json);

@@ -33,7 +33,7 @@ struct listing {
 
     struct found *found;
     size_t count, room;
-    uint64_t names, bytes, versions;
+    uint64_t names, bytes, versions, held;
     dr_wall_ms oldest;
     char *example;        /* a name that can be read */
     const char *obstacle; /* to erasing `odd_name` */
@@ -74,6 +74,11 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
 {
     struct found *f = &l->current;
     if (f->versions == 0 || !objects_is_selected(l->store, l->name, f->changed_at)) {
+        return DR_OK;
+    }
+    const bool is_inverted = l->store->holds != NULL && l->store->holds->is_inverted;
+    if (objects_is_held(l->store, l->name) != is_inverted) {
+        l->held++;
         return DR_OK;
     }
     l->oldest = l->names++ == 0 || f->changed_at < l->oldest ? f->changed_at : l->oldest;
@@ -191,6 +196,34 @@ enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *c
     return rc == DR_OK ? list_entries(&first, range->length, add_count, count_out, err) : rc;
 }
 
+/* A hold's prefixes become folders, as a job's do. */
+enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                             struct dr_err *err)
+{
+    struct objects_store *s = impl;
+    struct dr_legal_holds *holds = s->holds;
+    json_t *prefixes = json_object_get(selection, "prefixes");
+    char *spec = dr_json_text(selection);
+    enum dr_code rc = spec == NULL ? dr_fail_nomem(err) : objects_begin(s, spec, err);
+    dr_free(spec);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(prefixes); i++) {
+        const char *text = json_string_value(json_array_get(prefixes, i));
+        if (text[strlen(text) - 1] != '/' &&
+            json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    s->holds = NULL;
+    for (struct listing first = {.store = s}; rc == DR_OK && first.entry < s->selection.count;
+         first.entry += DR_OBJECTS_SLICE) {
+        const size_t left = s->selection.count - first.entry;
+        rc = list_entries(&first, left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE, add_count,
+                          &out->items, err);
+    }
+    s->holds = holds;
+    return rc;
+}
+
 struct census {
     struct dr_arena *arena;
     struct dr_collection *collection;
@@ -220,6 +253,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     all->rows_matched += l->names;
     all->bytes_total += l->bytes;
     c->versions += l->versions;
+    all->rows_held += l->held;
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
     if (l->obstacle != NULL && (c->is_archived || !l->is_obstacle_of_archive)) {
         all->refusal = dr_arena_printf(c->arena, "%.200s %s", l->odd_name, l->obstacle);
