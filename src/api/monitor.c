@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "care/health.h"
+#include "care/policy/policy.h"
 #include "collections/peer/cluster.h"
 #include "engine/operation/steer.h"
 
@@ -404,6 +405,7 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
         set_gauge(api->metrics, &build, DROVER_VERSION, 1);
         set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
         dr_metrics_text(api->metrics, &c->text);
+        dr_policy_metrics(api->serve->queue, &c->text);
         c->content_type = "text/plain; version=0.0.4; charset=utf-8";
         rc = c->text.is_short ? dr_fail_nomem(err) : DR_OK;
     }

@@ -7,6 +7,7 @@
 #include "care/health.h"
 #include "care/mirror.h"
 #include "care/notify.h"
+#include "care/policy/runner.h"
 #include "engine/worker/worker.h"
 
 static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
@@ -44,7 +45,10 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
     }
     *s->place = DR_AT_DATA;
     struct dr_notifier *notifier = dr_notifier_start(s->queue, schedule.config, s->log);
+    struct dr_policy_runner *policies =
+        dr_policy_daemon_start(s->queue, s->context, s->config, s->log);
     enum dr_code rc = dr_pool_run(&pool, err);
+    dr_policy_runner_stop(policies);
     dr_scheduler_stop(scheduler);
     dr_mirror_stop(mirror); /* by now the final states are in the queue */
     dr_notifier_stop(notifier);

@@ -15,6 +15,28 @@ static const uint64_t half_hour_ms = 30ULL * 60 * 1000;
 static const uint64_t hour_ms = 60ULL * 60 * 1000;
 static const uint64_t rollbacks_min = 2; /* a rate of fewer is meaningless */
 
+/* Each has the name of its finding. */
+static const struct policy_alert {
+    const char *name, *text;
+    const char *rule, *metric, *severity, *summary;
+} policy_alerts[] = {
+    {"wrong_policy_file", "policy file cannot be used", "DroverWrongPolicyFile",
+     "drover_policy_file_wrong", "critical", "The policy file is wrong, so the old policies run"},
+    {"failed_policies", "policies could not be planned", "DroverFailedPolicy",
+     "drover_policy_failed", "warning", "Policy {{ $labels.policy }} could not be planned"},
+    {"silent_policies", "policies have had no success for too long", "DroverSilentPolicy",
+     "drover_policy_silent", "critical",
+     "Policy {{ $labels.policy }} has had no success for too long"},
+    {"overdue_policies", "policies have items that are long overdue", "DroverOverduePolicy",
+     "drover_policy_overdue", "critical",
+     "Policy {{ $labels.policy }} has items that are long overdue"},
+    {"waiting_policies", "policies are waiting for approval", "DroverWaitingPolicy",
+     "drover_policy_waiting", "warning", "Policy {{ $labels.policy }} is waiting for approval"},
+    {"suspended_policies", "policies are suspended", "DroverSuspendedPolicy",
+     "drover_policy_suspended", "warning", "Policy {{ $labels.policy }} is suspended"},
+};
+enum { POLICY_ALERTS = sizeof policy_alerts / sizeof policy_alerts[0] };
+
 void dr_alert_rules_default(struct dr_alert_rules *r)
 {
     *r = (struct dr_alert_rules){.rollback_failure_rate = rate_default,
@@ -25,6 +47,7 @@ void dr_alert_rules_default(struct dr_alert_rules *r)
                                  .dead_nodes = 1,
                                  .lost_copies = 1,
                                  .lost_archives = 1,
+                                 .policies = 1,
                                  .repeat_ms = hour_ms};
 }
 
@@ -44,6 +67,7 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_count(&r, "dead_nodes", false, 0, COUNT_MAX, &out->dead_nodes);
     (void)dr_jr_count(&r, "lost_copies", false, 0, COUNT_MAX, &out->lost_copies);
     (void)dr_jr_count(&r, "lost_archives", false, 0, COUNT_MAX, &out->lost_archives);
+    (void)dr_jr_count(&r, "policies", false, 0, COUNT_MAX, &out->policies);
     (void)dr_jr_string(&r, "webhook", false, &out->webhook);
     (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
@@ -95,6 +119,29 @@ static struct dr_alert judge_finding(const char *name, const struct dr_health_re
     return alert;
 }
 
+/* The text names as many policies as fit. */
+static struct dr_alert judge_policies(const struct policy_alert *p,
+                                      const struct dr_health_report *r, uint64_t limit)
+{
+    const bool is_file = p == policy_alerts;
+    struct dr_alert alert =
+        judge_finding(p->name, r, p->name, is_file ? limit > 0 : limit, p->text);
+    for (uint32_t i = 0; i < r->count; i++) {
+        const json_t *details =
+            strcmp(r->finding[i].type, p->name) == 0 ? r->finding[i].details : NULL;
+        for (size_t k = 0; k < json_array_size(details); k++) {
+            const char *name = json_string_value(
+                json_object_get(json_array_get(details, k), is_file ? "error" : "policy"));
+            const size_t used = strlen(alert.text);
+            if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert.text) {
+                (void)snprintf(alert.text + used, sizeof alert.text - used, "%c %s",
+                               k == 0 ? ':' : ',', name);
+            }
+        }
+    }
+    return alert;
+}
+
 static void doubt_unless_firing(struct dr_alert *alert)
 {
     if (!alert->is_firing && alert->limit > 0) {
@@ -143,6 +190,10 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
     (void)snprintf(alert[4].text, sizeof alert[4].text,
                    "%" PRIu64 " operations failed within the last hour (limit %" PRIu64 ")",
                    n->failed_last_hour, rules->failed_last_hour);
+    for (int i = 0; i < POLICY_ALERTS; i++) {
+        alert[DR_ALERT_COUNT - POLICY_ALERTS + i] =
+            judge_policies(&policy_alerts[i], r, rules->policies);
+    }
     if (r->lacks_tables) {
         doubt_unless_firing(&alert[2]);
         doubt_unless_firing(&alert[6]);
@@ -216,5 +267,10 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
     if (rules->lost_archives > 0) {
         add_rule(out, "DroverLostArchives", "drover_alert_firing{alert=\"lost_archives\"} > 0",
                  "critical", "The archive of an operation is damaged or missing");
+    }
+    for (int i = 0; rules->policies > 0 && i < POLICY_ALERTS; i++) {
+        const struct policy_alert *p = &policy_alerts[i];
+        (void)snprintf(expr, sizeof expr, "%s > 0", p->metric);
+        add_rule(out, p->rule, expr, p->severity, p->summary);
     }
 }

@@ -8,6 +8,7 @@
 
 #include "archive/keys.h"
 #include "base/host.h"
+#include "base/mem.h"
 #include "base/named.h"
 #include "care/health.h"
 #include "care/notify.h"
@@ -130,6 +131,14 @@ static void remove_comments(json_t *config)
     }
 }
 
+/* A relative path is relative to the folder of `file`. NULL when memory is short. */
+static char *beside_file(const char *file, const char *path)
+{
+    const char *slash = strrchr(file, '/');
+    return dr_asprintf("%.*s%s", path[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file),
+                       file, path);
+}
+
 static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
 {
     struct dr_jr r;
@@ -138,6 +147,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     const json_t *encryption = NULL;
     const json_t *stores = NULL;
     const char *level = NULL;
+    const char *policies = NULL;
     uint64_t threads = 0;
     remove_comments(c->json);
     dr_jr_init(&r, c->json, name, err);
@@ -149,6 +159,10 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_string(&r, "state", false, &c->state);
     (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
+    if (dr_jr_string(&r, "policies", false, &policies) &&
+        (c->policies = beside_file(name, policies)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
     (void)dr_jr_object(&r, "stores", false, &stores);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
@@ -248,5 +262,6 @@ void dr_config_fini(struct dr_config *c)
 {
     dr_named_clear();
     json_decref(c->json);
+    dr_free(c->policies);
     memset(c, 0, sizeof *c);
 }

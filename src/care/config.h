@@ -24,6 +24,7 @@ struct dr_config {
     const json_t *recipients;    /* likewise; valid public keys */
     const char *state;           /* NULL: the data folder */
     const char *subject_map;     /* a path, or NULL */
+    char *policies;              /* owned; NULL: the policy file of the data folder */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };

@@ -416,6 +416,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
     if (rc == DR_OK) {
         rc = dr_findings_of_erasures(q, out, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_findings_of_policies(q, out, err);
+    }
     out->is_healthy = true;
     for (uint32_t i = 0; i < out->count; i++) {
         out->is_healthy &= !out->finding[i].is_issue;

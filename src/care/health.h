@@ -36,7 +36,8 @@ struct dr_finding {
                       "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
                       "locked_tables" "non_primary_clusters" "incomplete_rollbacks"
                       "damaged_archives" "overdue_archives" "orphaned_archives" "outdated_queue"
-                      "locked_archives" "unreachable_archives" "low_disk_space" */
+                      "locked_archives" "unreachable_archives" "low_disk_space", and
+                      those of health_policies.c */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */
@@ -113,6 +114,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t dead_nodes;       /* 1; fires at this number, not above it */
     uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
     uint64_t lost_archives;    /* 1; operations whose archive is damaged, likewise */
+    uint64_t policies;         /* 1; policies with the same trouble, likewise */
     const char *webhook;       /* URL: POST of the JSON below; NULL: none */
     const char *command;       /* program run with the JSON on standard input; NULL: none */
     uint64_t repeat_ms;        /* interval between repeats: 3,600,000 */
@@ -121,7 +123,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 8 };
+enum { DR_ALERT_COUNT = 14 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;

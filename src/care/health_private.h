@@ -26,6 +26,9 @@ DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);
+/* health_policies.c */
+DR_MUST enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report *r,
+                                             struct dr_err *err);
 
 /* cleanup.c: run the cleanup records that are due; appends to `items` and `errors`. */
 DR_MUST enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,

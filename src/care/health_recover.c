@@ -237,7 +237,10 @@ static const struct answer {
     {"orphaned_archives", TELL},      {"outdated_queue", TELL},
     {"low_disk_space", TELL},         {"locked_archives", TELL},
     {"unreachable_archives", TELL},   {"overdue_erasures", TELL},
-    {"unfinalized_erasures", TELL},
+    {"unfinalized_erasures", TELL},   {"wrong_policy_file", TELL},
+    {"failed_policies", TELL},        {"silent_policies", TELL},
+    {"overdue_policies", TELL},       {"waiting_policies", TELL},
+    {"suspended_policies", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

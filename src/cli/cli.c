@@ -4,8 +4,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/help.h"
+#include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
 #include "cli/served.h"
@@ -221,6 +223,9 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.place);
         print_error(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
                     is_json_asked(argc, argv));
+    }
+    if (dr_policy_has_stragglers()) {
+        _exit((int)flush_output((enum dr_exit)exit_code));
     }
     dr_cli_fini(&c);
     return (int)flush_output((enum dr_exit)exit_code);

@@ -15,6 +15,7 @@
 #include "cli/legal_cmd.h"
 #include "cli/look_cmd.h"
 #include "cli/subject_cmd.h"
+#include "cli/policy_cmd.h"
 #include "engine/option_shared.h"
 
 enum { FORM_WORDS_MAX = 32, WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
@@ -23,6 +24,8 @@ static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
     {"config", "FILE", "configuration file (default drover.yaml or .json in the data folder)",
+     .type = DR_OPT_TEXT},
+    {"policies", "FILE", "policy file (default $DROVER_POLICIES or DATA/policies.yaml)",
      .type = DR_OPT_TEXT},
     {"key-file", "FILE", "secret keys of encrypted archives, or none (default $DROVER_KEY_FILE)",
      .type = DR_OPT_TEXT},
@@ -242,6 +245,20 @@ static const struct dr_option stores_options[] = {
     {"connect", NULL, "also log in to each store", .type = DR_OPT_FLAG},
     {0},
 };
+static const struct dr_option policy_run_options[] = {
+    {"due", NULL, "run every policy whose time has come", .type = DR_OPT_FLAG},
+    {0},
+};
+static const struct dr_option policy_runs_options[] = {
+    {"limit", "N", "at most N runs (default 20, 0 for all)", .type = DR_OPT_U64},
+    {0},
+};
+static const struct dr_option policy_pause_options[] = {
+    {"all", NULL, "all policies, except those that a rollback has suspended", .type = DR_OPT_FLAG},
+    OPT_REASON,
+    {0},
+};
+static const struct dr_option policy_approve_options[] = {OPT_REASON, {0}};
 static const struct dr_option import_options[] = {
     {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
     {0},
@@ -379,6 +396,35 @@ static const struct dr_command other_commands[] = {
      "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
      "nothing runs twice. It can be interrupted and repeated (docs/shared-state.md).",
      migrate_options, .action = dr_cli_state_migrate},
+    {"policy check", "[FILE]", 0, 1, "find the mistakes in a policy file",
+     "Needs no store and no data folder, so it suits CI. Prints each mistake with its file, line "
+     "and key, and then exits with 4 (docs/policies.md).",
+     no_options, .action = dr_cli_policy_check},
+    {"policy plan", "[NAME...]", 0, DR_POLICIES_MAX, "show what each policy would delete now",
+     "Asks the stores and changes nothing. With one name, it prints the whole plan.", no_options,
+     .action = dr_cli_policy_plan},
+    {"policy list", "", 0, 0, "list the policies with their last and next run",
+     "OVERDUE is how long the oldest item that the last run has left has been due.", no_options,
+     .action = dr_cli_policy_list},
+    {"policy runs", "[NAME]", 0, 1, "list the runs of policies, newest first",
+     "Times are in each policy's zone. With --json, each run also has the policy's text.",
+     policy_runs_options, .action = dr_cli_policy_runs},
+    {"policy run", "[NAME]", 0, 1, "run one policy now, or all that are due",
+     "Does not ask for confirmation. Use --due from cron if no daemon runs. Exits with 3 if a run "
+     "needs an approval or a policy is suspended.",
+     policy_run_options, .action = dr_cli_policy_run},
+    {"policy pause", "[NAME]", 0, 1, "start no more runs of a policy",
+     "An operation that is under way goes on; drover stop ends it.", policy_pause_options,
+     .action = dr_cli_policy_pause},
+    {"policy resume", "[NAME]", 0, 1, "end the pause or suspension of a policy",
+     "If it has missed due times, it runs once for all of them. This approves nothing.",
+     policy_pause_options, .action = dr_cli_policy_resume},
+    {"policy approve", "NAME[@ID]", 1, 1, "approve a wider edit or an unusually large run",
+     "Shows what has changed, and asks. With @ID, it approves only the request that had this id.",
+     policy_approve_options, .action = dr_cli_policy_approve},
+    {"policy reject", "NAME[@ID]", 1, 1, "end a run that waits for approval",
+     "Nothing is deleted. The next run asks again if the cause remains.", policy_approve_options,
+     .action = dr_cli_policy_reject},
     {"daemons", "", 0, 0, "list the daemons that share the state",
      "Shows each one's host and version, when it was last seen, whether it is the leader, and the "
      "operations that it owns (docs/daemons.md).",

@@ -101,6 +101,22 @@ static enum dr_code read_archive_url(struct dr_cli *c, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code read_policies_path(struct dr_cli *c, struct dr_err *err)
+{
+    const char *variable = getenv("DROVER_POLICIES");
+    const char *path = dr_args_text(c->args, "policies",
+                                    variable != NULL && variable[0] != '\0' ? variable : NULL);
+    if (path == NULL) {
+        return DR_OK;
+    }
+    if (path[0] == '\0') {
+        return dr_fail(err, DR_USAGE, "--policies needs the path of a file");
+    }
+    dr_free(c->config.policies);
+    c->config.policies = dr_strdup(path);
+    return c->config.policies == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 /* In the order of docs/install.md. NULL when memory is short. */
 static const char *default_data_dir(struct dr_cli *c)
 {
@@ -159,6 +175,9 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     }
     if (rc == DR_OK) {
         rc = read_archive_url(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_policies_path(c, err);
     }
     if (rc == DR_OK) {
         rc = dr_cli_read_state_url(c, err);

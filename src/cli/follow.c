@@ -13,6 +13,7 @@
 #include "care/health.h"
 #include "care/mirror.h"
 #include "care/notify.h"
+#include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "engine/operation/logins.h"
 #include "engine/queue/legal_holds.h"
@@ -41,6 +42,7 @@ struct watcher {
     uint64_t version;
     dr_mono_ms looked_at, line_at;
     struct dr_op op;
+    const struct dr_pool_choice *choice; /* or NULL */
 };
 
 static void start_watcher(struct watcher *w, struct dr_cli *c, int64_t op_id)
@@ -208,12 +210,16 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         .ask_stop = &c->stop->is_asked,
         .tick = on_tick,
         .tick_arg = w,
+        .choice = w->choice,
     };
     if (dr_mirror_start(&mirrored, &mirror, &own) != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "status records will not be written", &own);
     }
     struct dr_notifier *notifier = dr_notifier_start(c->queue, c->config.json, c->log);
+    struct dr_policy_runner *policies =
+        is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log) : NULL;
     enum dr_code rc = dr_pool_run(&pool, err);
+    dr_policy_runner_stop(policies);
     if (rc == DR_OK && w->is_shown && w->is_terminal) {
         w->is_seen = false;
         on_tick(w); /* the last state, not the one of 200 ms ago */
@@ -244,7 +250,8 @@ static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
     }
 }
 
-enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struct dr_err *err)
+static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
+                         const struct dr_pool_choice *choice, struct dr_err *err)
 {
     struct watcher w;
     dr_mono_ms begin = dr_mono_now();
@@ -262,6 +269,7 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
         return rc;
     }
     start_watcher(&w, c, op_id);
+    w.choice = choice;
     dr_cli_become_graceful(c);
     if (is_forever) {
         dr_queue_announce_daemon(c->queue, NULL);
@@ -278,6 +286,17 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
         rc = fail_interrupted(c, op_id, err);
     }
     return rc;
+}
+
+enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struct dr_err *err)
+{
+    return work(c, op_id, is_forever, NULL, err);
+}
+
+enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, const struct dr_pool_choice *choice,
+                                   struct dr_err *err)
+{
+    return work(c, 0, false, choice, err);
 }
 
 static bool is_asked(void *arg)

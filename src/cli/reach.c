@@ -52,6 +52,15 @@ static const struct dr_reach reaches[] = {
     SENT("legal-hold list", DR_ROLE_READ),
     SENT("legal-hold release", DR_ROLE_HOLDS),
     HEAVY("legal-hold add", DR_ROLE_HOLDS),
+    SENT("policy list", DR_ROLE_READ),
+    SENT("policy runs", DR_ROLE_READ),
+    SENT("policy pause", DR_ROLE_OPERATE),
+    SENT("policy resume", DR_ROLE_OPERATE),
+    SENT("policy reject", DR_ROLE_OPERATE),
+    SENT("policy approve", DR_ROLE_ADMIN),
+    HEAVY("policy plan", DR_ROLE_OPERATE),
+    HEAVY("policy run", DR_ROLE_OPERATE),
+    LOCAL("policy check", "it reads a file on this machine"),
     HEAVY("health", DR_ROLE_READ),
     HEAVY("alerts check", DR_ROLE_READ),
     HEAVY("stores", DR_ROLE_READ),
@@ -199,7 +208,7 @@ static bool has_global(const struct dr_args *a, const char *name)
 /* Ignoring them would put an archive in another place than was asked for, or in the clear. */
 static enum dr_code refuse_settings(const struct dr_args *a, struct dr_err *err)
 {
-    static const char *const settings[] = {"state", "archive", "key-file"};
+    static const char *const settings[] = {"state", "archive", "key-file", "policies"};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         if (has_global(a, settings[i])) {
             return dr_fail(

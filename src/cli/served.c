@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cli/policy_cmd.h"
 
 enum {
     OUTPUT_BYTES_MAX = 24 * 1024 * 1024,
@@ -157,6 +158,9 @@ static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, str
     if (c->command->action == dr_cli_watch) {
         return dr_cli_conclude_watch(c, op_id, exit_out, err);
     }
+    if (c->command->action == dr_cli_policy_run) {
+        return dr_cli_policy_conclude(c, op_id, exit_out, err);
+    }
     dr_cli_say_account(c, op_id);
     if (dr_reach_of(c->command)->way != DR_WAY_JOB) {
         return dr_cli_conclude_rollback(c, op_id, exit_out, err);
@@ -182,6 +186,7 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
     }
     const bool may_follow = way == DR_WAY_JOB || c->command->action == dr_cli_watch ||
                             c->command->action == dr_cli_rollback ||
+                            c->command->action == dr_cli_policy_run ||
                             c->command->action == dr_cli_stop_op;
     if ((r->ended_id != 0 && !may_follow) || (r->stored_id != 0 && way != DR_WAY_JOB)) {
         return dr_fail(err, DR_INPUT, "body: drover %s follows no operation", c->command->name);

@@ -17,6 +17,22 @@ enum {
 
 /* {"file": {"path", "error"}, "policies": [...]}, by name. Release *out with json_decref. */
 DR_MUST enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err);
+/* One of them. */
+DR_MUST enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out,
+                                    struct dr_err *err);
+/* Always DR_NOT_FOUND. */
+enum dr_code dr_policy_fail_unknown(const char *name, struct dr_err *err);
+
+enum dr_policy_trouble {
+    DR_POLICY_FAILED,
+    DR_POLICY_SILENT,
+    DR_POLICY_OVERDUE,
+    DR_POLICY_WAITING,
+    DR_POLICY_SUSPENDED,
+    DR_POLICY_IS_PAUSED,
+};
+/* For a policy of the list. Pure. */
+bool dr_policy_has_trouble(const json_t *policy, enum dr_policy_trouble trouble);
 
 struct dr_policy_runs_query {
     const char *name; /* NULL: all policies, also removed ones. Otherwise it may be DR_NOT_FOUND */

@@ -18,6 +18,7 @@ config:
     archive: {<<: *text, description: a bucket for archives}
     state: {<<: *text, description: shared state in PostgreSQL}
     subject_map: {<<: *text, description: the map for erasing a person}
+    policies: {<<: *text, description: the policy file}
     protect: {<<: *texts, description: patterns of names that no job may erase}
     defaults: *tuning
     threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process}
@@ -49,6 +50,7 @@ config:
         dead_nodes: *count
         lost_copies: *count
         lost_archives: *count
+        policies: *count
         repeat: {<<: *span, description: how often to repeat an alert that keeps firing}
     maintenance: &maintenance
       <<: *closed

@@ -441,6 +441,9 @@ void dr_control_refresh(struct dr_control *c)
 bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const char *node)
 {
     struct dr_control *c = arg;
+    if (c->choice != NULL && !c->choice->has(c->choice->arg, op_id)) {
+        return false;
+    }
     (void)pthread_mutex_lock(&c->mutex);
     const struct op_control *o = find_op(c, op_id);
     const struct lane_control *l = find_lane(c, store_url, node);

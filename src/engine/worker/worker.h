@@ -18,6 +18,13 @@
 #include "obs/metrics.h"
 #include "obs/timeline.h"
 
+/* Limits a pool on a data folder to some operations. */
+struct dr_pool_choice {
+    bool (*has)(void *arg, int64_t op_id); /* any thread; must not call the queue */
+    bool (*is_over)(void *arg);            /* the pool's caller thread */
+    void *arg;
+};
+
 struct dr_pool_config {
     struct dr_queue *queue; /* owned by the caller, already dr_queue_own()ed */
     struct dr_log *log;
@@ -37,6 +44,7 @@ struct dr_pool_config {
     /* Called by the pool's own caller thread about 5 times a second; may be NULL. */
     void (*tick)(void *arg);
     void *tick_arg;
+    const struct dr_pool_choice *choice; /* or NULL */
 };
 
 /* Run until the end described above. Blocks. DR_OK also when the operation ended badly: look at its

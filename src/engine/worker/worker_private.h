@@ -144,7 +144,8 @@ struct unseen_erase {
 struct dr_control {
     struct dr_queue *queue;
     struct dr_log *log;
-    int64_t only_op; /* work on this one and its children; 0: on all */
+    int64_t only_op;                     /* work on this one and its children; 0: on all */
+    const struct dr_pool_choice *choice; /* or NULL */
     bool is_shared;
     atomic_uint term; /* from 1; rises whenever the daemon's lease is lost */
     pthread_mutex_t mutex;

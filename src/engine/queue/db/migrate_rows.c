@@ -153,14 +153,17 @@ static enum dr_code copy_table(const struct queue_copy *copy, const char *table,
     struct table_copy t = {.copy = copy, .table = table};
     struct queue_statement select = {.conn = &copy->from->r};
     struct queue_statement insert = {.conn = &copy->to->w};
+    const bool is_shared_by_name = /* the state's own row stays */
+        strcmp(table, "policies") == 0 || strcmp(table, "policy_facts") == 0;
     enum dr_code rc = dr_q_each(select.conn, take_column, &t, err,
                                 "SELECT name FROM pragma_table_info(?)", "s", table);
     /* Steps outlast their operation for a while when it is removed. */
     select.text =
         dr_asprintf("SELECT %s FROM %s WHERE ?3<>''%s", dr_str_text(&t.select), table,
                     strcmp(table, "steps") == 0 ? " AND op_id IN (SELECT id FROM operations)" : "");
-    insert.text = dr_asprintf("INSERT INTO %s.%s(%s) VALUES(%s)", copy->to->schema, table,
-                              dr_str_text(&t.names), dr_str_text(&t.values));
+    insert.text = dr_asprintf("INSERT INTO %s.%s(%s) VALUES(%s)%s", copy->to->schema, table,
+                              dr_str_text(&t.names), dr_str_text(&t.values),
+                              is_shared_by_name ? " ON CONFLICT DO NOTHING" : "");
     if (rc == DR_OK) {
         rc = select.text == NULL || insert.text == NULL || t.select.is_short || t.names.is_short ||
                      t.values.is_short

@@ -144,6 +144,9 @@ static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, st
         rc = dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
                      w->put->source_op);
     }
+    if (rc == DR_OK) {
+        rc = dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err);
+    }
     return rc == DR_OK ? dr_q_run(&q->w, err, hold, "ii", w->put->source_op, w->op_id) : rc;
 }
 

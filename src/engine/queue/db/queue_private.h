@@ -244,6 +244,12 @@ DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_p
 DR_MUST enum dr_code dr_q_insert_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
                                          int64_t op_id, struct dr_err *err);
 
+/* ---- policies.c ---- */
+
+/* If a policy started the operation, keeps it from deleting again what `what` brings back. */
+DR_MUST enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *by,
+                                         const char *what, struct dr_err *err);
+
 /* ---- rounds.c ---- */
 
 /* Stores the options and the URL of the wish. */

@@ -22,6 +22,10 @@ enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_s
         " undone_before, is_cleanup) SELECT id, ?2, ?3, ?4, ?6, ?5, steps_undoing + steps_leased, "
         "steps_undone, ?7"
         " FROM operations WHERE id=?1";
+    enum dr_code rc = dr_q_suspend_policy(q, op_id, by, "rollback", err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     return dr_q_run(&q->w, err, add, "isssiii", op_id,
                     trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == NULL ? "" : by,
                     reason == NULL ? "" : reason, dr_queue_now(q), to_step,

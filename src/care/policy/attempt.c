@@ -1,0 +1,417 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes a run from its claim to its operation. The claim runs in the runner's thread and the rest
+ * in a thread of its own. Each write checks that the run still belongs to this try, so a planner
+ * that was given up can start nothing.
+ *
+ *     queued -> planning -> nothing_due | failed | superseded
+ *        ^         |-> waiting -> rejected | superseded, or approved: queued
+ *        |         '-> running: the operation is stored on hold, tied to the run, then started
+ *        '-- the policy was edited meanwhile */
+#include <stdio.h>
+
+#include "base/fault.h"
+#include "base/instant.h"
+#include "care/command_call.h"
+#include "care/policy/policy_private.h"
+#include "engine/custody/secrecy.h"
+#include "engine/operation/job.h"
+
+enum { TRIES_MAX = 5, RUNS_COMPARED = 30, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
+
+static const char *const place_names[] = {DR_PLACE_NAMES};
+
+struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder)
+{
+    struct policy_attempt *t = dr_calloc(1, sizeof *t);
+    if (t == NULL || (t->arena = dr_arena_create(DR_URL_BYTES)) == NULL) {
+        dr_free(t);
+        return NULL;
+    }
+    t->zone = *p->zone;
+    t->policy = *p;
+    t->policy.zone = &t->zone;
+    t->policy.keys = json_deep_copy(p->keys);
+    t->policy.name = dr_arena_strdup(t->arena, p->name);
+    t->policy.text = dr_arena_strdup(t->arena, p->text);
+    t->policy.job = dr_arena_strdup(t->arena, p->job);
+    t->holder = dr_arena_strdup(t->arena, holder);
+    if (t->policy.keys == NULL || t->policy.name == NULL || t->policy.text == NULL ||
+        t->policy.job == NULL || t->holder == NULL) {
+        dr_policy_attempt_destroy(t);
+        return NULL;
+    }
+    return t;
+}
+
+void dr_policy_attempt_destroy(struct policy_attempt *t)
+{
+    if (t != NULL) {
+        json_decref(t->policy.keys);
+        dr_arena_destroy(t->arena);
+        dr_free(t);
+    }
+}
+
+/* --- the claim -------------------------------------------------------------------------------- */
+
+static void fail_run(struct dr_policy_change *c, enum dr_code code, enum dr_place place,
+                     const char *reason)
+{
+    dr_policy_end_run(c, DR_RUN_FAILED, reason);
+    c->run.code = dr_code_name(code);
+    c->run.cause = place_names[place];
+    c->policy.waiting_since = 0;
+}
+
+enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out)
+{
+    const char *place = json_string_value(json_object_get(run, "cause"));
+    const char *code = json_string_value(json_object_get(run, "code"));
+    enum dr_code rc = DR_USAGE;
+    *place_out = DR_AT_NOTHING;
+    for (size_t i = 0; place != NULL && i < sizeof place_names / sizeof place_names[0]; i++) {
+        *place_out = strcmp(place, place_names[i]) == 0 ? (enum dr_place)i : *place_out;
+    }
+    while (rc < DR_INTERNAL && (code == NULL || strcmp(code, dr_code_name(rc)) != 0)) {
+        rc++;
+    }
+    return rc;
+}
+
+static enum dr_code claim(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+{
+    struct policy_attempt *t = arg;
+    struct dr_policy_run *run = &c->run;
+    const bool is_queued = run->id != 0 && run->status == DR_RUN_QUEUED;
+    const bool is_planning = run->id != 0 && run->status == DR_RUN_PLANNING;
+    t->run_id = t->tries = 0;
+    if (c->policy.lineage == 0 || c->policy.is_removed || c->policy.halt[0] != '\0' || c->is_busy ||
+        (is_planning && run->tries != t->abandoned_tries)) {
+        return DR_OK;
+    }
+    if (!is_queued && !is_planning) {
+        if (t->due_at <= c->policy.due_upto) {
+            return DR_OK;
+        }
+        dr_policy_queue_run(c, t->due_at, "schedule");
+        run = &c->new_run;
+    }
+    /* A run that starts now also serves the times that were missed. */
+    c->policy.due_upto = t->due_at > c->policy.due_upto ? t->due_at : c->policy.due_upto;
+    c->is_changed = true;
+    run->status = DR_RUN_PLANNING;
+    run->policy = t->policy.name;
+    run->text = t->policy.text;
+    run->holder = t->holder;
+    run->seen_at = c->now;
+    if (strcmp(run->job, t->policy.job) != 0) { /* an approval was for another job */
+        run->allowed = 0;
+        run->approved_by = "";
+    }
+    run->job = t->policy.job;
+    t->run_id = run->id;
+    t->lineage = run->lineage;
+    t->tries = ++run->tries;
+    t->is_hopeless = is_planning && run->tries > TRIES_MAX;
+    return DR_OK;
+}
+
+enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *t,
+                                     struct dr_err *err)
+{
+    enum dr_code rc = dr_policy_change(q, t->policy.name, &t->run_id, claim, t, err);
+    t->run_id = rc == DR_OK ? t->run_id : 0;
+    if (t->run_id != 0) {
+        dr_fault_mark("policy.claimed");
+    }
+    if (t->run_id != 0 && t->tries > 1) {
+        dr_policy_discard_try(q, t->run_id, t->lineage, t->tries - 1);
+    }
+    return rc;
+}
+
+/* --- judging a plan --------------------------------------------------------------------------- */
+
+struct outcome {
+    const struct policy_attempt *attempt;
+    enum dr_place place;
+    const struct dr_err *failure;
+    bool is_nothing_due;
+    int64_t planned, held, op_id;
+    dr_wall_ms cutoff, oldest_overdue;
+    int64_t usual, limit; /* of the runs before; the limit is 0 if there is none */
+    /* Set inside the transaction: */
+    bool may_start;
+    enum dr_run_status status;
+    char reason[DR_REASON_BYTES];
+};
+
+/* The first run clears the backlog of years, so it counts only as long as it is the only one. */
+static enum dr_code find_limit(struct dr_queue *q, const struct dr_policy *p, int64_t lineage,
+                               struct outcome *o, struct dr_err *err)
+{
+    const struct dr_policy_run_filter filter = {
+        .lineage = lineage, .limit = RUNS_COMPARED + 1, .is_success_only = true};
+    struct dr_policy_run_list runs = {0};
+    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    enum dr_code rc =
+        a == NULL ? dr_fail_nomem(err) : dr_queue_policy_runs(q, &filter, a, &runs, err);
+    if (rc == DR_OK && runs.count > 0 && p->approve_factor > 0) {
+        const dr_wall_ms now = dr_queue_now(q);
+        dr_wall_ms at = dr_cron_next(&p->cron, p->zone, runs.at[0].started_at);
+        int periods = 1;
+        while (periods < PERIODS_MAX && (at = dr_cron_next(&p->cron, p->zone, at)) <= now) {
+            periods++;
+        }
+        for (size_t i = 0; i < runs.count - (runs.count > 1); i++) {
+            const struct dr_policy_run *run = &runs.at[i];
+            const int64_t size = run->planned > run->items ? run->planned : run->items;
+            o->usual = size > o->usual ? size : o->usual;
+        }
+        const double limit = (double)o->usual * p->approve_factor * periods;
+        o->limit = limit < (double)(INT64_MAX / 2) ? (int64_t)limit : INT64_MAX;
+        o->limit = o->limit > (int64_t)p->approve_above ? o->limit : (int64_t)p->approve_above;
+        o->limit += o->limit == 0;
+    }
+    dr_arena_destroy(a);
+    return rc;
+}
+
+/* The cause of a wait, with its sentence in o->reason, or NULL. */
+static const char *find_objection(const char *accepted, const char *job, int64_t allowed,
+                                  struct outcome *o)
+{
+    char key[DR_NAME_BYTES];
+    char planned[COUNT_BYTES];
+    char other[COUNT_BYTES];
+    (void)dr_human_count((uint64_t)o->planned, planned, sizeof planned);
+    if (dr_policy_is_wider(accepted, job, key)) {
+        (void)snprintf(o->reason, sizeof o->reason,
+                       "the edit of \"%s\" may delete more than before; the plan has %s items", key,
+                       planned);
+        return POLICY_WIDENED;
+    }
+    if (o->limit == 0 || o->planned <= o->limit || o->planned <= allowed) {
+        return NULL;
+    }
+    (void)snprintf(o->reason, sizeof o->reason,
+                   "the plan has %s items, and the runs before had at most %s", planned,
+                   dr_human_count((uint64_t)o->usual, other, sizeof other));
+    return POLICY_LARGER;
+}
+
+enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_policy *p, int64_t planned,
+                               char **why_out, struct dr_err *err)
+{
+    struct outcome o = {.planned = planned};
+    struct dr_policy_rows rows = {0};
+    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    enum dr_code rc =
+        a == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, p->name, 0, a, &rows, err);
+    *why_out = NULL;
+    if (rc == DR_OK && rows.count > 0 &&
+        (rc = find_limit(q, p, rows.at->lineage, &o, err)) == DR_OK &&
+        find_objection(rows.at->accepted, p->job, 0, &o) != NULL &&
+        (*why_out = dr_strdup(o.reason)) == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_arena_destroy(a);
+    return rc;
+}
+
+/* --- recording the outcome -------------------------------------------------------------------- */
+
+static bool is_mine(const struct policy_attempt *t, const struct dr_policy_change *c)
+{
+    return c->run.id != 0 && c->run.status == DR_RUN_PLANNING && c->run.tries == t->tries &&
+           strcmp(c->run.holder, t->holder) == 0;
+}
+
+/* An item that is still there after a complete run stays overdue, unless it may be held. */
+static void note_overdue(const struct outcome *o, struct dr_policy_change *c)
+{
+    struct dr_policy_row *row = &c->policy;
+    const bool is_same_item = o->oldest_overdue != 0 && o->oldest_overdue == row->oldest_overdue;
+    const bool is_left_over = is_same_item && o->held == 0 && row->success_at > row->measured_at;
+    const dr_wall_ms lag = o->cutoff > o->oldest_overdue ? o->cutoff - o->oldest_overdue : 0;
+    row->oldest_overdue = o->oldest_overdue;
+    row->overdue_since = o->oldest_overdue == 0 || o->is_nothing_due ? 0 : c->now - lag;
+    row->measured_at = c->now;
+    c->run.cause = is_left_over ? POLICY_LEFT_OVER : "";
+}
+
+static void record_plan(struct outcome *o, struct dr_policy_change *c)
+{
+    struct dr_policy_run *run = &c->run;
+    const char *cause =
+        o->is_nothing_due ? NULL : find_objection(c->policy.accepted, run->job, run->allowed, o);
+    if (cause == NULL && !o->is_nothing_due && o->op_id == 0) {
+        o->may_start = true; /* asked again when the operation is stored */
+        return;
+    }
+    run->planned = o->planned;
+    run->held = o->held;
+    run->cutoff = o->cutoff;
+    run->oldest_overdue = o->oldest_overdue;
+    run->reason = "";
+    note_overdue(o, c);
+    c->is_changed = true;
+    if (cause != NULL) {
+        run->status = DR_RUN_WAITING;
+        run->cause = cause;
+        run->reason = o->reason;
+        c->policy.waiting_since = c->policy.waiting_since != 0 ? c->policy.waiting_since : c->now;
+        return;
+    }
+    char key[DR_NAME_BYTES];
+    if (run->job[0] != '\0' && !dr_policy_is_wider(c->policy.accepted, run->job, key)) {
+        c->policy.accepted = run->job;
+    }
+    c->policy.waiting_since = 0;
+    if (o->is_nothing_due) {
+        dr_policy_end_run(c, DR_RUN_NOTHING_DUE, "");
+        run->is_success = true;
+        c->policy.success_at = c->now;
+    } else {
+        run->status = DR_RUN_RUNNING;
+        run->op_id = o->op_id;
+        o->may_start = true;
+    }
+}
+
+static enum dr_code record(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+{
+    struct outcome *o = arg;
+    o->may_start = false;
+    o->status = DR_RUN_SUPERSEDED;
+    if (!is_mine(o->attempt, c)) {
+        return DR_OK;
+    }
+    if (o->failure != NULL) {
+        fail_run(c, o->failure->code, o->place, dr_secrecy_conceal(o->failure->msg));
+    } else if (c->policy.halt[0] != '\0') {
+        dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
+    } else if (c->is_busy || strcmp(c->policy.job, c->run.job) != 0) {
+        c->run.status = DR_RUN_QUEUED;
+        c->is_changed = true;
+    } else {
+        record_plan(o, c);
+    }
+    o->status = c->run.status;
+    return DR_OK;
+}
+
+static enum dr_code write_outcome(struct dr_queue *q, struct outcome *o, struct dr_err *err)
+{
+    int64_t run_id = o->attempt->run_id;
+    return dr_policy_change(q, NULL, &run_id, record, o, err);
+}
+
+enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
+                                    enum dr_place place, const struct dr_err *why,
+                                    struct dr_err *err)
+{
+    struct outcome o = {.attempt = t, .place = place, .failure = why};
+    return write_outcome(q, &o, err);
+}
+
+static enum dr_code renew(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+{
+    c->is_changed = is_mine(arg, c);
+    c->run.seen_at = c->now;
+    return DR_OK;
+}
+
+enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
+                                     struct dr_err *err)
+{
+    int64_t run_id = t->run_id;
+    return dr_policy_change(q, NULL, &run_id, renew, (void *)t, err);
+}
+
+/* --- planning --------------------------------------------------------------------------------- */
+
+static dr_wall_ms time_in(const json_t *summary, const char *key)
+{
+    const char *text = json_string_value(json_object_get(summary, key));
+    dr_wall_ms at = 0;
+    return text != NULL && dr_parse_instant(text, &at) ? at + (at == 0) : 0; /* 0 means none */
+}
+
+static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prepared *p,
+                         struct outcome *o, struct dr_err *err)
+{
+    const struct policy_attempt *t = o->attempt;
+    json_t *job = NULL;
+    json_t *summary = NULL;
+    enum dr_code rc = t->is_hopeless
+                          ? dr_fail(err, DR_INTERNAL,
+                                    "drover ended %d times while it planned this run", TRIES_MAX)
+                          : dr_policy_job(&t->policy, &job, err);
+    if (rc == DR_OK && t->policy.job[0] == '\0') { /* it could not be compared with the last */
+        json_decref(job);
+        rc = dr_fail(err, DR_INPUT,
+                     "the URL of a store was not known when the policy file was read");
+    }
+    if (rc == DR_OK) {
+        rc = dr_job_prepare(c->rules, c->context, job, "policy", p, &o->place, err);
+    }
+    if (rc == DR_OK && (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
+        o->is_nothing_due = dr_job_is_nothing_due(p);
+        o->planned = json_integer_value(json_object_get(summary, "estimated"));
+        o->held = json_integer_value(json_object_get(summary, "held"));
+        o->cutoff = time_in(summary, "cutoff");
+        o->oldest_overdue = time_in(summary, "oldest_overdue");
+        o->place = DR_AT_DATA;
+        rc = find_limit(c->queue, &t->policy, t->lineage, o, err);
+    }
+    json_decref(summary);
+    return rc;
+}
+
+static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struct outcome *o,
+                          struct dr_err *failure, struct dr_err *err)
+{
+    const struct policy_attempt *t = o->attempt;
+    char key[DR_NAME_BYTES];
+    char by[DR_NAME_BYTES];
+    dr_policy_try_key(t->run_id, t->lineage, t->tries, key);
+    (void)snprintf(by, sizeof by, "policy %s", t->policy.name);
+    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = by, .key = key};
+    if ((failure->code = dr_job_store(q, p, &put, &o->op_id, NULL, &o->place, failure)) != DR_OK) {
+        o->failure = failure;
+    }
+    dr_fault_mark("policy.stored");
+    enum dr_code rc = write_outcome(q, o, err);
+    dr_fault_mark("policy.tied");
+    if (rc == DR_OK && !o->may_start) {
+        dr_policy_discard_try(q, t->run_id, t->lineage, t->tries);
+    }
+    return rc; /* settling starts it */
+}
+
+enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
+                                   const struct policy_attempt *t, struct dr_err *err)
+{
+    struct dr_prepared p = {0};
+    struct dr_err failure = {0};
+    struct outcome o = {.attempt = t};
+    if ((failure.code = plan(c, &p, &o, &failure)) != DR_OK) {
+        o.failure = &failure;
+    }
+    dr_fault_mark("policy.planned");
+    enum dr_code rc = write_outcome(c->queue, &o, err);
+    if (rc == DR_OK && o.may_start) {
+        rc = start(c->queue, &p, &o, &failure, err);
+    }
+    dr_prepared_fini(&p);
+    if (rc == DR_OK) {
+        const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
+        dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
+               "name=%s run=%lld status=%s planned=%lld operation=%lld%s%s", t->policy.name,
+               (long long)t->run_id, dr_run_status_name(o.status), (long long)o.planned,
+               (long long)o.op_id, is_bad ? " why=" : "",
+               o.failure != NULL ? dr_secrecy_conceal(failure.msg) : o.reason);
+    }
+    return rc;
+}

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes a policy's job: finds its kind, and spells its table as that kind does. Any thread. */
+#include <stdio.h>
+
+#include "base/named.h"
+#include "base/secret.h"
+#include "base/url.h"
+#include "care/policy/policy_private.h"
+#include "engine/operation/job.h"
+#include "engine/operation/logins.h"
+#include "store/sql_table.h"
+
+enum { ENGINE_BYTES = 32 };
+
+static bool has_any_key(const json_t *job, const char *keys)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)job, key, value)
+    {
+        if (dr_sql_is_listed(key, keys)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const struct dr_kind *fitting_kind(const json_t *job, const char *url)
+{
+    char scheme[ENGINE_BYTES];
+    const struct dr_kind *usual = NULL;
+    const struct dr_kind *kind;
+    const char *engine = dr_url_engine(url);
+    (void)snprintf(scheme, sizeof scheme, "%.*s", (int)strcspn(url, ":"), url);
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        const struct dr_kind_policy *fit = &kind->policy;
+        if (fit->engines == NULL ||
+            !dr_sql_is_listed(engine != NULL ? engine : scheme, fit->engines)) {
+            continue;
+        }
+        if (fit->keys != NULL && has_any_key(job, fit->keys)) {
+            return kind;
+        }
+        usual = fit->keys == NULL ? kind : usual;
+    }
+    return usual;
+}
+
+/* An unknown "kind" leaves *out NULL, for the job's reader to report. */
+static enum dr_code choose_kind(const json_t *job, const char *url, const struct dr_kind **out,
+                                struct dr_err *err)
+{
+    const json_t *given = json_object_get(job, "kind");
+    if (given != NULL) {
+        *out = json_is_string(given) ? dr_kinds_find(json_string_value(given)) : NULL;
+        return *out == NULL || (*out)->policy.engines != NULL
+                   ? DR_OK
+                   : dr_fail(err, DR_INPUT, "policy.kind: a %s job cannot be a policy",
+                             (*out)->name);
+    }
+    *out = fitting_kind(job, url);
+    return *out != NULL ? DR_OK
+                        : dr_fail(err, DR_INPUT,
+                                  "policy.store: expected the name of a store, or a URL such as "
+                                  "postgres://HOST/DATABASE; for an unusual store, add \"kind\"");
+}
+
+static int spell_table(json_t *job, const char *wanted)
+{
+    static const char *const spellings[] = {"table", "collection"};
+    for (size_t i = 0; wanted != NULL && i < sizeof spellings / sizeof spellings[0]; i++) {
+        json_t *name = json_object_get(job, spellings[i]);
+        if (name != NULL && json_object_get(job, wanted) == NULL) {
+            const bool is_list = strcmp(wanted, "collections") == 0 && !json_is_array(name);
+            const int bad =
+                json_object_set_new(job, wanted, json_pack(is_list ? "[O]" : "O", name));
+            return bad | json_object_del(job, spellings[i]);
+        }
+    }
+    return 0;
+}
+
+static enum dr_code take_database(json_t *job, const char *url, struct dr_err *err)
+{
+    char *name = NULL;
+    enum dr_code rc = json_object_get(job, "database") != NULL
+                          ? DR_OK
+                          : dr_url_decode(dr_url_split(url, true).path, &name, err);
+    if (name != NULL && name[0] != '\0' &&
+        json_object_set_new(job, "database", json_string(name)) != 0) {
+        rc = dr_fail(err, DR_INPUT, "policy.store: the database's name is not valid UTF-8");
+    }
+    dr_free(name);
+    return rc;
+}
+
+/* `url` is that of the store, also if the policy names it. */
+static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, struct dr_err *err)
+{
+    const struct dr_kind *kind = NULL;
+    json_t *job = *out = json_deep_copy(keys);
+    for (const char *const *key = dr_policy_own_keys; *key != NULL; key++) {
+        (void)json_object_del(job, *key);
+    }
+    enum dr_code rc = job == NULL ? dr_fail_nomem(err) : choose_kind(job, url, &kind, err);
+    if (rc != DR_OK || kind == NULL) {
+        return rc;
+    }
+    if (json_object_set_new(job, "kind", json_string(kind->name)) != 0 ||
+        spell_table(job, kind->policy.table_key) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return kind->policy.has_database_in_url ? take_database(job, url, err) : DR_OK;
+}
+
+enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_err *err)
+{
+    struct dr_jr jr;
+    const char *store = "";
+    char *record = NULL;
+    *out = NULL;
+    dr_jr_init(&jr, p->keys, "policy", err);
+    (void)dr_jr_string(&jr, "store", true, &store);
+    enum dr_code rc = jr.rc;
+    if (rc == DR_OK && (rc = dr_named_record(store, &record, err)) != DR_OK) {
+        dr_wrap(err, "policy.store");
+    }
+    if (rc == DR_OK) {
+        rc = make_job(p->keys, record != NULL ? record : store, out, err);
+    }
+    dr_free(record);
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
+/* --- checking --------------------------------------------------------------------------------- */
+
+static enum dr_code parse(const struct dr_job_rules *rules, json_t *job, struct dr_err *err)
+{
+    struct dr_prepared prepared;
+    enum dr_code rc = dr_job_parse(rules, json_incref(job), "policy", &prepared, err);
+    dr_prepared_fini(&prepared);
+    return rc;
+}
+
+/* CI often has no configuration, or not its variables. A name that the configuration lacks while it
+ * has others is a mistake. */
+static bool is_unknown_here(const json_t *value, const json_t *stores)
+{
+    const char *name = json_string_value(value);
+    const json_t *list = json_object_get(stores, "stores");
+    for (size_t i = 0; dr_named_is_name(name) && i < json_array_size(list); i++) {
+        const json_t *store = json_array_get(list, i);
+        if (json_equal(json_object_get(store, "name"), value)) {
+            return !json_is_string(json_object_get(store, "url"));
+        }
+    }
+    return dr_named_is_name(name) && json_array_size(list) == 0;
+}
+
+/* How many of the policy's keys the job's kind selects by. */
+static int count_fitting_keys(const json_t *keys, const json_t *job)
+{
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    int count = 0;
+    for (size_t i = 0; kind != NULL && kind->selecting != NULL && kind->selecting[i].name != NULL;
+         i++) {
+        count += json_object_get(keys, kind->selecting[i].name) != NULL;
+    }
+    return count;
+}
+
+/* The policy must be right for some kind of store. These URLs are only parsed. */
+static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rules *rules,
+                              json_t **out, struct dr_err *err)
+{
+    static const char *const urls[] = {"postgres://host.invalid/db", "mongodb://host.invalid/db",
+                                       "redis://host.invalid", "http://host.invalid",
+                                       "s3://bucket"};
+    int best = -1;
+    for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++) {
+        struct dr_err why = {0};
+        json_t *job = NULL;
+        enum dr_code rc = make_job(p->keys, urls[i], &job, &why);
+        (void)json_object_set_new(job, "store", json_string(urls[i]));
+        if (dr_named_is_name(json_string_value(json_object_get(job, "dest")))) {
+            (void)json_object_set_new(job, "dest", json_string("postgres://other.invalid/db"));
+        }
+        if (rc == DR_OK && parse(rules, job, &why) == DR_OK) {
+            dr_err_clear(err);
+            *out = job;
+            return DR_OK;
+        }
+        const int count = count_fitting_keys(p->keys, job);
+        if (count > best) {
+            best = count;
+            *err = why;
+        }
+        json_decref(job);
+    }
+    return err->code;
+}
+
+static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err *err)
+{
+    char hidden[DR_URL_BYTES];
+    const char *text = json_string_value(json_object_get(keys, key));
+    if (text == NULL || !dr_secret_is_in(text)) {
+        return DR_OK;
+    }
+    (void)dr_secret_hide(text, strlen(text), hidden, sizeof hidden);
+    return json_object_set_new(keys, key, json_string(hidden)) == 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "policy.%s: remove the password from it", key);
+}
+
+/* `kind` says which keys hold URLs. */
+static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, const char **out,
+                               struct dr_err *err)
+{
+    json_t *copy = json_copy(keys);
+    enum dr_code rc = json_object_set(copy, "kind", kind) != 0 ? dr_fail_nomem(err)
+                                                               : dr_logins_hide(copy, false, err);
+    if (rc == DR_OK && (rc = hide_in_remark(copy, "note", err)) == DR_OK) {
+        rc = hide_in_remark(copy, "description", err);
+    }
+    if (json_object_get(keys, "kind") == NULL) {
+        (void)json_object_del(copy, "kind");
+    }
+    char *text = rc == DR_OK ? dr_json_text_in_order(copy) : NULL;
+    *out = text != NULL ? dr_arena_strdup(a, text) : NULL;
+    dr_free(text);
+    json_decref(copy);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
+                                 const json_t *stores, struct dr_arena *a, struct dr_err *err)
+{
+    json_t *job = NULL;
+    const bool is_guess = is_unknown_here(json_object_get(p->keys, "store"), stores) ||
+                          is_unknown_here(json_object_get(p->keys, "dest"), stores);
+    p->job = "";
+    enum dr_code rc = is_guess ? guess_job(p, rules, &job, err) : dr_policy_job(p, &job, err);
+    if (rc == DR_OK && !is_guess) {
+        rc = parse(rules, job, err);
+    }
+    if (rc == DR_OK) {
+        rc = store_text(p->keys, json_object_get(job, "kind"), a, &p->text, err);
+    }
+    /* With the URL of its store, so that a name which leads elsewhere counts as an edit. */
+    if (rc == DR_OK && !is_guess && (rc = dr_logins_record_names(job, err)) == DR_OK) {
+        rc = store_text(job, json_object_get(job, "kind"), a, &p->job, err);
+    }
+    json_decref(job);
+    return rc;
+}

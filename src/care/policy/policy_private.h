@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of this folder share. */
+#ifndef DR_CARE_POLICY_POLICY_PRIVATE_H
+#define DR_CARE_POLICY_POLICY_PRIVATE_H
+
+#include <string.h>
+
+#include "care/policy/runner.h"
+#include "engine/queue/policies.h"
+
+enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9 };
+
+#define POLICY_WIDENED "widened"
+#define POLICY_LARGER "larger"
+#define POLICY_LEFT_OVER "left_over" /* the run before did not delete the oldest item */
+#define POLICY_FACT_PATH "path"
+#define POLICY_FACT_ERROR "error"
+
+static inline bool policy_is_suspended(const struct dr_policy_row *row)
+{
+    return row->halt[0] != '\0' && strcmp(row->halt, DR_HALT_PAUSED) != 0;
+}
+
+/* ---- file.c ---- */
+
+/* The keys that a policy has beside those of its job. Ends with NULL. */
+extern const char *const dr_policy_own_keys[];
+/* An empty set, or NULL when memory is short. */
+struct dr_policy_set *dr_policy_set_create(void);
+/* Adds a policy from its row, whose texts it borrows. Add rows in the order of their names. */
+DR_MUST enum dr_code dr_policy_set_add_row(struct dr_policy_set *set,
+                                           const struct dr_policy_row *row, struct dr_err *err);
+/* The absolute form of a file's path; the path itself if its folder is missing. NULL when memory is
+ * short. */
+const char *dr_policy_whole_path(struct dr_arena *a, const char *path);
+/* A stored text as JSON; NULL if it is empty or memory is short. */
+json_t *dr_policy_parse_stored(const char *text);
+
+/* ---- job.c ---- */
+
+/* Checks the policy's job, and sets p->text and p->job. Messages call the policy "policy". `stores`
+ * is from dr_named_list. */
+DR_MUST enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
+                                         const json_t *stores, struct dr_arena *a,
+                                         struct dr_err *err);
+
+/* ---- widen.c; pure, on stored jobs ---- */
+
+/* The key by which `after` could delete something that `before` would keep, or false. */
+bool dr_policy_is_wider(const char *before, const char *after, char key_out[DR_NAME_BYTES]);
+bool dr_policy_has_same_target(const json_t *a, const json_t *b);
+
+/* ---- restored.c ---- */
+
+struct policy_restored {
+    const char *reason; /* NULL: it is the state that was last seen here */
+    bool is_first_look;
+    int64_t witness;
+    struct dr_policy_marks marks;
+};
+DR_MUST enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored *out,
+                                             struct dr_err *err);
+/* Suspends all policies if there is a reason, and takes the state as it is from now on. */
+DR_MUST enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct policy_restored *found,
+                                            struct dr_err *err);
+/* Both of these. Call it before anything else is written. */
+DR_MUST enum dr_code dr_policy_check_restored(struct dr_queue *q, struct dr_err *err);
+/* Notes in the data folder how far the state has come. Call it after writing. */
+void dr_policy_leave_witness(struct dr_queue *q);
+
+/* ---- record.c ---- */
+
+/* Changes the policy `name`, or if that is NULL the one of the run. *run_id gets a new run's id. */
+DR_MUST enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int64_t *run_id,
+                                      enum dr_code (*change)(void *arg, struct dr_policy_change *c,
+                                                             struct dr_err *err),
+                                      void *arg, struct dr_err *err);
+/* Ends c->run, which has no operation. */
+void dr_policy_end_run(struct dr_policy_change *c, enum dr_run_status status, const char *reason);
+/* Fills c->new_run as queued. It supersedes a run that waits for an approval. */
+void dr_policy_queue_run(struct dr_policy_change *c, dr_wall_ms due_at, const char *by);
+/* dr_policy_settle, which also returns the runs that have not ended. */
+DR_MUST enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
+                                           struct dr_policy_run_list *out, struct dr_err *err);
+/* Stops the operation that a try has stored but not tied to its run, if there is one. */
+void dr_policy_discard_try(struct dr_queue *q, int64_t run_id, int64_t lineage, int64_t tries);
+void dr_policy_try_key(int64_t run_id, int64_t lineage, int64_t tries, char key_out[DR_NAME_BYTES]);
+
+/* ---- attempt.c ---- */
+
+/* One try to plan a run and to store its operation. It owns all that it points to. */
+struct policy_attempt {
+    struct dr_policy policy;
+    struct dr_zone zone;
+    struct dr_arena *arena;
+    const char *holder;
+    dr_wall_ms due_at;              /* the latest due time that has had no run, or 0 */
+    int64_t abandoned_tries;        /* a run in planning with so many tries is taken over; or 0 */
+    int64_t run_id, lineage, tries; /* set by the claim; run_id stays 0 if there is nothing to do */
+    bool is_hopeless;               /* too many tries have died */
+};
+struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder);
+void dr_policy_attempt_destroy(struct policy_attempt *t);
+DR_MUST enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *t,
+                                             struct dr_err *err);
+/* Plans, and records the outcome. Blocks for the survey. Fails only if the record does. */
+DR_MUST enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
+                                           const struct policy_attempt *t, struct dr_err *err);
+DR_MUST enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
+                                             struct dr_err *err);
+DR_MUST enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
+                                            enum dr_place place, const struct dr_err *why,
+                                            struct dr_err *err);
+
+/* ---- view.c ---- */
+
+/* What waits for a person: a run, or an edit whose run has not come yet. */
+struct policy_approval {
+    const char *cause; /* NULL: nothing */
+    const char *job;
+    bool has_run;
+    char id[POLICY_ID_BYTES];
+    char reason[DR_REASON_BYTES];
+};
+void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_policy_run *last,
+                           struct policy_approval *out);
+
+/* ---- watch.c ---- */
+
+struct policy_watch {
+    struct dr_policy_set *set; /* the last good one, or NULL */
+    char *path;                /* where it has last looked */
+    uint64_t seen, loaded;     /* signatures of the file; 0: there is none */
+    bool has_looked, is_missing;
+    struct dr_err wrong; /* why the file is not the set */
+};
+/* Reads the file when it has changed and has been the same for two looks. True if it did. */
+bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c);
+/* Brings the queue up to date. Without a good file, takes the policies that the queue has. */
+DR_MUST enum dr_code dr_policy_watch_publish(struct policy_watch *w,
+                                             const struct dr_policy_runner_config *c,
+                                             struct dr_err *err);
+void dr_policy_watch_fini(struct policy_watch *w);
+
+#endif

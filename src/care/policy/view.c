@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Policies and their runs as JSON, from the queue alone. Any thread. */
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/json_build.h"
+#include "care/policy/policy_private.h"
+#include "engine/operation/show.h"
+
+enum { TIME_BYTES = 32 };
+
+static json_t *time_json(dr_wall_ms at)
+{
+    char text[TIME_BYTES];
+    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
+}
+
+static json_t *text_json(const char *text)
+{
+    return dr_show_text_json(text != NULL && text[0] != '\0' ? text : NULL);
+}
+
+static json_t *stored_json(const char *text)
+{
+    return text[0] == '\0' ? json_null() : dr_policy_parse_stored(text);
+}
+
+static json_t *number_json(int64_t n, bool is_known)
+{
+    return is_known ? json_integer(n) : json_null();
+}
+
+enum dr_code dr_policy_fail_unknown(const char *name, struct dr_err *err)
+{
+    return dr_fail(err, DR_NOT_FOUND, "there is no policy \"%.100s\"; see drover policy list",
+                   name);
+}
+
+/* --- runs ------------------------------------------------------------------------------------- */
+
+/* `open` has the present counts of the runs that have not ended. */
+static json_t *run_json(const struct dr_policy_run *run, const struct dr_policy_run_list *open)
+{
+    for (size_t i = 0; run->ended_at == 0 && i < open->count; i++) {
+        run = open->at[i].id == run->id && open->at[i].op_id != 0 ? &open->at[i] : run;
+    }
+    json_t *j = json_pack("{s:I, s:o, s:s, s:o, s:s}", "id", (json_int_t)run->id, "policy",
+                          text_json(run->policy), "trigger", run->is_manual ? "manual" : "schedule",
+                          "by", text_json(run->by), "status", dr_run_status_name(run->status));
+    dr_json_put(&j, "succeeded", json_boolean(run->is_success));
+    dr_json_put(&j, "due_at", time_json(run->due_at));
+    dr_json_put(&j, "started_at", time_json(run->started_at));
+    dr_json_put(&j, "ended_at", time_json(run->ended_at));
+    dr_json_put(&j, "cause", text_json(run->cause));
+    dr_json_put(&j, "code", text_json(run->code));
+    dr_json_put(&j, "reason", text_json(run->reason));
+    dr_json_put(&j, "operation", number_json(run->op_id, run->op_id != 0));
+    dr_json_put(&j, "cutoff", time_json(run->cutoff));
+    dr_json_put(&j, "oldest_overdue", time_json(run->oldest_overdue));
+    dr_json_put(&j, "planned", number_json(run->planned, run->planned >= 0));
+    dr_json_put(&j, "items", json_integer(run->items));
+    dr_json_put(&j, "held", json_integer(run->held));
+    dr_json_put(&j, "approved_by", text_json(run->approved_by));
+    dr_json_put(&j, "text", stored_json(run->text));
+    return j;
+}
+
+static enum dr_code read_runs(struct dr_queue *q, const struct dr_policy_runs_query *query,
+                              struct dr_arena *a, struct dr_policy_run_list *out,
+                              struct dr_err *err)
+{
+    struct dr_policy_rows rows = {0};
+    struct dr_policy_run_filter filter = {
+        .since = query->since, .before = query->before, .limit = query->limit};
+    if (query->name != NULL) {
+        enum dr_code rc = dr_queue_policies(q, query->name, 0, a, &rows, err);
+        if (rc != DR_OK || rows.count == 0) {
+            return rc != DR_OK ? rc : dr_policy_fail_unknown(query->name, err);
+        }
+        filter.lineage = rows.at->lineage;
+    }
+    return dr_queue_policy_runs(q, &filter, a, out, err);
+}
+
+enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_query *query,
+                            json_t **out, struct dr_err *err)
+{
+    struct dr_policy_run_list open = {0};
+    struct dr_policy_run_list runs = {0};
+    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_settle_open(q, a, &open, err);
+    *out = NULL;
+    if (rc == DR_OK && (rc = read_runs(q, query, a, &runs, err)) == DR_OK) {
+        json_t *list = json_array();
+        for (size_t i = 0; i < runs.count; i++) {
+            dr_json_push(&list, run_json(&runs.at[i], &open));
+        }
+        *out = json_pack("{s:o}", "runs", list);
+    }
+    dr_arena_destroy(a);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out,
+                              struct dr_err *err)
+{
+    const struct dr_policy_run_list none = {0};
+    struct dr_policy_run_list runs = {0};
+    struct dr_arena *a = dr_arena_create(DR_URL_BYTES);
+    enum dr_code rc =
+        a == NULL ? dr_fail_nomem(err) : dr_queue_troubled_policy_runs(q, since, a, &runs, err);
+    *out = rc == DR_OK ? json_array() : NULL;
+    for (size_t i = 0; rc == DR_OK && i < runs.count; i++) {
+        const struct dr_policy_run *run = &runs.at[i];
+        const bool has_failed = run->status == DR_RUN_FAILED;
+        const char *event = has_failed ? "policy_failed" : "policy_waiting";
+        const char *text = dr_arena_printf(
+            a, "Policy %s %s: %s", run->policy,
+            has_failed ? "could not be planned" : "is waiting for approval", run->reason);
+        json_t *shown = run_json(run, &none);
+        (void)json_object_del(shown, "text"); /* a selection can name people */
+        dr_json_push(out, json_pack("{s:o, s:s, s:o, s:o}", "id",
+                                    json_sprintf("%s-%lld-%lld", event, (long long)run->id,
+                                                 (long long)run->seen_at),
+                                    "event", event, "text", text_json(text), "run", shown));
+    }
+    dr_arena_destroy(a);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* --- policies --------------------------------------------------------------------------------- */
+
+void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_policy_run *last,
+                           struct policy_approval *out)
+{
+    char key[DR_NAME_BYTES];
+    *out = (struct policy_approval){.has_run = last->id != 0 && last->status == DR_RUN_WAITING};
+    out->job = out->has_run ? last->job : row->job;
+    if (out->has_run) {
+        out->cause = last->cause;
+        dr_copy_text(out->reason, sizeof out->reason, last->reason);
+    } else if (dr_policy_is_wider(row->accepted, row->job, key)) {
+        out->cause = POLICY_WIDENED;
+        (void)snprintf(out->reason, sizeof out->reason,
+                       "the edit of \"%s\" may delete more than before", key);
+    }
+    const int64_t shown[] = {row->lineage, out->has_run ? last->id : 0,
+                             out->has_run ? last->planned : 0};
+    uint64_t hash = dr_fnv1a(DR_FNV_START, out->job, strlen(out->job));
+    hash = dr_fnv1a(hash, shown, sizeof shown);
+    (void)snprintf(out->id, sizeof out->id, "%08x", (unsigned)(hash ^ hash >> 32));
+}
+
+static json_t *approval_json(const struct dr_policy_row *row, const struct dr_policy_run *last)
+{
+    struct policy_approval a;
+    dr_policy_approval_of(row, last, &a);
+    if (a.cause == NULL) {
+        return json_null();
+    }
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "id", a.id, "cause", a.cause,
+                     "reason", text_json(a.reason), "run", number_json(last->id, a.has_run),
+                     "planned", number_json(last->planned, a.has_run), "since",
+                     time_json(row->waiting_since), "accepted", stored_json(row->accepted),
+                     "proposed", stored_json(a.job));
+}
+
+/* By the schedule, one run may fail as long as the next follows within a day. */
+static bool is_late(const struct dr_policy *p, const struct dr_policy_row *row, dr_wall_ms since,
+                    uint64_t limit_ms, dr_wall_ms now)
+{
+    since = since > row->first_seen_at ? since : row->first_seen_at;
+    if (limit_ms != DR_POLICY_BY_SCHEDULE || !p->is_enabled) {
+        return p->is_enabled && limit_ms != 0 && now - since > (dr_wall_ms)limit_ms;
+    }
+    const dr_wall_ms first = dr_cron_next(&p->cron, p->zone, since);
+    const dr_wall_ms second = dr_cron_next(&p->cron, p->zone, first);
+    return now > (second < first + DR_DAY_MS ? second : first + DR_DAY_MS) + DR_HOUR_MS +
+                     (dr_wall_ms)p->run_ms;
+}
+
+static const char *state_of(const struct dr_policy *p, const struct dr_policy_row *row,
+                            const struct dr_policy_run *last)
+{
+    if (!p->is_enabled) {
+        return "disabled";
+    }
+    if (row->halt[0] != '\0') {
+        return policy_is_suspended(row) ? "suspended" : "paused";
+    }
+    if (last->id == 0 || last->ended_at != 0) {
+        return "active";
+    }
+    return last->status == DR_RUN_WAITING ? "waiting" : "running";
+}
+
+static json_t *member_json(const json_t *object, const char *key)
+{
+    json_t *value = json_object_get(object, key);
+    return value != NULL ? json_incref(value) : json_null();
+}
+
+static json_t *target_json(const json_t *keys)
+{
+    static const char *const names[] = {"table", "collection", "collections",
+                                        "match", "prefixes",   "database"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const json_t *value = json_object_get(keys, names[i]);
+        const char *first =
+            json_string_value(json_is_array(value) ? json_array_get(value, 0) : value);
+        if (first != NULL) {
+            return json_sprintf("%s%s", first, json_array_size(value) > 1 ? ", ..." : "");
+        }
+    }
+    return json_null();
+}
+
+static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row *row,
+                           const struct dr_policy_run *last, const struct dr_policy_run_list *open,
+                           dr_wall_ms now)
+{
+    const bool is_halted = row->halt[0] != '\0';
+    const bool has_overdue = row->overdue_since != 0;
+    const dr_wall_ms after = row->due_upto > now + DR_DAY_MS ? now : row->due_upto;
+    json_t *job = dr_policy_parse_stored(row->job);
+    json_t *j = json_pack("{s:o}", "name", text_json(row->name));
+    dr_json_put(&j, "description", member_json(p->keys, "description"));
+    dr_json_put(&j, "kind", member_json(job, "kind"));
+    dr_json_put(&j, "store", member_json(p->keys, "store"));
+    dr_json_put(&j, "target", target_json(p->keys));
+    dr_json_put(&j, "schedule", member_json(p->keys, "schedule"));
+    dr_json_put(&j, "timezone", member_json(p->keys, "timezone"));
+    dr_json_put(&j, "state", json_string(state_of(p, row, last)));
+    dr_json_put(&j, "cause", text_json(row->halt));
+    dr_json_put(&j, "reason", text_json(row->halt_reason));
+    dr_json_put(&j, "by", text_json(row->halt_by));
+    dr_json_put(
+        &j, "next_run_at",
+        time_json(is_halted || !p->is_enabled ? 0 : dr_cron_next(&p->cron, p->zone, after)));
+    dr_json_put(&j, "last_success_at", time_json(row->success_at));
+    dr_json_put(&j, "last_run", last->id != 0 ? run_json(last, open) : json_null());
+    dr_json_put(&j, "oldest_overdue", time_json(has_overdue ? row->oldest_overdue : 0));
+    dr_json_put(&j, "overdue_seconds",
+                json_integer(has_overdue && now > row->overdue_since
+                                 ? (now - row->overdue_since) / 1000
+                                 : 0));
+    dr_json_put(&j, "silent",
+                json_boolean(is_late(p, row, row->success_at, p->alert_after_ms, now)));
+    dr_json_put(
+        &j, "overdue",
+        json_boolean(has_overdue && is_late(p, row, row->overdue_since, p->overdue_after_ms, now)));
+    dr_json_put(&j, "approval", approval_json(row, last));
+    dr_json_put(&j, "text", json_incref(p->keys));
+    json_decref(job);
+    return j;
+}
+
+/* Of one policy, or with a NULL name of all. */
+static enum dr_code list_policies(struct dr_queue *q, const char *name, struct dr_policy_set *set,
+                                  json_t **list, struct dr_err *err)
+{
+    static const struct dr_policy_run none;
+    struct dr_policy_run_list open = {0};
+    struct dr_policy_run_list last = {0};
+    struct dr_policy_rows rows = {0};
+    enum dr_code rc = dr_policy_check_restored(q, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_settle_open(q, set->arena, &open, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_policies(q, name, 0, set->arena, &rows, err);
+    }
+    if (rc == DR_OK && rows.count > 0) {
+        const struct dr_policy_run_filter newest = {.lineage = rows.at->lineage, .limit = 1};
+        rc = name != NULL ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
+                          : dr_queue_last_policy_runs(q, set->arena, &last, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
+        const struct dr_policy_run *run = &none;
+        for (size_t k = 0; run == &none && k < last.count; k++) {
+            run = last.at[k].lineage == rows.at[i].lineage ? &last.at[k] : run;
+        }
+        if (!rows.at[i].is_removed &&
+            (rc = dr_policy_set_add_row(set, &rows.at[i], err)) == DR_OK) {
+            dr_json_push(list, policy_json(&set->at[set->count - 1], &rows.at[i], run, &open,
+                                           dr_queue_now(q)));
+        }
+    }
+    return rc == DR_OK && *list == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, struct dr_err *err)
+{
+    json_t *list = json_array();
+    struct dr_policy_set *set = dr_policy_set_create();
+    enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, name, set, &list, err);
+    *out = rc == DR_OK ? json_incref(json_array_get(list, 0)) : NULL;
+    json_decref(list);
+    dr_policy_set_destroy(set);
+    return rc == DR_OK && *out == NULL ? dr_policy_fail_unknown(name, err) : rc;
+}
+
+enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    char path[DR_ERR_BYTES];
+    char error[DR_ERR_BYTES];
+    json_t *list = json_array();
+    struct dr_policy_set *set = dr_policy_set_create();
+    enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, NULL, set, &list, err);
+    *out = NULL;
+    if (rc == DR_OK) {
+        rc = dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err);
+    }
+    if (rc == DR_OK && (rc = dr_queue_policy_fact(q, POLICY_FACT_ERROR, error, err)) == DR_OK) {
+        *out = json_pack("{s:{s:o, s:o}, s:O}", "file", "path", text_json(path), "error",
+                         text_json(error), "policies", list);
+    }
+    json_decref(list);
+    dr_policy_set_destroy(set);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}

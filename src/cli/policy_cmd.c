@@ -1,0 +1,552 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands that check, show and steer policies. policy_run.c has the one that runs them. */
+#include "cli/policy_cmd.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/instant.h"
+#include "base/json_build.h"
+#include "cli/remote_private.h"
+#include "cli/served.h"
+#include "engine/plan/columns.h"
+#include "engine/queue/daemons.h"
+#include "engine/queue/policies.h"
+
+enum { RUNS_DEFAULT = 20, TEXT_BYTES = 64, NAME_WIDTH_MAX = 48 };
+
+/* --- the file and the queue ------------------------------------------------------------------- */
+
+enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_policy_set **out,
+                                struct dr_err *err)
+{
+    const bool is_named = c->command->action == dr_cli_policy_check && c->word_count > 0;
+    const char *given = is_named ? c->word[0] : c->config.policies;
+    char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
+    *out = NULL;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = path == NULL ? dr_fail_nomem(err)
+                                   : dr_policy_load(path, &c->config.rules, mistakes, out, err);
+    if (rc == DR_NOT_FOUND && given == NULL) {
+        (void)dr_fail(err, rc,
+                      "%s: there is no policy file; write one (docs/policies.md), or name "
+                      "it with --policies FILE",
+                      path);
+    }
+    dr_free(path);
+    return rc;
+}
+
+static enum dr_code load_needed(struct dr_cli *c, json_t *mistakes, struct dr_policy_set **out,
+                                struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_policy_load(c, mistakes, out, err);
+    return rc == DR_NOT_FOUND ? DR_INPUT : rc;
+}
+
+static bool has_daemon(struct dr_cli *c)
+{
+    json_t *list = NULL;
+    dr_queue_owner(c->queue, &c->owner);
+    bool has = !dr_queue_is_shared(c->queue) && c->owner.is_daemon;
+    if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, NULL) == DR_OK) {
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            const json_t *one = json_array_get(list, i);
+            has = has || (json_is_true(json_object_get(one, "alive")) &&
+                          strcmp(dr_cli_text_of(one, "role"), "serve") == 0);
+        }
+    }
+    json_decref(list);
+    return has;
+}
+
+enum dr_code dr_cli_policy_open(struct dr_cli *c, struct dr_err *err)
+{
+    struct dr_policy_set *set = NULL;
+    struct dr_err why = {0};
+    if (c->served != NULL) {
+        c->place = DR_AT_DATA;
+        return DR_OK;
+    }
+    const enum dr_code loaded = dr_cli_policy_load(c, NULL, &set, &why);
+    enum dr_code rc = dr_cli_queue(c, set == NULL, err);
+    if ((rc == DR_NOT_FOUND && set == NULL) ||
+        (loaded == DR_NOT_FOUND && c->config.policies != NULL)) {
+        c->place = DR_AT_NOTHING;
+        return dr_fail(err, DR_INPUT, "%s", why.msg);
+    }
+    if (rc == DR_OK && set != NULL && (dr_args_has(c->args, "policies") || !has_daemon(c))) {
+        const struct dr_policy_sight sight = {
+            .new_upto = dr_policy_minute_before(dr_queue_now(c->queue)), .is_looking = true};
+        rc = dr_policy_sync(c->queue, set, &sight, err);
+    } else if (rc == DR_OK && loaded == DR_INPUT) {
+        (void)fprintf(stderr, "drover: warning: the policy file is wrong: %s\n", why.msg);
+    }
+    dr_policy_set_destroy(set);
+    return rc;
+}
+
+/* --- check ------------------------------------------------------------------------------------ */
+
+enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_policy_set *set = NULL;
+    json_t *mistakes = json_array();
+    json_t *names = json_array();
+    size_t guessed = 0;
+    enum dr_code rc = mistakes == NULL ? dr_fail_nomem(err) : load_needed(c, mistakes, &set, err);
+    for (size_t i = 0; i < json_array_size(mistakes); i++) {
+        (void)fprintf(stderr, "%s\n", dr_cli_text_of(json_array_get(mistakes, i), "message"));
+        *exit_out = DR_EXIT_INPUT;
+        rc = DR_OK;
+    }
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        dr_json_push(&names, json_string(set->at[i].name));
+        guessed += set->at[i].job[0] == '\0';
+    }
+    if (guessed > 0) {
+        dr_cli_say(c,
+                   "note: the stores of %zu policies are not known here, so their keys were "
+                   "checked against every kind of store; --config FILE names them",
+                   guessed);
+    }
+    if (rc == DR_OK && c->is_json) {
+        rc = dr_cli_put_json(json_pack("{s:b, s:O, s:O}", "valid", set != NULL, "policies", names,
+                                       "mistakes", mistakes),
+                             err);
+    } else if (set != NULL) {
+        (void)printf("%s: %zu %s, no mistakes\n", set->path, set->count,
+                     set->count == 1 ? "policy" : "policies");
+    }
+    json_decref(names);
+    json_decref(mistakes);
+    dr_policy_set_destroy(set);
+    return rc;
+}
+
+/* --- tables ----------------------------------------------------------------------------------- */
+
+/* In the zone of the policy `keys`. */
+static void add_time(struct dr_str *cell, const json_t *object, const char *key, const json_t *keys)
+{
+    char text[DR_ZONE_TIME_BYTES];
+    struct dr_zone zone;
+    dr_wall_ms at = 0;
+    if (!dr_zone_load(dr_cli_text_of(keys, "timezone"), &zone)) {
+        dr_zone_fixed(0, &zone);
+    }
+    if (dr_parse_instant(dr_cli_text_of(object, key), &at)) {
+        dr_str_addf(cell, "%.16s", dr_zone_time_text(&zone, at, text, sizeof text));
+    } else {
+        dr_str_add(cell, "-");
+    }
+}
+
+static void add_count(struct dr_str *cell, const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    if (json_is_integer(value)) {
+        dr_print_count(cell, (uint64_t)json_integer_value(value));
+    } else {
+        dr_str_add(cell, "-");
+    }
+}
+
+static void add_remark(struct dr_str *lines, const char *label, const char *text)
+{
+    if (text[0] != '\0') {
+        dr_str_addf(lines, "      %s", label);
+        dr_print_cell(lines, text, 0, false);
+        dr_str_add(lines, "\n");
+    }
+}
+
+/* Takes `answer`. */
+static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *key,
+                                 const struct dr_column *columns, dr_print_row_fn *fill,
+                                 struct dr_err *err)
+{
+    struct dr_str out = {0};
+    json_t *list = json_object_get(answer, key);
+    size_t count = 0;
+    if (c->is_json || answer == NULL) {
+        return dr_cli_put_json(answer, err);
+    }
+    while (columns[count].head != NULL) {
+        count++;
+    }
+    if (json_array_size(list) == 0) {
+        dr_cli_say(c, "there are no %s", key);
+    } else {
+        dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
+    }
+    if (out.len > 0 && !out.is_short) {
+        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+        dr_str_clear(&out);
+    }
+    json_decref(answer);
+    return dr_cli_put_text(&out, err);
+}
+
+/* --- list and runs ---------------------------------------------------------------------------- */
+
+static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
+{
+    char span[TEXT_BYTES];
+    const json_t *p = json_array_get(list, row);
+    const json_t *run = json_object_get(p, "last_run");
+    const json_int_t overdue_s = json_integer_value(json_object_get(p, "overdue_seconds"));
+    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
+    dr_str_add(&cell[1], dr_cli_text_of(p, "state"));
+    add_time(&cell[2], run, "started_at", p);
+    dr_str_add(&cell[3], json_is_object(run) ? dr_cli_text_of(run, "status") : "-");
+    add_count(&cell[4], run, "items");
+    if (overdue_s >= 2 * (DR_DAY_MS / 1000)) {
+        dr_str_addf(&cell[5], "%lld days", (long long)overdue_s / (DR_DAY_MS / 1000));
+    } else {
+        dr_str_add(&cell[5], overdue_s > 0
+                                 ? dr_human_ms((uint64_t)overdue_s * 1000, span, sizeof span)
+                                 : "-");
+    }
+    add_time(&cell[6], p, "next_run_at", p);
+    dr_str_add(&cell[7], dr_cli_text_of(p, "timezone"));
+    add_remark(&cell[8], "reason: ", dr_cli_text_of(p, "reason"));
+    add_remark(&cell[8],
+               "needs approval: ", dr_cli_text_of(json_object_get(p, "approval"), "reason"));
+    add_remark(&cell[8], "failed: ",
+               dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_cli_text_of(run, "reason") : "");
+    add_remark(&cell[8], "",
+               dr_policy_has_trouble(p, DR_POLICY_SILENT) ? "no success for too long" : "");
+    return true;
+}
+
+enum dr_code dr_cli_policy_list(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
+                                               {"STATE", false, 0},
+                                               {"LAST RUN", false, 0},
+                                               {"RESULT", false, 0},
+                                               {"ITEMS", true, 0},
+                                               {"OVERDUE", true, 0},
+                                               {"NEXT RUN", false, 0},
+                                               {"ZONE", false, 0},
+                                               {0}};
+    json_t *answer = NULL;
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc != DR_OK || (rc = dr_policy_list(c->queue, &answer, err)) != DR_OK) {
+        return rc;
+    }
+    const char *wrong = dr_cli_text_of(json_object_get(answer, "file"), "error");
+    if (wrong[0] != '\0') {
+        (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
+    }
+    return print_answer(c, answer, "policies", columns, fill_policy, err);
+}
+
+static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *run = json_array_get(list, row);
+    const json_t *keys = json_object_get(run, "text");
+    const json_t *op = json_object_get(run, "operation");
+    dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(json_object_get(run, "id")));
+    dr_str_add(&cell[1], dr_cli_text_of(run, "policy"));
+    add_time(&cell[2], run, "started_at", keys);
+    dr_str_add(&cell[3], dr_cli_text_of(run, "status"));
+    add_time(&cell[4], run, "cutoff", keys);
+    add_count(&cell[5], run, "items");
+    add_count(&cell[6], run, "held");
+    dr_str_addf(&cell[7], json_is_integer(op) ? "%lld" : "-", (long long)json_integer_value(op));
+    add_remark(&cell[8], "", dr_cli_text_of(run, "reason"));
+    add_remark(&cell[8], "approved by ", dr_cli_text_of(run, "approved_by"));
+    return true;
+}
+
+enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"RUN", true, 0},
+                                               {"POLICY", false, NAME_WIDTH_MAX},
+                                               {"STARTED", false, 0},
+                                               {"RESULT", false, 0},
+                                               {"CUTOFF", false, 0},
+                                               {"ITEMS", true, 0},
+                                               {"HELD", true, 0},
+                                               {"OPERATION", true, 0},
+                                               {0}};
+    const uint64_t limit = dr_args_u64(c->args, "limit", RUNS_DEFAULT);
+    const struct dr_policy_runs_query query = {
+        .name = c->word_count > 0 ? c->word[0] : NULL,
+        .limit = limit == 0 || limit > DR_POLICY_RUNS_LISTED_MAX ? DR_POLICY_RUNS_LISTED_MAX
+                                                                 : (uint32_t)limit};
+    json_t *answer = NULL;
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_runs(c->queue, &query, &answer, err);
+    }
+    return rc == DR_OK ? print_answer(c, answer, "runs", columns, fill_run, err) : rc;
+}
+
+/* --- plan ------------------------------------------------------------------------------------- */
+
+static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
+                              json_t **summary_out, char **objection_out, struct dr_err *err)
+{
+    struct dr_prepared p = {0};
+    json_t *job = NULL;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_policy_job(policy, &job, err);
+    if (rc == DR_OK && (rc = dr_job_parse(&c->config.rules, job, "policy", &p, err)) == DR_OK) {
+        p.request->is_dry_run = true;
+        rc = dr_job_plan(&c->config.rules, &c->context, &p, &c->place, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_plan_to_json(p.plan, false, summary_out, err);
+    }
+    if (rc == DR_OK && c->queue != NULL && !dr_job_is_nothing_due(&p)) {
+        rc = dr_policy_foresee(c->queue, policy, (int64_t)dr_plan_estimated(p.plan), objection_out,
+                               err);
+    }
+    if (rc == DR_OK && !c->is_json && c->word_count == 1) {
+        struct dr_str text = {0};
+        rc = dr_plan_print(p.plan, true, 0, &text, err);
+        (void)printf("%s\n", dr_str_text(&text));
+        dr_str_fini(&text);
+    }
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+/* A failure is part of the answer. NULL when memory is short. */
+static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *exit_out)
+{
+    struct dr_err why = {0};
+    json_t *summary = NULL;
+    json_t *error = json_null();
+    char *objection = NULL;
+    const enum dr_code rc = summarise(c, policy, &summary, &objection, &why);
+    if (rc != DR_OK) {
+        *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->place);
+        error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
+                          dr_show_text_json(why.msg));
+    }
+    json_t *j = json_pack("{s:s, s:b, s:s, s:o?, s:o, s:o}", "name", policy->name, "enabled",
+                          policy->is_enabled, "timezone", dr_zone_name(policy->zone), "plan",
+                          summary, "needs_approval", dr_show_text_json(objection), "error", error);
+    dr_free(objection);
+    return j;
+}
+
+static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *p = json_array_get(list, row);
+    const json_t *plan = json_object_get(p, "plan");
+    const json_t *scope = json_object_get(plan, "scope");
+    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
+    dr_str_add(&cell[1], json_is_object(plan) ? dr_cli_text_of(plan, "kind") : "-");
+    dr_str_add(&cell[2], json_is_object(plan) ? dr_cli_text_of(plan, "target") : "-");
+    add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? NULL : plan,
+              "estimated");
+    add_count(&cell[4], plan, "held");
+    add_time(&cell[5], plan, "cutoff", p);
+    add_time(&cell[6], plan, "oldest_overdue", p);
+    add_remark(&cell[7], "", json_is_false(json_object_get(p, "enabled")) ? "not enabled" : "");
+    add_remark(&cell[7], "failed: ", dr_cli_text_of(json_object_get(p, "error"), "message"));
+    add_remark(&cell[7], "needs approval: ", dr_cli_text_of(p, "needs_approval"));
+    dr_plan_print_scope(scope, "warning", &cell[7]);
+    return true;
+}
+
+enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
+                                               {"KIND", false, 0},
+                                               {"TARGET", false, NAME_WIDTH_MAX},
+                                               {"DUE NOW", true, 0},
+                                               {"HELD", true, 0},
+                                               {"CUTOFF", false, 0},
+                                               {"OLDEST", false, 0},
+                                               {0}};
+    struct dr_policy_set *set = NULL;
+    enum dr_code rc = load_needed(c, NULL, &set, err);
+    for (uint32_t i = 0; rc == DR_OK && i < c->word_count; i++) {
+        rc = dr_policy_find(set, c->word[i]) != NULL ? DR_OK
+                                                     : dr_policy_fail_unknown(c->word[i], err);
+    }
+    if (rc == DR_OK && (rc = dr_cli_queue(c, true, err)) == DR_NOT_FOUND) {
+        dr_err_clear(err); /* nothing has run yet */
+        rc = DR_OK;
+    }
+    json_t *list = rc == DR_OK ? json_array() : NULL;
+    for (size_t i = 0; list != NULL && i < (c->word_count > 0 ? c->word_count : set->count); i++) {
+        const struct dr_policy *p =
+            c->word_count > 0 ? dr_policy_find(set, c->word[i]) : &set->at[i];
+        dr_json_push(&list, plan_json(c, p, exit_out));
+    }
+    dr_policy_set_destroy(set);
+    return rc != DR_OK ? rc
+                       : print_answer(c, json_pack("{s:o}", "policies", list), "policies", columns,
+                                      fill_plan, err);
+}
+
+/* --- pause and resume ------------------------------------------------------------------------- */
+
+static void say_state(const struct dr_cli *c, const json_t *policy)
+{
+    struct dr_str next = {0};
+    const char *name = dr_cli_text_of(policy, "name");
+    const json_t *run = json_object_get(policy, "last_run");
+    const json_int_t op_id = json_integer_value(json_object_get(run, "operation"));
+    dr_wall_ms at = 0;
+    if (!dr_parse_instant(dr_cli_text_of(policy, "next_run_at"), &at)) {
+        dr_cli_say(c, "policy %s is %s", name, dr_cli_text_of(policy, "state"));
+    } else if (at <= dr_queue_now(c->queue) ||
+               strcmp(dr_cli_text_of(run, "status"), "queued") == 0) {
+        dr_cli_say(c, "policy %s is due: a daemon runs it now, or else the next drover policy run",
+                   name);
+    } else {
+        add_time(&next, policy, "next_run_at", policy);
+        dr_cli_say(c, "policy %s is next due at %s %s", name, dr_str_text(&next),
+                   dr_cli_text_of(policy, "timezone"));
+    }
+    if (op_id != 0 && json_is_null(json_object_get(run, "ended_at"))) {
+        dr_cli_say(c, "its operation %lld has not ended; drover stop %lld ends it",
+                   (long long)op_id, (long long)op_id);
+    }
+    if (dr_policy_has_trouble(policy, DR_POLICY_WAITING)) {
+        dr_cli_say(c, "it needs an approval: drover policy approve %s", name);
+    }
+    dr_str_fini(&next);
+}
+
+/* Adds the policy to `changed`. */
+static enum dr_code steer(struct dr_cli *c, enum dr_policy_verb verb, const char *name,
+                          const char *approval_id, json_t **changed, struct dr_err *err)
+{
+    const struct dr_policy_order order = {.verb = verb,
+                                          .name = name,
+                                          .by = c->who,
+                                          .reason = dr_args_text(c->args, "reason", NULL),
+                                          .approval_id = approval_id};
+    json_t *policy = NULL;
+    enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
+    if (rc == DR_OK) {
+        say_state(c, policy);
+        dr_json_push(changed, policy);
+    }
+    return rc;
+}
+
+/* Takes `changed`. */
+static enum dr_code conclude(struct dr_cli *c, enum dr_code rc, json_t *changed, struct dr_err *err)
+{
+    if (rc == DR_OK && c->is_json) {
+        return dr_cli_put_json(json_pack("{s:o}", "policies", changed), err);
+    }
+    json_decref(changed);
+    return rc;
+}
+
+/* --all leaves what a rollback has suspended: each of those needs a decision of its own. */
+static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, struct dr_err *err)
+{
+    json_t *all = NULL;
+    if (dr_args_has(c->args, "all") == (c->word_count > 0)) {
+        return dr_fail(err, DR_USAGE, "drover %s needs either a policy's name or --all",
+                       c->command->name);
+    }
+    json_t *changed = json_array();
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc == DR_OK) {
+        rc = c->word_count > 0 ? steer(c, verb, c->word[0], NULL, &changed, err)
+                               : dr_policy_list(c->queue, &all, err);
+    }
+    const json_t *list = json_object_get(all, "policies");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        const char *name = dr_cli_text_of(json_array_get(list, i), "name");
+        const char *cause = dr_cli_text_of(json_array_get(list, i), "cause");
+        if (strcmp(cause, DR_HALT_ROLLBACK) == 0) {
+            dr_cli_say(c, "policy %s stays suspended after its rollback; resume it by name", name);
+        } else if ((cause[0] == '\0') == (verb == DR_POLICY_PAUSE)) {
+            rc = steer(c, verb, name, NULL, &changed, err);
+        }
+    }
+    json_decref(all);
+    return conclude(c, rc, changed, err);
+}
+
+enum dr_code dr_cli_policy_pause(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    return pause_or_resume(c, DR_POLICY_PAUSE, err);
+}
+
+enum dr_code dr_cli_policy_resume(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    return pause_or_resume(c, DR_POLICY_RESUME, err);
+}
+
+/* --- approve and reject ----------------------------------------------------------------------- */
+
+static void say_differences(const char *sign, json_t *job, const json_t *other)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(job, key, value)
+    {
+        char *text = json_equal(value, json_object_get(other, key)) != 0
+                         ? NULL
+                         : json_dumps(value, JSON_ENCODE_ANY);
+        if (text != NULL) {
+            (void)fprintf(stderr, "  %s %s: %s\n", sign, key, text);
+        }
+        free(text);
+    }
+}
+
+/* The question is answered with NAME@ID, so that it cannot confirm a later edit. */
+static enum dr_code ask(struct dr_cli *c, const char *name, const json_t *approval,
+                        struct dr_err *err)
+{
+    char target[DR_NAME_BYTES];
+    json_t *accepted = json_object_get(approval, "accepted");
+    json_t *proposed = json_object_get(approval, "proposed");
+    if (!c->is_quiet || !c->is_yes) {
+        (void)fprintf(stderr, "policy %s: %s\n", name, dr_cli_text_of(approval, "reason"));
+        say_differences("-", accepted, proposed);
+        say_differences("+", proposed, accepted);
+    }
+    (void)snprintf(target, sizeof target, "%s@%s", name, dr_cli_text_of(approval, "id"));
+    return dr_cli_confirm(c, "This lets the policy run as shown.", target, err);
+}
+
+static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr_err *err)
+{
+    char name[DR_NAME_BYTES];
+    const char *at = strchr(c->word[0], '@');
+    json_t *policy = NULL;
+    json_t *changed = json_array();
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(c->word[0], "@"), c->word[0]);
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_show(c->queue, name, &policy, err);
+    }
+    const json_t *approval = json_object_get(policy, "approval");
+    const char *id = dr_cli_text_of(approval, "id");
+    if (verb == DR_POLICY_APPROVE && json_is_object(approval) &&
+        (at == NULL || strcmp(at + 1, id) == 0)) {
+        rc = ask(c, name, approval, err);
+    }
+    if (rc == DR_OK) {
+        rc = steer(c, verb, name, at != NULL ? at + 1 : id, &changed, err);
+    }
+    json_decref(policy);
+    return conclude(c, rc, changed, err);
+}
+
+enum dr_code dr_cli_policy_approve(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    return decide(c, DR_POLICY_APPROVE, err);
+}
+
+enum dr_code dr_cli_policy_reject(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    return decide(c, DR_POLICY_REJECT, err);
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands for retention policies. */
+#ifndef DR_CLI_POLICY_CMD_H
+#define DR_CLI_POLICY_CMD_H
+
+#include "care/policy/runner.h"
+#include "cli/cli_private.h"
+#include "engine/worker/worker.h"
+
+DR_MUST enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_pause(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_resume(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_approve(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_reject(struct dr_cli *c, int *exit_out, struct dr_err *err);
+
+/* Reads the policy file. `mistakes` may be NULL. DR_NOT_FOUND if there is none. */
+DR_MUST enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes,
+                                        struct dr_policy_set **out, struct dr_err *err);
+/* Opens the queue, and records the file in it unless a daemon does that. */
+DR_MUST enum dr_code dr_cli_policy_open(struct dr_cli *c, struct dr_err *err);
+/* In a daemon: prints how the run has ended whose operation the client has followed. */
+DR_MUST enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                            struct dr_err *err);
+
+/* follow.c: as dr_cli_pool, for the operations that `choice` names. Not on shared state. */
+DR_MUST enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, const struct dr_pool_choice *choice,
+                                           struct dr_err *err);
+
+#endif

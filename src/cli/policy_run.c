@@ -1,0 +1,441 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command policy run. A runner plans in the background, while this thread works on the
+ * operations of policies, or waits for whoever does. */
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/instant.h"
+#include "base/json_build.h"
+#include "care/notify.h"
+#include "cli/policy_cmd.h"
+#include "cli/remote_private.h"
+#include "cli/served.h"
+#include "engine/queue/daemons.h"
+
+enum {
+    POLL_MS = 50,
+    OWNER_POLL_MS = 250,
+    QUEUED_MS_MAX = 60000,
+    RUNS_SEARCHED = 100,
+    COUNT_BYTES = 32
+};
+
+struct session {
+    struct dr_cli *c;
+    struct dr_policy_runner *runner;
+    struct dr_policy_progress progress;
+    json_t *mine; /* the ids of the runs to report */
+    bool has_worked, has_seen_daemon;
+};
+
+static int64_t number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static bool has_status(const json_t *run, const char *status)
+{
+    return strcmp(dr_cli_text_of(run, "status"), status) == 0;
+}
+
+/* --- the ending ------------------------------------------------------------------------------- */
+
+static enum dr_exit exit_of_run(const json_t *run)
+{
+    static const struct {
+        const char *status;
+        enum dr_exit code;
+    } exits[] = {{"waiting", DR_EXIT_REFUSED},
+                 {"rejected", DR_EXIT_REFUSED},
+                 {"blocked", DR_EXIT_BLOCKED},
+                 {"rolled_back", DR_EXIT_ROLLED_BACK},
+                 {"unknown", DR_EXIT_FAILED}};
+    enum dr_place place = DR_AT_NOTHING;
+    if (has_status(run, "failed")) {
+        const enum dr_code rc = dr_policy_failure(run, &place);
+        return dr_exit_of(rc, place);
+    }
+    for (size_t i = 0; i < sizeof exits / sizeof exits[0]; i++) {
+        if (has_status(run, exits[i].status)) {
+            return exits[i].code;
+        }
+    }
+    return json_is_true(json_object_get(run, "succeeded")) ? DR_EXIT_DONE : DR_EXIT_EARLY;
+}
+
+/* Cron's mail must tell what went wrong, also with --quiet. */
+static void say_run(const struct dr_cli *c, const json_t *run)
+{
+    char items[COUNT_BYTES];
+    char held[COUNT_BYTES];
+    const char *name = dr_cli_text_of(run, "policy");
+    const char *reason = dr_cli_text_of(run, "reason");
+    const long long op_id = number_of(run, "operation");
+    (void)dr_human_count((uint64_t)number_of(run, "items"), items, sizeof items);
+    (void)dr_human_count((uint64_t)number_of(run, "held"), held, sizeof held);
+    if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
+        dr_cli_say(c, "policy %s: nothing is due (%s held)", name, held);
+    } else if (exit_of_run(run) == DR_EXIT_DONE) {
+        dr_cli_say(c, "policy %s: %s items in operation %lld (%s held)%s", name, items, op_id, held,
+                   has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
+                                              : "");
+    } else if (has_status(run, "waiting")) {
+        (void)fprintf(stderr,
+                      "drover: policy %s is waiting: %s; to go on: drover policy approve %s\n",
+                      name, reason, name);
+    } else if (op_id != 0) {
+        (void)fprintf(
+            stderr,
+            "drover: policy %s: operation %lld is %s after %s items; see drover explain %lld\n",
+            name, op_id, dr_cli_text_of(run, "status"), items, op_id);
+    } else {
+        (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name, dr_cli_text_of(run, "status"),
+                      reason[0] != '\0' ? ": " : "", reason);
+    }
+}
+
+/* The first run that did not succeed gives the exit code. Takes `runs`. */
+static enum dr_code report(struct dr_cli *c, json_t *runs, int *exit_out, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        say_run(c, json_array_get(runs, i));
+        *exit_out =
+            *exit_out != DR_EXIT_DONE ? *exit_out : (int)exit_of_run(json_array_get(runs, i));
+    }
+    if (c->is_json || runs == NULL) {
+        return dr_cli_put_json(json_pack("{s:o}", "runs", runs), err);
+    }
+    if (json_array_size(runs) == 0 && *exit_out == DR_EXIT_DONE) {
+        dr_cli_say(c, "no policy is due");
+    }
+    json_decref(runs);
+    return DR_OK;
+}
+
+static enum dr_code read_run(struct dr_cli *c, int64_t id, json_t **out, struct dr_err *err)
+{
+    const struct dr_policy_runs_query query = {.before = id + 1, .limit = 1};
+    json_t *answer = NULL;
+    enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
+    *out = json_incref(json_array_get(json_object_get(answer, "runs"), 0));
+    json_decref(answer);
+    return rc;
+}
+
+static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err *err)
+{
+    const struct dr_policy_order order = {.verb = DR_POLICY_RUN, .name = c->word[0], .by = c->who};
+    json_t *policy = NULL;
+    enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
+    *id_out = number_of(json_object_get(policy, "last_run"), "id");
+    json_decref(policy);
+    return rc;
+}
+
+/* --- in a daemon ------------------------------------------------------------------------------ */
+
+enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_out,
+                                    struct dr_err *err)
+{
+    const struct dr_policy_runs_query query = {.name = c->word_count > 0 ? c->word[0] : NULL,
+                                               .limit = RUNS_SEARCHED};
+    json_t *answer = NULL;
+    json_t *run = NULL;
+    enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
+    const json_t *list = json_object_get(answer, "runs");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        run = number_of(json_array_get(list, i), "operation") == op_id ? json_array_get(list, i)
+                                                                       : run;
+    }
+    if (rc == DR_OK) {
+        rc = run != NULL
+                 ? report(c, json_pack("[O]", run), exit_out, err)
+                 : dr_fail(err, DR_NOT_FOUND, "operation %lld is not a recent run of this policy",
+                           (long long)op_id);
+    }
+    json_decref(answer);
+    return rc;
+}
+
+/* The leader plans it, and the client follows its operation. */
+static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    const dr_mono_ms begin = dr_mono_now();
+    json_t *run = NULL;
+    int64_t id = 0;
+    if (c->word_count == 0) {
+        return dr_fail(err, DR_USAGE,
+                       "--due cannot be used with a daemon, which runs due policies by itself");
+    }
+    enum dr_code rc = ask_for_run(c, &id, err);
+    while (rc == DR_OK && (rc = read_run(c, id, &run, err)) == DR_OK &&
+           !atomic_load(c->served->call->serve->ask_stop) &&
+           (has_status(run, "planning") ||
+            (has_status(run, "queued") && dr_mono_now() - begin < QUEUED_MS_MAX))) {
+        json_decref(run);
+        run = NULL;
+        (void)dr_wait_ms(OWNER_POLL_MS, NULL, NULL);
+    }
+    if (rc == DR_OK && has_status(run, "running")) {
+        c->served->follow_id = number_of(run, "operation");
+    } else if (rc == DR_OK) {
+        rc = report(c, json_pack("[O]", run), exit_out, err);
+    }
+    json_decref(run);
+    return rc;
+}
+
+/* --- here ------------------------------------------------------------------------------------- */
+
+static bool is_mine(const struct session *s, int64_t id)
+{
+    bool is = false;
+    for (size_t i = 0; !is && i < json_array_size(s->mine); i++) {
+        is = json_integer_value(json_array_get(s->mine, i)) == id;
+    }
+    return is;
+}
+
+static void adopt(struct session *s, int64_t id)
+{
+    if (!is_mine(s, id)) {
+        dr_json_push(&s->mine, json_integer(id));
+    }
+}
+
+static void look(struct session *s)
+{
+    json_decref(s->progress.started);
+    json_decref(s->progress.active);
+    dr_policy_runner_progress(s->runner, &s->progress);
+    for (size_t i = 0; i < json_array_size(s->progress.started); i++) {
+        adopt(s, json_integer_value(json_array_get(s->progress.started, i)));
+    }
+}
+
+static bool is_chosen(void *arg, int64_t op_id)
+{
+    const struct session *s = arg;
+    return dr_policy_runner_has_op(s->runner, op_id);
+}
+
+/* The owner also finishes the runs of a command that has died, or that waits for the folder. */
+static bool is_work_over(void *arg)
+{
+    struct session *s = arg;
+    bool is_over = true;
+    look(s);
+    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
+        const json_t *one = json_array_get(s->progress.active, i);
+        if (number_of(one, "operation") != 0) {
+            adopt(s, number_of(one, "run"));
+            is_over = false;
+        }
+    }
+    return (is_over && !s->progress.is_planning) || s->progress.err.code != DR_OK;
+}
+
+/* DR_BUSY: another process owns the folder. */
+static enum dr_code work_in_folder(struct session *s, struct dr_err *err)
+{
+    const struct dr_pool_choice choice = {.has = is_chosen, .is_over = is_work_over, .arg = s};
+    char holder[DR_NAME_BYTES];
+    struct dr_cli *c = s->c;
+    if (!s->has_worked && dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+        dr_queue_owner(c->queue, &c->owner);
+        s->has_seen_daemon = s->has_seen_daemon || c->owner.is_daemon;
+        return DR_BUSY;
+    }
+    if (s->has_seen_daemon) { /* taking over would keep it from restarting */
+        return dr_fail(err, DR_REFUSED,
+                       "the daemon has ended; it finishes the runs when it is back");
+    }
+    enum dr_code rc = s->has_worked ? DR_OK : dr_cli_own(c, err);
+    s->has_worked = rc == DR_OK;
+    return rc == DR_OK ? dr_cli_pool_of_choice(c, &choice, err) : rc;
+}
+
+/* One operation after the other. DR_BUSY: a daemon has it. */
+static enum dr_code work_on_shared_state(struct session *s, const json_t *active,
+                                         struct dr_err *err)
+{
+    char owner[DR_NAME_BYTES];
+    const int64_t op_id = number_of(active, "operation");
+    struct dr_op op;
+    enum dr_code rc = dr_queue_owner_of(s->c->queue, op_id, owner, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_op(s->c->queue, op_id, &op, err);
+    }
+    if (rc != DR_OK || owner[0] != '\0' || dr_op_status_is_resting(op.status)) {
+        return rc != DR_OK ? rc : DR_BUSY;
+    }
+    adopt(s, number_of(active, "run"));
+    s->has_worked = true;
+    return dr_cli_pool(s->c, op_id, false, err);
+}
+
+/* *has_more_out stays false when nothing is left to do or to wait for. */
+static enum dr_code work_once(struct session *s, bool *has_more_out, struct dr_err *err)
+{
+    look(s);
+    *has_more_out = s->progress.is_planning;
+    if (s->progress.err.code != DR_OK) {
+        *err = s->progress.err;
+        return err->code;
+    }
+    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
+        const json_t *one = json_array_get(s->progress.active, i);
+        *has_more_out = *has_more_out || is_mine(s, number_of(one, "run"));
+        if (number_of(one, "operation") == 0) {
+            continue;
+        }
+        const enum dr_code rc = dr_queue_is_shared(s->c->queue) ? work_on_shared_state(s, one, err)
+                                                                : work_in_folder(s, err);
+        if (rc != DR_BUSY) {
+            *has_more_out = true;
+            return rc;
+        }
+        dr_err_clear(err);
+    }
+    return DR_OK;
+}
+
+static enum dr_code work(struct session *s, struct dr_err *err)
+{
+    bool has_more = true;
+    enum dr_code rc = DR_OK;
+    dr_cli_become_graceful(s->c);
+    while ((rc = work_once(s, &has_more, err)) == DR_OK && has_more) {
+        if (atomic_load(&s->c->stop->is_asked)) {
+            rc = DR_STOPPED;
+            break;
+        }
+        (void)dr_wait_ms(POLL_MS, NULL, NULL);
+    }
+    return rc != DR_STOPPED ? rc
+                            : dr_fail(err, rc, "interrupted; go on with: drover policy run %s",
+                                      s->c->word_count > 0 ? s->c->word[0] : "--due");
+}
+
+/* What keeps a policy from running must not end in exit code 0. */
+static enum dr_code find_held_back(struct session *s, const struct dr_policy_set *set,
+                                   int *exit_out, struct dr_err *err)
+{
+    json_t *all = NULL;
+    enum dr_code rc = dr_policy_list(s->c->queue, &all, err);
+    const json_t *list = json_object_get(all, "policies");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *policy = json_array_get(list, i);
+        const json_t *run = json_object_get(policy, "last_run");
+        const char *name = dr_cli_text_of(policy, "name");
+        dr_wall_ms at = 0;
+        if (dr_policy_find(set, name) == NULL) {
+            continue;
+        }
+        if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
+            (void)fprintf(stderr,
+                          "drover: policy %s is suspended: %s; to go on: drover policy resume %s\n",
+                          name, dr_cli_text_of(policy, "reason"), name);
+            *exit_out = DR_EXIT_REFUSED;
+        } else if (dr_parse_instant(dr_cli_text_of(policy, "next_run_at"), &at) &&
+                   at <= dr_queue_now(s->c->queue) &&
+                   (has_status(run, "paused") || has_status(run, "blocked"))) {
+            adopt(s, number_of(run, "id"));
+        }
+    }
+    json_decref(all);
+    return rc;
+}
+
+/* Without an operation no pool has run, which would have done both. */
+static void tend(struct session *s)
+{
+    struct dr_cli *c = s->c;
+    if (s->has_worked || json_array_size(s->mine) == 0) {
+        return;
+    }
+    dr_cli_tend_archives(c);
+    if (json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
+        dr_cli_own(c, NULL) == DR_OK) {
+        dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
+    }
+}
+
+static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, int *exit_out,
+                            struct dr_err *err)
+{
+    struct dr_cli *c = s->c;
+    const bool is_due = c->word_count == 0;
+    const dr_wall_ms now = dr_queue_now(c->queue);
+    const struct dr_policy_sight sight = {.new_upto = is_due ? dr_policy_new_upto(set, now) : now};
+    const struct dr_policy_runner_config config = {.queue = c->queue,
+                                                   .context = &c->context,
+                                                   .rules = &c->config.rules,
+                                                   .log = c->log,
+                                                   .set = set,
+                                                   .due_at = now,
+                                                   .name = is_due ? NULL : c->word[0]};
+    int64_t id = 0;
+    enum dr_code rc = dr_policy_sync(c->queue, set, &sight, err);
+    if (rc == DR_OK && !is_due && (rc = ask_for_run(c, &id, err)) == DR_OK) {
+        adopt(s, id);
+    }
+    if (rc == DR_OK && (rc = dr_policy_runner_start(&config, &s->runner, err)) == DR_OK) {
+        rc = work(s, err);
+        dr_policy_runner_stop(s->runner);
+    }
+    if (rc == DR_OK) {
+        tend(s);
+        c->place = DR_AT_DATA;
+    }
+    return rc == DR_OK && is_due ? find_held_back(s, set, exit_out, err) : rc;
+}
+
+/* A wrong file becomes an alert too, if there is a state to keep it. */
+static enum dr_code load_for_run(struct dr_cli *c, struct dr_policy_set **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_policy_load(c, NULL, out, err);
+    if (rc == DR_INPUT && c->word_count == 0 && dr_cli_queue(c, true, NULL) == DR_OK) {
+        const enum dr_code ignored = dr_policy_note_wrong_file(c->queue, NULL, err->msg, NULL);
+        (void)ignored;
+    }
+    c->place = DR_AT_NOTHING;
+    if (rc == DR_OK && c->word_count > 0 && dr_policy_find(*out, c->word[0]) == NULL) {
+        return dr_policy_fail_unknown(c->word[0], err);
+    }
+    return rc == DR_NOT_FOUND ? DR_INPUT : rc;
+}
+
+enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_policy_set *set = NULL;
+    if (dr_args_has(c->args, "due") == (c->word_count > 0)) {
+        return dr_fail(err, DR_USAGE, "drover policy run needs either a policy's name or --due");
+    }
+    if (c->served != NULL) {
+        return run_for_client(c, exit_out, err);
+    }
+    enum dr_code rc = load_for_run(c, &set, err);
+    if (rc == DR_OK && (rc = dr_cli_check_state(c, false, err)) == DR_OK) {
+        rc = dr_cli_queue(c, false, err);
+    }
+    struct session s = {.c = c, .mine = json_array()};
+    if (rc == DR_OK && (rc = dr_cli_log(c, DR_LOG_WARN, err)) == DR_OK) {
+        rc = run_set(&s, set, exit_out, err);
+    }
+    json_t *runs = s.mine != NULL ? json_array() : NULL;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(s.mine); i++) {
+        json_t *run = NULL;
+        rc = read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err);
+        dr_json_push(&runs, run);
+    }
+    if (rc == DR_OK) {
+        rc = report(c, json_incref(runs), exit_out, err);
+    }
+    json_decref(runs);
+    json_decref(s.mine);
+    json_decref(s.progress.started);
+    json_decref(s.progress.active);
+    dr_policy_set_destroy(set);
+    return rc;
+}
