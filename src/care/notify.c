@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "care/hook.h"
 #include "care/outbox.h"
+#include "care/policy/policy.h"
 #include "engine/custody/secrecy.h"
 #include "engine/erasure/erasure.h"
 #include "engine/operation/show.h"
@@ -227,6 +228,31 @@ static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, 
     return rc == DR_OK ? tell(n, &op, event, &cause, seen, err) : rc;
 }
 
+/* These runs have no operation. A command starts its notifier only after they have ended. */
+static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct dr_err *err)
+{
+    char at[32];
+    char host[DR_NAME_BYTES] = "";
+    json_t *events = NULL;
+    enum dr_code rc = dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err);
+    (void)gethostname(host, sizeof host - 1);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(events); i++) {
+        const char *id = json_string_value(json_object_get(json_array_get(events, i), "id"));
+        if (json_object_set_new(seen, id, json_true()) != 0) {
+            rc = dr_fail_nomem(err);
+        } else if (json_object_get(n->seen, id) == NULL) {
+            json_t *payload = json_copy(json_array_get(events, i));
+            dr_json_put(&payload, "at", json_string(dr_wall_text(dr_wall_now(), at, sizeof at)));
+            dr_json_put(&payload, "host", dr_show_text_json(host));
+            dr_json_put(&payload, "data", dr_show_text_json(dr_queue_data_dir(n->queue)));
+            dr_json_put(&payload, "operation", json_null());
+            rc = enqueue(n, payload, err);
+        }
+    }
+    json_decref(events);
+    return rc;
+}
+
 static void look(struct dr_notifier *n)
 {
     struct dr_err err = {0};
@@ -248,6 +274,9 @@ static void look(struct dr_notifier *n)
     if (rc == DR_OK) {
         rc = dr_queue_each_final_erasure(n->queue, n->since, look_at_final,
                                          &(struct final_look){n, seen}, &err);
+    }
+    if (rc == DR_OK) {
+        rc = look_at_policies(n, seen, &err);
     }
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications are delayed", &err);
