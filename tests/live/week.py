@@ -6,7 +6,6 @@ exactly what the store's own DELETE leaves. libfaketime moves the clock of drove
 """
 import concurrent.futures
 import datetime
-import glob
 import json
 import os
 import pathlib
@@ -17,6 +16,7 @@ import time
 import zoneinfo
 
 from stores import KEEP, STORES, Table, sql_database
+from fake_clock import Clock
 
 # Zone and first night. Los Angeles changes its clocks on 9 March and 2 November 2031.
 WEEKS = [("America/Los_Angeles", "2031-03-06"), ("UTC", "2031-03-27"), ("Asia/Kolkata", "2031-06-27"),
@@ -31,25 +31,6 @@ FILTERS = [({"n": {"lt": "10"}}, [3]), ({"n": {"lt": "8.5"}}, [2, 3]), ({"n": {"
            ({"code": {"in": [1, "10"]}}, [2]), ({"at": {"lt": "2020-01-02"}}, [2, 3]), ({"n": "7"}, [1, 2, 3]),
            ({"n": {"lt": "2023-11-14"}}, "n"), ({"n": {"lt": "99999999999999999999"}}, "n"),
            ({"code": {"lt": 9}}, "code"), ({"at": {"lt": 1700000000}}, "at")]
-
-
-class Clock:
-    """The running wall clock of every process that is started from now on."""
-
-    def __init__(self, folder):
-        library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        if not library:
-            raise RuntimeError("libfaketime is not installed")
-        self.path = folder / "clock"
-        self.set(datetime.datetime.now())
-        os.environ.update(LD_PRELOAD=library[0], FAKETIME_TIMESTAMP_FILE=str(self.path), FAKETIME_NO_CACHE="1",
-                          FAKETIME_DONT_FAKE_MONOTONIC="1", FAKETIME_FORCE_MONOTONIC_FIX="0", NO_FAKE_STAT="1")
-
-    def set(self, moment):
-        draft = self.path.with_suffix(".new")
-        draft.write_text(f"{round(moment.timestamp() - time.time()):+d}\n")
-        draft.chmod(0o644)
-        draft.replace(self.path)
 
 
 def day_before(night):

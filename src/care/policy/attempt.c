@@ -408,10 +408,9 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
     if (rc == DR_OK) {
         const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
         dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
-               "name=%s run=%lld status=%s planned=%lld operation=%lld%s%s", t->policy.name,
+               "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
                (long long)t->run_id, dr_run_status_name(o.status), (long long)o.planned,
-               (long long)o.op_id, is_bad ? " why=" : "",
-               o.failure != NULL ? dr_secrecy_conceal(failure.msg) : o.reason);
+               (long long)o.op_id, o.failure != NULL ? dr_secrecy_conceal(failure.msg) : o.reason);
     }
     return rc;
 }
