@@ -5,6 +5,7 @@
 #define DR_STORE_SQL_AGE_H
 
 #include "store/age.h"
+#include "store/legal_hold.h"
 #include "store/sqldb.h"
 
 struct dr_sql_age {
@@ -12,6 +13,7 @@ struct dr_sql_age {
     struct dr_age *age;
     struct dr_arena *arena;
     const char *schema, *table;
+    const struct dr_legal_holds *holds; /* of the store */
     bool drops_partitions;
 
     /* Set by dr_sql_age_examine. */
@@ -32,8 +34,9 @@ DR_MUST enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *
 /* Fixes the cutoffs at `here` or the server's clock. DR_REFUSED if the column's form is unclear. */
 DR_MUST enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
                                        struct dr_err *err);
-/* Notes the oldest of the rows that the checked expression selects in `zone` (NULL: UTC), unless
- * that takes too long. `db` should be closed afterwards, because its time zone has changed. */
+/* Notes the oldest of the rows without a legal hold that the checked expression selects in `zone`
+ * (NULL: UTC), unless that takes too long. `db` should be closed afterwards, because its time zone
+ * has changed. */
 DR_MUST enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x,
                                             const char *where, const char *zone,
                                             struct dr_err *err);

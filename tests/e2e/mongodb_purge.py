@@ -188,6 +188,10 @@ def the_newest_of_each_parent_stay(site):
     site.fill("live", [{"_id": 30, "at": 99, "a": 1}])
     site.drover.run("run", "4", "--yes")
     same(site.values("live"), [*range(6, 10), *range(16, 20), *range(24, 28), 30])
+    site.drover.run("legal-hold", "add", "h", "--url", site.servers.url, "--database", DB, "--collection", "live",
+                    "--filter", '{"a": {"$gt": 0}}', "--reason", "r")
+    same(site.purge("--collection", "live", "--keep-newest", "3", *newest[2:4], *newest[6:]), 1)
+    same(site.answer["items"]["held"], 3)
 
 
 def a_resumed_purge_keeps_its_cutoff(site):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 purge:
-  required: [database, collection, filter]
+  required: [database, collection]
   properties:
+    <<: *ages
     filter: {type: [object, string], description: a condition for each column}

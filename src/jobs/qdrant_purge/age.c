@@ -7,6 +7,7 @@
 
 #include "base/json_build.h"
 #include "jobs/qdrant_purge/kind.h"
+#include "store/legal_hold.h"
 #include "store/qdrant/client.h"
 
 enum { DAY_S = 86400, DAY_BYTES = 10, MICROSECONDS_IN_A_MS = 1000 };
@@ -149,7 +150,8 @@ static void find_oldest(const struct aging *a, json_t *filter)
     json_decref(point);
 }
 
-static enum dr_code settle_age(const struct dr_request *r, struct dr_err *err)
+static enum dr_code settle_age(const struct dr_request *r, struct dr_store *store,
+                               struct dr_err *err)
 {
     const struct dr_qdrant_purge *d = r->details;
     struct aging a = {.collection = d->collection, .age = r->age};
@@ -164,6 +166,8 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_err *err)
     }
     if (rc == DR_OK) {
         r->age->reading = dr_time_type_words(a.type);
+    }
+    if (rc == DR_OK && !dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
         find_oldest(&a, filter);
     }
     json_decref(filter);
@@ -175,7 +179,7 @@ enum dr_code dr_qdrant_purge_survey(const struct dr_request *r, struct dr_store 
                                     struct dr_survey **out, struct dr_err *err)
 {
     (void)json_object_del(r->json, "planned_filter");
-    enum dr_code rc = r->age == NULL ? DR_OK : settle_age(r, err);
+    enum dr_code rc = r->age == NULL ? DR_OK : settle_age(r, store, err);
     char *spec = rc == DR_OK ? dr_request_json_text(r) : NULL;
     if (rc == DR_OK) {
         rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);

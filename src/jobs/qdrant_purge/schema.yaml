@@ -1,3 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 qdrant.purge:
-  required: [collection, filter]
+  required: [collection]
+  properties:
+    <<: *ages

@@ -239,7 +239,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
 {
     enum dr_code rc = dr_sql_purge_find_table(r, store, err);
     if (rc == DR_OK) {
-        rc = dr_sql_purge_settle_age(r, err);
+        rc = dr_sql_purge_settle_age(r, store, err);
     }
     json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;

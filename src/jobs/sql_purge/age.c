@@ -85,14 +85,17 @@ static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_err *err)
+enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
     if (r->age == NULL || !r->age->has_limit) {
         return DR_OK;
     }
-    p->age = (struct dr_sql_age){
-        .age = r->age, .arena = r->arena, .drops_partitions = p->drops_partitions};
+    p->age = (struct dr_sql_age){.age = r->age,
+                                 .arena = r->arena,
+                                 .holds = dr_store_legal_holds(store),
+                                 .drops_partitions = p->drops_partitions};
     enum dr_code rc = visit_all(&(struct visit){.request = r}, err);
     return rc == DR_OK && p->age.condition == NULL
                ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)

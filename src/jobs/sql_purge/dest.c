@@ -75,7 +75,7 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
     struct dr_sql_purge *p = r->details;
     enum dr_code rc = dr_sql_purge_find_table(r, store, err);
     if (rc == DR_OK) {
-        rc = dr_sql_purge_settle_age(r, err);
+        rc = dr_sql_purge_settle_age(r, store, err);
     }
     if (rc != DR_OK) {
         return rc;

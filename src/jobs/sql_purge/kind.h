@@ -49,7 +49,8 @@ enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store
 /* age.c: "older_than" and "keep_newest". Settle the age before dr_sql_purge_first_spec, and look
  * for the oldest row when the request has its moment. All but the first block. */
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
-enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err);
 enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
                                       struct dr_err *err);
 enum dr_code dr_sql_purge_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);

@@ -71,15 +71,15 @@ static void find_oldest(struct mg_store *s, struct dr_age *age, enum dr_time_typ
 }
 
 static enum dr_code count_outranked(struct mg_store *s, struct dr_age *age, const json_t *facts,
-                                    const bson_t *query, struct mg_use *use, struct dr_err *err)
+                                    const bson_t *query, uint64_t *count_out, struct dr_err *err)
 {
     bson_t reply;
     bson_iter_t v;
     double count = 0;
     enum dr_code rc = mg_newest_count(s, age, json_object_get(facts, "among"), query, &reply, err);
     (void)mg_number(&reply, "cursor.firstBatch.0.n", &count);
-    use->matched = (uint64_t)count;
-    use->sampled = 0;
+    *count_out = (uint64_t)count;
+    age->oldest_overdue = 0;
     if (age->has_limit && bson_iter_init(&v, &reply) &&
         bson_iter_find_descendant(&v, "cursor.firstBatch.0.oldest", &v)) {
         dr_age_note_oldest(
@@ -89,9 +89,25 @@ static enum dr_code count_outranked(struct mg_store *s, struct dr_age *age, cons
     return rc;
 }
 
+/* The survey has counted all candidates, and all held ones. `unheld` is the query without those. */
+static enum dr_code correct_counts(struct mg_store *s, struct dr_age *age, const json_t *facts,
+                                   const bson_t *query, const bson_t *unheld, struct mg_use *use,
+                                   struct dr_collection *c, struct dr_err *err)
+{
+    uint64_t all = 0;
+    enum dr_code rc = c->rows_held == 0 ? DR_OK : count_outranked(s, age, facts, query, &all, err);
+    if (rc == DR_OK) {
+        rc = count_outranked(s, age, facts, unheld, &use->matched, err);
+    }
+    c->rows_held = all > use->matched ? all - use->matched : 0;
+    c->is_counted = true;
+    use->sampled = 0;
+    return rc;
+}
+
 enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection, struct dr_arena *a,
-                                  const struct mg_count_wish *wish, struct mg_use *use,
-                                  struct dr_err *err)
+                                  const bson_t *query, bool may_scan, struct mg_use *use,
+                                  struct dr_collection *c, struct dr_err *err)
 {
     json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
     struct dr_age *age = NULL;
@@ -103,11 +119,14 @@ enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection, s
         return rc;
     }
     dr_age_fix(age, json_integer_value(json_object_get(selection, "now_ms")), 0);
-    if (age->newest.count > 0) {
-        rc = count_outranked(s, age, facts, wish->query, use, err);
-    } else if (use->matched > 0 && (use->has_index || wish->may_scan)) {
-        find_oldest(s, age, json_integer_value(json_object_get(facts, "type")), wish->query);
+    bson_t *unheld = bson_copy(query);
+    rc = mg_legal_narrow(s, s->coll.ns, &unheld, err);
+    if (rc == DR_OK && age->newest.count > 0) {
+        rc = correct_counts(s, age, facts, query, unheld, use, c, err);
+    } else if (rc == DR_OK && use->matched > 0 && (use->has_index || may_scan)) {
+        find_oldest(s, age, json_integer_value(json_object_get(facts, "type")), unheld);
     }
+    bson_destroy(unheld);
     json_t *found = json_pack("{s:I, s:I}", "oldest_ms", (json_int_t)age->oldest_overdue,
                               "overdue_s", (json_int_t)age->overdue_s);
     return json_object_update_new(facts, found) != 0 && rc == DR_OK ? dr_fail_nomem(err) : rc;

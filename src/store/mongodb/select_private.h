@@ -89,10 +89,11 @@ DR_MUST enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err);
 json_t *mg_tenant_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out);
 
 /* ---- select_oldest.c ---- */
-/* Adds "oldest_ms" and "overdue_s" to s->coll's facts. With "keep_newest", corrects the count. */
+/* Adds "oldest_ms" and "overdue_s" to s->coll's facts. With "keep_newest", corrects the counts. */
 DR_MUST enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection,
-                                          struct dr_arena *a, const struct mg_count_wish *wish,
-                                          struct mg_use *use, struct dr_err *err);
+                                          struct dr_arena *a, const bson_t *query, bool may_scan,
+                                          struct mg_use *use, struct dr_collection *c,
+                                          struct dr_err *err);
 
 /* ---- newest.c ---- */
 struct mg_newest;

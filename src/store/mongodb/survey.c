@@ -394,9 +394,6 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                                            .may_scan = w->may_scan,
                                            .total = to->rows_total};
         rc = mg_use_choose(w->s, &wish, use, err);
-        if (rc == DR_OK && w->selection != NULL) {
-            rc = mg_selection_measure(w->s, w->selection, w->survey->arena, &wish, use, err);
-        }
         to->is_counted = use->sampled == 0;
         warn_of_estimate(use, warning);
         rc = rc != DR_OK ? rc : mg_warn_of_missing(w->s, &wish, warning, err);
@@ -410,6 +407,10 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     if (rc == DR_OK) {
         rc = mg_legal_survey(w->s, w->query, to, err);
         use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
+    }
+    if (rc == DR_OK && w->selection != NULL) {
+        rc = mg_selection_measure(w->s, w->selection, w->survey->arena, w->query, w->may_scan, use,
+                                  to, err);
     }
     if (rc == DR_OK) {
         rc = w->s->coll.kind == MG_SHARDED

@@ -135,7 +135,11 @@ enum dr_code rd_age_check(struct rd_store *s, const char *node, const struct dr_
         if (r->type == REDIS_REPLY_ERROR && !rd_is_error(r, "WRONGTYPE")) {
             rc = rd_fail_reply(call[i].to, r, words[0], err);
         }
+        const dr_wall_ms oldest = p->age->oldest_overdue;
         fits[i] = fits[i] && is_old(p, r, local_s);
+        if (dr_legal_has_holds(s->holds) && !rd_legal_admits(s, &item[i])) {
+            p->age->oldest_overdue = oldest; /* a held key is not overdue */
+        }
     }
     rd_calls_free(call, count);
     return rc;

@@ -8,6 +8,7 @@
 #include "base/instant.h"
 #include "base/zone.h"
 #include "store/sql_age.h"
+#include "store/sql_legal.h"
 #include "store/sql_selection/sql_selection_private.h"
 
 enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
@@ -435,6 +436,23 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, DR_UNUSED u
     return DR_OK;
 }
 
+static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr_err *err)
+{
+    const struct dr_sql_age *x = w->x;
+    struct dr_sql_table *t = NULL;
+    struct dr_sql_legal legal = {0};
+    if (!dr_legal_has_holds(x->holds)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sql_table_read(db, x->schema, x->table, DR_SQL_FOR_GUARDS, &t, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_legal_read(db, x->holds, t, x->arena, &legal, err);
+    }
+    dr_sql_legal_add(&legal, &w->sql, &(bool){false});
+    dr_sql_table_destroy(t);
+    return rc;
+}
+
 enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x,
                                     const char *where, const char *zone, struct dr_err *err)
 {
@@ -451,6 +469,9 @@ enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age
             &w, w.column->logical == DR_LOGICAL_TIMESTAMPTZ ? w.dialect->instant : "min(@c)", 0);
         dr_str_addf(&w.sql, " FROM %s WHERE ", w.table->quoted);
         dr_sql_add_where(&w.sql, where);
+        rc = add_unheld(db, &w, err);
+    }
+    if (rc == DR_OK) {
         dr_str_add(&w.sql, has_groups ? " GROUP BY 1" : "");
         rc = selection_enter_zone(db, zone, x->arena, err);
     }
