@@ -109,13 +109,18 @@ char *dr_hash_key_make(char key_out[DR_HASH_KEY_BYTES])
     return sodium_bin2hex(key_out, DR_HASH_KEY_BYTES, bytes, sizeof bytes);
 }
 
+void dr_keyed_hash_raw(const void *key, size_t key_bytes, const void *data, size_t bytes,
+                       uint8_t *hash_out, size_t hash_bytes)
+{
+    dr_cipher_start();
+    (void)crypto_generichash(hash_out, hash_bytes, data, bytes, key, key_bytes);
+}
+
 char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t bytes,
                     char hash_out[DR_KEYED_HASH_BYTES])
 {
     uint8_t hash[DR_KEYED_HASH_BYTES / 2];
-    dr_cipher_start();
-    (void)crypto_generichash(hash, sizeof hash, data, bytes, (const uint8_t *)key,
-                             DR_HASH_KEY_BYTES - 1);
+    dr_keyed_hash_raw(key, DR_HASH_KEY_BYTES - 1, data, bytes, hash, sizeof hash);
     return sodium_bin2hex(hash_out, DR_KEYED_HASH_BYTES, hash, sizeof hash);
 }
 

@@ -2,13 +2,15 @@
 /* Reads masks, and makes their tokens. Pure; any thread. */
 #include "store/mask.h"
 
-#include <sodium.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/bytes.h"
 #include "base/json_build.h"
+#include "base/keyed_hash.h"
 
 enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_HASH + 1 };
 
@@ -227,17 +229,10 @@ bool dr_mask_is_token(const char *text, size_t bytes)
     return is_so;
 }
 
-static void hash_text(crypto_generichash_state *state, const char *text)
-{
-    (void)crypto_generichash_update(state, (const uint8_t *)text, strlen(text) + 1);
-}
-
 void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys)
 {
-    static const uint8_t label[] = "drover's key for masks";
-    dr_cipher_start();
-    (void)crypto_generichash(keys->key.bytes, sizeof keys->key.bytes, secret, bytes, label,
-                             sizeof label - 1);
+    static const char label[] = "drover's key for masks";
+    dr_keyed_hash_raw(label, strlen(label), secret, bytes, keys->key.bytes, sizeof keys->key.bytes);
     keys->key.is_set = true;
 }
 
@@ -247,18 +242,16 @@ static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys
 {
     static const struct dr_mask_keys none = {.seed = ""};
     uint8_t hash[2 * DR_MASK_DIGITS];
-    crypto_generichash_state state;
+    uint8_t seed[DR_CIPHER_KEY_BYTES];
+    uint8_t place[DR_CIPHER_KEY_BYTES];
     keys = keys != NULL ? keys : &none;
-    dr_cipher_start();
     if (m->kind == DR_MASK_HASH) {
-        (void)crypto_generichash(hash, sizeof hash, (const uint8_t *)from->value, from->value_bytes,
-                                 keys->key.bytes, sizeof keys->key.bytes);
+        dr_keyed_hash_raw(keys->key.bytes, sizeof keys->key.bytes, from->value, from->value_bytes,
+                          hash, sizeof hash);
     } else {
-        (void)crypto_generichash_init(&state, NULL, 0, sizeof hash);
-        hash_text(&state, keys->seed);
-        hash_text(&state, from->place);
-        (void)crypto_generichash_update(&state, from->key, from->key_bytes);
-        (void)crypto_generichash_final(&state, hash, sizeof hash);
+        dr_keyed_hash_raw(NULL, 0, keys->seed, strlen(keys->seed), seed, sizeof seed);
+        dr_keyed_hash_raw(seed, sizeof seed, from->place, strlen(from->place), place, sizeof place);
+        dr_keyed_hash_raw(place, sizeof place, from->key, from->key_bytes, hash, sizeof hash);
     }
     for (size_t i = 0; i < DR_MASK_DIGITS; i++) {
         const size_t number = (size_t)hash[2 * i] << 8 | hash[2 * i + 1];
@@ -296,13 +289,13 @@ bool dr_mask_is_token_of(const struct dr_mask *m, const struct dr_mask_keys *key
 
 static const char *key_id(const struct dr_mask_keys *keys, char out[DR_MASK_KEY_ID_BYTES])
 {
-    uint8_t hash[crypto_generichash_BYTES];
+    uint8_t hash[DR_CIPHER_KEY_BYTES];
     if (keys == NULL || !keys->key.is_set) {
         return "";
     }
-    dr_cipher_start();
-    (void)crypto_generichash(hash, sizeof hash, keys->key.bytes, sizeof keys->key.bytes, NULL, 0);
-    return sodium_bin2hex(out, DR_MASK_KEY_ID_BYTES, hash, DR_MASK_KEY_ID_BYTES / 2);
+    dr_keyed_hash_raw(NULL, 0, keys->key.bytes, sizeof keys->key.bytes, hash, sizeof hash);
+    (void)snprintf(out, DR_MASK_KEY_ID_BYTES, "%016" PRIx64, dr_get_le(hash, sizeof(uint64_t)));
+    return out;
 }
 
 #define SCHEMA_END ",\"mask_key\":\"%s\"}"

@@ -20,8 +20,10 @@ def words(masks, query="{n: {$lt: 200}}", collection="people"):
 
 
 def fill(site, count):
-    site.fill("people", [{"_id": i, "n": i, "email": f"u{i % 50}@x.org", "login": f"l{i}", "name": "Zoë", "tags": ["a", "b"],
-                          "homes": [{"street": "A", "city": "X"}, {"street": "B", "city": "Y"}]} for i in range(count)], "n")
+    site.fill("people",
+              [{"_id": i, "n": i, "email": f"u{i % 50}@x.org", "login": f"l{i}", "name": "Zoë", "tags": ["a", "b"],
+                          "homes": [{"street": "A", "city": "X"}, {"street": "B", "city": "Y"}]} for i in range(count)],
+              "n")
     site.fill("people", [{"_id": "other", "n": 999, "login": "other"}])
     return documents(site)
 
@@ -42,7 +44,8 @@ def is_nothing_due(site, *given):
 def masks_repeats_and_rolls_back(site):
     fill(site, 250)
     odd = [{}, {"email": None, "name": "n/a (é)", "tags": [], "homes": [7, {"city": "Z"}, {"street": None}]},
-           {"name": "n/a (é)\n"}, {"email": 42}, {"login": {"a": date(1)}}, {"tags": [["deep"]]}, {"tags": ["x", None, 1.5]},
+           {"name": "n/a (é)\n"}, {"email": 42}, {"login": {"a": date(1)}}, {"tags": [["deep"]]},
+           {"tags": ["x", None, 1.5]},
            {"homes": {"street": ["A"]}}, {"homes": [{"street": None}, {"street": "B"}]}]
     site.fill("people", [{"_id": -1 - i, "n": -1, **one} for i, one in enumerate(odd)])
     before, exact = documents(site), site.contents("people")
@@ -53,7 +56,8 @@ def masks_repeats_and_rolls_back(site):
     same([len({after[i][field] for i in range(200)}) for field in ("email", "login")], [50, 200])
     same([after[3][field] for field in ("name", "tags", "homes")],
          ["n/a (é)", ["x", "x"], [{"street": None, "city": "X"}, {"street": None, "city": "Y"}]])
-    same((after[-7]["tags"], after[-8]["homes"], list(after[-3])), (["x", None, "x"], {"street": None}, ["_id", "n", "name"]))
+    same((after[-7]["tags"], after[-8]["homes"], list(after[-3])),
+         (["x", None, "x"], {"street": None}, ["_id", "n", "name"]))
     assert is_nothing_due(site, *words(PEOPLE)) and is_nothing_due(site, *words(("email=random",)))
     for _ in range(2):
         site.roll_back(1)
@@ -95,8 +99,10 @@ def kills_lose_nothing(site):
 def plan_refuses_what_does_not_fit(site):
     before = fill(site, 3)
     site.run(createIndexes="people", indexes=[{"key": {"login": 1, "n": 1}, "name": "single", "unique": True}])
-    site.run(collMod="people", validator={"$jsonSchema": {"properties": {"email": {"bsonType": "string", "pattern": "@"}}}})
-    for masks in (("_id=null",), ("login=null",), ("login=text:x",), ("tags.0=null",), ("homes=null", "homes.street=null"),
+    site.run(collMod="people",
+             validator={"$jsonSchema": {"properties": {"email": {"bsonType": "string", "pattern": "@"}}}})
+    for masks in (("_id=null",), ("login=null",), ("login=text:x",), ("tags.0=null",),
+                  ("homes=null", "homes.street=null"),
                   ("name=null", "email=null"), ("email=random",)):
         assert masks[-1].split("=")[0] in site.refusal(REFUSED, *words(masks), command="mask"), masks
     assert "emial" in site.refusal(0, *words(("emial=null",)), command="mask")

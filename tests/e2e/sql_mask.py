@@ -27,7 +27,8 @@ def people(site, table, rows=300):
     site.fill(table, "id int PRIMARY KEY, email varchar(60) NOT NULL, login varchar(20) NOT NULL UNIQUE,"
               " name varchar(30), phone varchar(20), score int",
               ", ".join(("n", cat(site, "'u'", "(n % 100)", "'@x.org'"), cat(site, "'login'", "n"),
-                         "CASE WHEN n % 7 > 0 THEN " + cat(site, "'Zoë '", "n") + " END", cat(site, "'+49'", "n"), "n")), rows)
+                         "CASE WHEN n % 7 > 0 THEN " + cat(site, "'Zoë '", "n") + " END", cat(site, "'+49'", "n"),
+                         "n")), rows)
     return site.rows(table)
 
 
@@ -66,7 +67,8 @@ def masks_repeats_and_rolls_back(site):
     # The listed column is masked too, and the hash is that of the other table.
     keys = pathlib.Path(site.data, "keys.txt")
     keys.write_text("5\n")
-    listed = ("logins", None, ("user_id=null", "who=hash:@example.invalid"), "--keys-from", str(keys), "--keys-column", "user_id")
+    listed = ("logins", None, ("user_id=null", "who=hash:@example.invalid"), "--keys-from", str(keys), "--keys-column",
+              "user_id")
     mask(site, *listed)
     assert site.rows("logins", "user_id IS NULL AND who IS NOT NULL", "who") == site.rows("users", "id = 5", "email")
     assert site.rows("logins", "user_id IS NULL", "id") == ["1", "3"] and is_nothing_due(site, *listed)
@@ -97,7 +99,8 @@ def rollback_keeps_later_changes(site):
         site.drover("rollback", "1", "--yes")
         assert conflicts(site) == {2: "mask_changed", 3: "gone", 4: "mask_changed", 5: "unique_taken"}
         assert site.rows("later", "email LIKE 'masked-%'", "id") == ["5"] and not site.rows("later", "id = 3")
-        assert site.rows("later", "score = -1 AND phone = '+491' OR name = 'New' AND login = 'login2'", "id") == ["1", "2"]
+        assert site.rows("later", "score = -1 AND phone = '+491' OR name = 'New' AND login = 'login2'", "id") == ["1",
+                                                                                                                  "2"]
         assert site.rows("later", "id = 4 AND phone IS NULL AND login = 'other'")
 
 
@@ -122,7 +125,8 @@ def kills_and_lost_replies(site):
     key = pathlib.Path(site.data + "-key")
     key.write_text("a secret of the test\n")
     hashes = set()
-    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@2=kill", "erase.after@2=kill", f"{store}.erase.committed@2=error"):
+    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@2=kill", "erase.after@2=kill",
+                  f"{store}.erase.committed@2=error"):
         shutil.rmtree(site.data, ignore_errors=True)
         with mock.patch.dict(os.environ, DROVER_MASK_KEY_FILE=str(key)):
             mask(site, "killed", "id > 10", PEOPLE, fault=fault, code=KILLED if "kill" in fault else 0)
@@ -141,13 +145,16 @@ def kills_and_lost_replies(site):
 
 @case(*USUAL, long=ALL)
 def plan_refuses_what_does_not_fit(site):
-    site.sql("CREATE TABLE strict1 (id int PRIMARY KEY, needed varchar(40) NOT NULL, single varchar(40) UNIQUE, tenant int,"
-             " paired varchar(40), tiny varchar(12), amount int, checked varchar(50) CHECK (checked LIKE '%@%'),"
+    site.sql("CREATE TABLE strict1 (id int PRIMARY KEY, needed varchar(40) NOT NULL, single varchar(40) UNIQUE,"
+             " tenant int, paired varchar(40), tiny varchar(12), amount int,"
+             " checked varchar(50) CHECK (checked LIKE '%@%'),"
              " twice int GENERATED ALWAYS AS (amount * 2) STORED, code varchar(40) UNIQUE, UNIQUE (tenant, paired));"
-             " CREATE TABLE strict2 (id int PRIMARY KEY, code varchar(40), FOREIGN KEY (code) REFERENCES strict1 (code));"
+             " CREATE TABLE strict2 (id int PRIMARY KEY, code varchar(40),"
+             " FOREIGN KEY (code) REFERENCES strict1 (code));"
              " INSERT INTO strict1 (id, needed, checked) VALUES (1, 'a', 'a@b'), (2, 'b', 'b@c');")
     whole = site.rows("strict1")
-    for one in ("needed=null", "single=text:x", "paired=text:x", "tiny=random", "tiny=text:thirteen long", "amount=hash",
+    for one in ("needed=null", "single=text:x", "paired=text:x", "tiny=random", "tiny=text:thirteen long",
+                "amount=hash",
                 "amount=text:many", "checked=random", "twice=null", "id=text:0", "code=null"):
         assert one.split("=")[0] in mask(site, "strict1", "id = 1", (one,), "--dry-run", code=REFUSED), one
     assert "strict1" in mask(site, "strict2", "id = 1", ("code=random",), code=REFUSED)
@@ -164,26 +171,35 @@ def plan_refuses_what_does_not_fit(site):
 @case(*ALL)
 def every_type_comes_back(site):
     shutil.rmtree(site.data, ignore_errors=True)
-    columns = {"date": ("'2001-02-03'", "1900-01-01"), "decimal(8,2)": ("n + 0.25", "0"), "double precision": ("n / 3.0", "0"),
+    columns = {"date": ("'2001-02-03'", "1900-01-01"), "decimal(8,2)": ("n + 0.25", "0"),
+               "double precision": ("n / 3.0", "0"),
                "boolean": ("n > 0", "false"), "char(30)": ("'pad'", "x")}
     columns |= {"postgres": {"jsonb": ("jsonb_build_array(n)", "{}"), "json": ("json_build_array(n)", "{}"),
                              "timestamptz": ("now() + n * interval '1h'", "2000-01-01"), "bytea": ("int4send(n)", ""),
-                             "int[]": ("ARRAY[n]", "{}"), "inet": ("'10.0.0.1'::inet + n", "0.0.0.0"), "bit(3)": ("n::bit(3)", "000")},
-                "mariadb": {"json": ("json_array(n)", "{}"), "enum('a','b','c')": ("1 + n % 2", "c"), "blob": ("unhex(hex(250 + n))", "x"),
-                            "varchar(30) CHARACTER SET latin1": ("concat('é', n)", "ü"), "bit(3)": ("n", None), "float": ("n / 7", "0"),
-                            "text CHARACTER SET utf16": ("concat('é', n)", "ü"), "timestamp NULL": ("now() - INTERVAL n DAY", None)},
+                             "int[]": ("ARRAY[n]", "{}"), "inet": ("'10.0.0.1'::inet + n", "0.0.0.0"),
+                             "bit(3)": ("n::bit(3)", "000")},
+                "mariadb": {"json": ("json_array(n)", "{}"), "enum('a','b','c')": ("1 + n % 2", "c"),
+                            "blob": ("unhex(hex(250 + n))", "x"),
+                            "varchar(30) CHARACTER SET latin1": ("concat('é', n)", "ü"), "bit(3)": ("n", None),
+                            "float": ("n / 7", "0"),
+                            "text CHARACTER SET utf16": ("concat('é', n)", "ü"),
+                            "timestamp NULL": ("now() - INTERVAL n DAY", None)},
                 "sqlite": {"blob": ("randomblob(4)", "x"), "": ("n", "1")}}[site.dialect]
-    stamp = ", stamp timestamp DEFAULT '2001-01-01' ON UPDATE CURRENT_TIMESTAMP" if site.kind in INNODB else ", stamp int"
-    site.fill("typed", "a varchar(9), b int" + stamp + "".join(f", c{i} {kind}" for i, kind in enumerate(columns)) + ", PRIMARY KEY (a, b)",
-              "'k', n, " + ("'2001-01-01'" if site.kind in INNODB else "1") + "".join(f", {value}" for value, _ in columns.values()), 6)
-    shown = "a, b, stamp" + "".join(f", hex(c{i})" if site.dialect != "postgres" else f", c{i}" for i in range(len(columns)))
+    stamp = ", stamp " + ("timestamp NULL ON UPDATE CURRENT_TIMESTAMP" if site.kind in INNODB else "int")
+    site.fill("typed", "a varchar(9), b int" + stamp + "".join(f", c{i} {kind}" for i, kind in enumerate(columns))
+              + ", PRIMARY KEY (a, b)",
+              "'k', n, " + ("'2001-01-01'" if site.kind in INNODB else "1")
+              + "".join(f", {value}" for value, _ in columns.values()), 6)
+    shown = "a, b, stamp" + "".join(f", hex(c{i})" if site.dialect != "postgres" else f", c{i}"
+                                    for i in range(len(columns)))
     whole = site.rows("typed", columns=shown)
     texts = [f"c{i}=text:{text}" for i, (_, text) in enumerate(columns.values()) if text is not None]
     tokens = [f"c{i}=hash" for i, kind in enumerate(columns) if "char" in kind.lower()]
     zone = ("--where-timezone", "+05:00")
     for operation, masks in enumerate(([f"c{i}=null" for i in range(len(columns))], texts, tokens), 1):
         mask(site, "typed", "b < 6", masks, *zone)
-        assert len(set(site.rows("typed", columns=shown)) - set(whole)) == 5 and is_nothing_due(site, "typed", "b < 6", masks, *zone)
+        assert len(set(site.rows("typed", columns=shown)) - set(whole)) == 5 and is_nothing_due(site, "typed", "b < 6",
+                                                                                                masks, *zone)
         site.drover("rollback", str(operation), "--yes")
         assert site.rows("typed", columns=shown) == whole, masks
 
@@ -193,9 +209,11 @@ def triggers_need_consent_and_cannot_undo_a_mask(site):
     whole = people(site, "guarded", 10)
     if site.kind in INNODB:
         site.admin("SET GLOBAL log_bin_trust_function_creators = 1;")
-    site.sql({"sqlite": "CREATE TRIGGER keep AFTER UPDATE ON guarded BEGIN UPDATE guarded SET name = OLD.name WHERE id = NEW.id; END;",
+    site.sql({"sqlite": "CREATE TRIGGER keep AFTER UPDATE ON guarded"
+              " BEGIN UPDATE guarded SET name = OLD.name WHERE id = NEW.id; END;",
               "mariadb": "CREATE TRIGGER keep BEFORE UPDATE ON guarded FOR EACH ROW SET NEW.name = OLD.name;",
-              "postgres": "CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.name = OLD.name; RETURN NEW; END';"
+              "postgres": "CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql"
+              " AS 'BEGIN NEW.name = OLD.name; RETURN NEW; END';"
               " CREATE TRIGGER keep BEFORE UPDATE ON guarded FOR EACH ROW EXECUTE FUNCTION keep();"}[site.dialect])
     assert "keep" in mask(site, "guarded", "id < 5", ("phone=null",), code=REFUSED)
     mask(site, "guarded", "id < 5", ("phone=null",), "--allow-triggers")
@@ -221,7 +239,8 @@ def changed_row_is_read_again(site):
 def table_without_a_key(site):
     """Rows have twins in several batches, and some look masked from the start."""
     site.fill("keyless", "account int, ip varchar(40), agent varchar(40), amount decimal(6,2)",
-              "n % 3, CASE WHEN n % 5 > 0 THEN " + cat(site, "'ip'", "(n % 4)") + " END, CASE WHEN n % 5 > 0 THEN 'é' END,"
+              "n % 3, CASE WHEN n % 5 > 0 THEN " + cat(site, "'ip'", "(n % 4)")
+              + " END, CASE WHEN n % 5 > 0 THEN 'é' END,"
               " CASE WHEN n % 5 > 0 THEN 1.5 ELSE 0 END", 300)
     whole = site.rows("keyless")
     for masks, fault in ((("ip=null", "agent=null", "amount=text:0"), "erase.after=kill"),
@@ -240,7 +259,8 @@ def table_without_a_key(site):
     site.sql("UPDATE keyless SET amount = 7 WHERE account = 0;")
     changed = site.rows("keyless")
     site.drover("rollback", "2", "--yes")
-    assert site.rows("keyless") == changed and json.loads(site.drover("--json", "status", "2"))["items"]["conflicts"] == 80
+    assert site.rows("keyless") == changed and json.loads(site.drover("--json", "status",
+                                                                      "2"))["items"]["conflicts"] == 80
 
 
 @case("postgres", long=(*ALL, *POOLS))
@@ -249,7 +269,8 @@ def odd_names_and_partitions(site):
     name = "e-mail ?'%s é"
     table, column = (f"`{one}`" if site.dialect == "mariadb" else f'"{one}"' for one in ("Odd one", name))
     parts = {"sqlite": "", "mariadb": " PARTITION BY HASH (id) PARTITIONS 2", "postgres": f" PARTITION BY RANGE (id);"
-             f" CREATE TABLE low PARTITION OF {table} FOR VALUES FROM (0) TO (2); CREATE TABLE high PARTITION OF {table} DEFAULT"}
+             f" CREATE TABLE low PARTITION OF {table} FOR VALUES FROM (0) TO (2);"
+             f" CREATE TABLE high PARTITION OF {table} DEFAULT"}
     site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, {column} varchar(50)){parts[site.dialect]};"
              f" INSERT INTO {table} VALUES (1, ''), (2, 'it''s ?'), (3, 'masked-singerfanatic@x.org'), (4, 'stays');")
     whole = site.rows(table)
@@ -276,9 +297,11 @@ def login_needs_only_the_masked_columns(site):
 @case("sqlite", "postgres", long=ALL)
 def held_rows_are_not_masked(site):
     people(site, "held", 10)
-    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "held", "--where", "score = 2", "--reason", "court")
+    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "held", "--where", "score = 2", "--reason",
+                "court")
     mask(site, "held", "id < 5", PEOPLE)
-    assert site.rows("held", "phone IS NULL", "id") == ["1", "3", "4"] and is_nothing_due(site, "held", "id < 5", PEOPLE)
+    assert site.rows("held", "phone IS NULL", "id") == ["1", "3", "4"] and is_nothing_due(site, "held", "id < 5",
+                                                                                          PEOPLE)
 
 
 @case("sqlite", long=ALL)
@@ -289,7 +312,8 @@ def archive_and_irreversible(site):
     assert "login2" in site.drover("archive", "show", "1", "--key", "2")
     site.drover("archive", "restore", "1", "--filter", '{"id": {"le": 2}}', "--into", "shown_copy", "--yes")
     site.drover("archive", "restore", "1", "--key", "2", "--yes")
-    assert site.rows("shown_copy") == first and site.rows("shown", "login LIKE 'masked-%'", "id") == ["1", "3", "4", "5"]
+    assert site.rows("shown_copy") == first and site.rows("shown", "login LIKE 'masked-%'", "id") == ["1", "3", "4",
+                                                                                                      "5"]
     mask(site, "shown", "id > 5", PEOPLE, "--irreversible")
     assert len(site.rows("shown", "login LIKE 'masked-%'")) == 9
     assert not any(b"login7" in path.read_bytes() for path in pathlib.Path(site.data).rglob("*") if path.is_file())

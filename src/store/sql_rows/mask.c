@@ -420,7 +420,7 @@ static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
                 m.has_same_key
                     ? "the table has no key, and the masked row has been changed or deleted"
                     : "the table has no key, and the masked row was not found; its hashes were "
-                      "made with another key");
+                      "made under a different key");
         }
     }
     return finish(&m, err);

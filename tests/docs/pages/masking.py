@@ -14,7 +14,8 @@ def prepare(host):
         FROM generate_series(1, 100) n;""")
     host.mongodb = servers.mongodb(host, "router")
     if host.mongodb:
-        orders = [{"customer": n, "email": f"{n}@example.org", "addresses": [{"street": "High Street"}]} for n in (7, 42)]
+        orders = [{"customer": n, "email": f"{n}@example.org", "addresses": [{"street": "High Street"}]}
+                  for n in (7, 42)]
         host.mongodb("run", "app", json.dumps({"insert": "orders", "documents": orders}),
                      '{"createIndexes": "orders", "indexes": [{"key": {"customer": 1}, "name": "customer"}]}')
 
