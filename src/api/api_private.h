@@ -183,6 +183,8 @@ DR_MUST enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *o
 /* The same for planning a parsed job, which it also audits if it reveals rows. */
 DR_MUST enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p,
                                      struct dr_err *err);
+/* Answers as POST /operations would for this job. */
+DR_MUST enum dr_code dr_api_submit_job(struct dr_call *c, json_t *job, struct dr_err *err);
 /* The header Idempotency-Key, or NULL. */
 DR_MUST enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out,
                                      struct dr_err *err);
@@ -197,6 +199,11 @@ DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
 /* archives.c: records that rows are about to be sent; if this fails, they must not be. Replaces
  * control characters in `line`. `op_id` may be 0. Durable. */
 DR_MUST enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err);
+
+/* op_details.c: reads the query's "format"; and sends c->text as a page that can do nothing. */
+DR_MUST enum dr_code dr_call_wants_html(const struct dr_call *c, bool *is_html_out,
+                                        struct dr_err *err);
+void dr_call_answer_html(struct dr_call *c);
 
 /* reply.c */
 /* HTTP status of a failure. */
@@ -271,6 +278,15 @@ DR_API_HANDLER(dr_api_archive_export);
 DR_API_HANDLER(dr_api_archives_find);
 DR_API_HANDLER(dr_api_archives_import);
 DR_API_HANDLER(dr_api_retry);
+DR_API_HANDLER(dr_api_policies);
+DR_API_HANDLER(dr_api_policy_runs);
+DR_API_HANDLER(dr_api_policy_days);
+DR_API_HANDLER(dr_api_policy_report);
+DR_API_HANDLER(dr_api_policy_steer);
+DR_API_HANDLER(dr_api_erasures);
+DR_API_HANDLER(dr_api_erasures_find);
+DR_API_HANDLER(dr_api_erasure);
+DR_API_HANDLER(dr_api_erasure_submit);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);
 DR_API_HANDLER(dr_api_steps);

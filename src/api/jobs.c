@@ -239,9 +239,14 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
     return rc;
 }
 
+enum dr_code dr_api_submit_job(struct dr_call *c, json_t *job, struct dr_err *err)
+{
+    return submit(c, json_incref(job), job, false, err);
+}
+
 enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
 {
-    return submit(c, json_incref(c->json), c->json, false, err);
+    return dr_api_submit_job(c, c->json, err);
 }
 
 struct plan_options {

@@ -37,22 +37,36 @@ enum dr_code dr_api_op_map(struct dr_call *c, struct dr_err *err)
     return rc == DR_OK ? dr_step_map_read(c->api->maps, q, &op, &c->reply, err) : rc;
 }
 
-enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
+enum dr_code dr_call_wants_html(const struct dr_call *c, bool *is_html_out, struct dr_err *err)
 {
     const char *format = dr_call_query(c, "format");
-    const bool is_html = format != NULL && strcmp(format, "html") == 0;
-    if (format != NULL && !is_html && strcmp(format, "json") != 0) {
-        return dr_fail(err, DR_INPUT, "query.format: must be json or html");
+    *is_html_out = format != NULL && strcmp(format, "html") == 0;
+    return format == NULL || *is_html_out || strcmp(format, "json") == 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "query.format: must be json or html");
+}
+
+void dr_call_answer_html(struct dr_call *c)
+{
+    c->content_type = API_HTML;
+    c->policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+}
+
+enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
+{
+    bool is_html = false;
+    enum dr_code rc = dr_call_wants_html(c, &is_html, err);
+    if (rc != DR_OK) {
+        return rc;
     }
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err);
+    rc = dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err);
     if (rc == DR_OK && c->reply == NULL) {
         rc = dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
     }
     if (rc == DR_OK && is_html) {
         dr_certificate_page(c->reply, &c->text);
-        c->content_type = API_HTML;
-        c->policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+        dr_call_answer_html(c);
     }
     return rc;
 }

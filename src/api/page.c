@@ -12,6 +12,7 @@
 #include <text/api/page/daemons.js.h>
 #include <text/api/page/dom.js.h>
 #include <text/api/page/download.js.h>
+#include <text/api/page/erasures.js.h>
 #include <text/api/page/format.js.h>
 #include <text/api/page/health.js.h>
 #include <text/api/page/icon.svg.h>
@@ -21,6 +22,8 @@
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
 #include <text/api/page/plan.js.h>
+#include <text/api/page/policies.js.h>
+#include <text/api/page/policy.js.h>
 #include <text/api/page/rows.js.h>
 #include <text/api/page/steps.js.h>
 #include <text/api/page/style.css.h>
@@ -51,6 +54,9 @@ static const struct {
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/plan.js", SCRIPT, plan_js},
+    {"/page/erasures.js", SCRIPT, erasures_js},
+    {"/page/policies.js", SCRIPT, policies_js},
+    {"/page/policy.js", SCRIPT, policy_js},
     {"/page/rows.js", SCRIPT, rows_js},
     {"/page/steps.js", SCRIPT, steps_js},
 };

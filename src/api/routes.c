@@ -13,6 +13,9 @@ static const char *const step_query[] = {"after", "limit", "status", NULL};
 static const char *const event_query[] = {"operation", "search", "offset", NULL};
 static const char *const all_query[] = {"all", NULL};
 static const char *const format_query[] = {"format", NULL};
+static const char *const run_query[] = {"policy", "before", "limit", NULL};
+static const char *const day_query[] = {"policy", "days", "utc_offset", NULL};
+static const char *const report_query[] = {"from", "to", "format", NULL};
 
 #define OURS(method, path, name, role, query, body, run)                                           \
     {                                                                                              \
@@ -79,6 +82,30 @@ static const struct dr_route routes[] = {
          dr_api_add_legal_hold),
     OURS("POST", "/legal-holds/{name}/release", "releaseLegalHold", DR_ROLE_HOLDS, no_query,
          BODY_MAY, dr_api_release_legal_hold),
+    OURS("GET", "/policies", "listPolicies", DR_ROLE_READ, no_query, BODY_NONE, dr_api_policies),
+    OURS("GET", "/policies/runs", "listPolicyRuns", DR_ROLE_READ, run_query, BODY_NONE,
+         dr_api_policy_runs),
+    OURS("GET", "/policies/days", "listPolicyDays", DR_ROLE_READ, day_query, BODY_NONE,
+         dr_api_policy_days),
+    OURS("GET", "/policies/report", "getPolicyReport", DR_ROLE_READ, report_query, BODY_NONE,
+         dr_api_policy_report),
+    OURS("POST", "/policies/{name}/run", "runPolicy", DR_ROLE_OPERATE, no_query, BODY_MAY,
+         dr_api_policy_steer),
+    OURS("POST", "/policies/{name}/pause", "pausePolicy", DR_ROLE_OPERATE, no_query, BODY_MAY,
+         dr_api_policy_steer),
+    OURS("POST", "/policies/{name}/resume", "resumePolicy", DR_ROLE_OPERATE, no_query, BODY_MAY,
+         dr_api_policy_steer),
+    OURS("POST", "/policies/{name}/approve", "approvePolicy", DR_ROLE_ADMIN, no_query, BODY_MUST,
+         dr_api_policy_steer),
+    OURS("POST", "/policies/{name}/reject", "rejectPolicy", DR_ROLE_OPERATE, no_query, BODY_MUST,
+         dr_api_policy_steer),
+    JOB("/erasures", "submitErasure", dr_api_erasure_submit),
+    OURS("GET", "/erasures", "listErasures", DR_ROLE_READ, page_query, BODY_NONE, dr_api_erasures),
+    OURS("POST", "/erasures/find", "findErasures", DR_ROLE_OPERATE, no_query, BODY_MUST,
+         dr_api_erasures_find),
+    OURS("GET", "/erasures/{id}", "getErasure", DR_ROLE_READ, no_query, BODY_NONE, dr_api_erasure),
+    OURS("GET", "/erasures/{id}/certificate", "getErasureCertificate", DR_ROLE_READ, format_query,
+         BODY_NONE, dr_api_op_certificate),
     OURS("GET", "/daemons", "listDaemons", DR_ROLE_READ, no_query, BODY_NONE, dr_api_daemons),
     OURS("GET", "/session", "getSession", DR_ROLE_READ, no_query, BODY_NONE, dr_api_session),
     OURS("GET", "/events", "watchOperations", DR_ROLE_READ, event_query, BODY_NONE, dr_api_events),
@@ -223,7 +250,8 @@ static bool take_params(struct dr_call *c, const struct dr_route *route, const s
             return false;
         }
     }
-    bool is_op = strncmp(route->info.path, "/operations/", strlen("/operations/")) == 0;
+    const bool is_op = strstr(route->info.path, "/operations/{id}") != NULL ||
+                       strstr(route->info.path, "/erasures/{id}") != NULL;
     return !is_op || (dr_parse_i64(c->param, &c->op_id) && c->op_id > 0);
 }
 

@@ -14,8 +14,8 @@
 #include "cli/key_cmd.h"
 #include "cli/legal_cmd.h"
 #include "cli/look_cmd.h"
-#include "cli/subject_cmd.h"
 #include "cli/policy_cmd.h"
+#include "cli/subject_cmd.h"
 #include "engine/option_shared.h"
 
 enum { FORM_WORDS_MAX = 32, WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
@@ -258,6 +258,14 @@ static const struct dr_option policy_pause_options[] = {
     OPT_REASON,
     {0},
 };
+static const struct dr_option policy_report_options[] = {
+    {"from", "T", "start of the period (UTC), such as 2026-01-01 (default: 30 days before its end)",
+     .type = DR_OPT_TEXT},
+    {"to", "T", "its end, inclusive; a date means the whole day (default: now)",
+     .type = DR_OPT_TEXT},
+    {"output", "FILE", "write it there instead of to standard output", .type = DR_OPT_TEXT},
+    {0},
+};
 static const struct dr_option policy_approve_options[] = {OPT_REASON, {0}};
 static const struct dr_option import_options[] = {
     {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
@@ -425,6 +433,10 @@ static const struct dr_command other_commands[] = {
     {"policy reject", "NAME[@ID]", 1, 1, "end a run that waits for approval",
      "Nothing is deleted. The next run asks again if the cause remains.", policy_approve_options,
      .action = dr_cli_policy_reject},
+    {"policy report", "", 0, 0, "write a printable report for an auditor",
+     "Says what each policy keeps and for how long, whether it ran, what it removed, and which "
+     "approvals and legal holds there were. The report is one HTML page (docs/policy-report.md).",
+     policy_report_options, .action = dr_cli_policy_report},
     {"daemons", "", 0, 0, "list the daemons that share the state",
      "Shows each one's host and version, when it was last seen, whether it is the leader, and the "
      "operations that it owns (docs/daemons.md).",

@@ -16,6 +16,7 @@ DR_MUST enum dr_code dr_cli_policy_pause(struct dr_cli *c, int *exit_out, struct
 DR_MUST enum dr_code dr_cli_policy_resume(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_policy_approve(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_policy_reject(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err *err);
 
 /* Reads the policy file. `mistakes` may be NULL. DR_NOT_FOUND if there is none. */
 DR_MUST enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes,

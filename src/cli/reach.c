@@ -58,6 +58,7 @@ static const struct dr_reach reaches[] = {
     SENT("policy resume", DR_ROLE_OPERATE),
     SENT("policy reject", DR_ROLE_OPERATE),
     SENT("policy approve", DR_ROLE_ADMIN),
+    HEAVY("policy report", DR_ROLE_READ),
     HEAVY("policy plan", DR_ROLE_OPERATE),
     HEAVY("policy run", DR_ROLE_OPERATE),
     LOCAL("policy check", "it reads a file on this machine"),

@@ -81,7 +81,7 @@ export function allButtons(op) {
     mainButton(op, {class: 'primary'}),
     !op.ended_at && asking('Tune', tune),
     !op.ended_at && op.wish !== 'rollback' && asking('Stop', stop),
-    op.can_roll_back && op.wish !== 'rollback' && asking('Roll back', rollBack),
+    op.can_roll_back && !op.parent && op.wish !== 'rollback' && asking('Roll back', rollBack),
     op.can_roll_back_again && asking('Roll back again', rollBack),
   ];
 }

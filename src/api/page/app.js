@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // Signs in and shows the view that the address names: #/VIEW/NAME/TAB?QUERY.
-import {session, showConnection, signIn, signOut} from './api.js';
+import {get, session, showConnection, signIn, signOut} from './api.js';
 import {archiveView} from './archive.js';
 import {collectionsView, tablesView} from './catalog.js';
 import {daemonsView} from './daemons.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
+import {erasuresView} from './erasures.js';
 import {title} from './format.js';
 import {healthView} from './health.js';
 import {jobView} from './job.js';
 import {listView} from './list.js';
 import {operationView} from './operation.js';
+import {policiesView} from './policies.js';
+import {policyView} from './policy.js';
 
 // A view takes {name, tab, query, signal} and gives its content. The signal aborts when the view is left.
 const VIEWS = new Map([
+  ['policies', place => (place.name ? policyView : policiesView)(place)],
+  ['erasures', erasuresView],
   ['operations', place => (place.name ? (place.tab === 'archive' ? archiveView : operationView) : listView)(place)],
   ['tables', tablesView],
   ['collections', collectionsView],
@@ -20,10 +25,15 @@ const VIEWS = new Map([
   ['health', healthView],
   ['new', jobView],
 ]);
-const MENU = ['operations', 'tables', 'collections', 'daemons', 'health'];
+const MENU = ['policies', 'erasures', 'operations', 'tables', 'collections', 'daemons', 'health'];
 
 const main = document.querySelector('main');
 let visit;
+
+async function firstView() {
+  const {file, policies} = await get('policies').catch(() => ({}));
+  return policies?.length > 0 || file?.error ? 'policies' : 'operations';
+}
 
 async function navigate() {
   visit?.abort();
@@ -31,7 +41,8 @@ async function navigate() {
   const {signal} = visit;
   const [path, query] = location.hash.split('?');
   const [, asked, name = '', tab] = path.split('/');
-  const view = VIEWS.has(asked) ? asked : 'operations';
+  const view = VIEWS.has(asked) ? asked : query ? 'operations' : await firstView();
+  if (signal.aborted) return;
 
   document.querySelectorAll('dialog').forEach(dialog => dialog.close());
   document.title = `${title(view)} · drover`;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Line charts and the map of steps, as SVG that stretches to its box.
+// Line and bar charts and the map of steps, as SVG that stretches to its box.
 import {h} from './dom.js';
 import {count, duration, rough} from './format.js';
 
@@ -29,6 +29,22 @@ export function lineChart(lines, seconds, hasEnded) {
       lines.map(({tone, values}) => h(`path.${tone}`, {d: trace(values)})),
     ]),
     h('div.axis', h('span', `−${duration(seconds)}`), legend(lines), h('span', hasEnded ? 'end' : 'now')));
+}
+
+const dayName = day => new Date(day).toLocaleDateString('en-GB', {day: 'numeric', month: 'short', timeZone: 'UTC'});
+
+/** A bar for each of `days`, as high as its member `key`. */
+export function dayChart(days, key, tone) {
+  const values = days.map(day => day[key]);
+  const top = roundUp(Math.max(2, ...values));
+  // A night with few items must differ from one with none.
+  const bar = (day, i) => day[key] > 0 && h(`path.filled.${tone}`, {d: `M${i + 0.12} 100h.76V${Math.min(98, 100 - 100 * day[key] / top)}h-.76z`},
+    h('title', `${dayName(day.day)}: ${count(day[key])}`));
+  return h('div.chart',
+    h('div.scale', [top, top / 2, 0].map(value => h('span', rough(value)))),
+    drawing({viewBox: `0 0 ${days.length} 100`, 'aria-label': `${key}: up to ${count(Math.max(...values))}, today ${count(values.at(-1))}`},
+      [h('path.grid', {d: [0, 50, 100].map(y => `M0 ${y}H${days.length}`).join('')}), days.map(bar)]),
+    h('div.axis', h('span', dayName(days[0].day)), h('span', `today: ${count(values.at(-1))}`)));
 }
 
 // From the bottom of a cell to its top; `at` is the place in a cell of GET /operations/{id}/map.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Builds and updates elements. Strings only ever become text nodes or attribute values.
 
-const SVG_TAGS = new Set(['svg', 'path']);
+const SVG_TAGS = new Set(['svg', 'path', 'title']);
 const present = children => children.flat(Infinity).filter(child => child || child === 0);
 
 /** h('a.button', {href}, 'text'). The attributes are optional; false and null are left out. */

@@ -6,7 +6,7 @@ import {dialog, field, h, saveBlob} from './dom.js';
 import {capital, count} from './format.js';
 
 const FORMATS = {csv: 'CSV', jsonl: 'JSON Lines', parquet: 'Parquet', sql: 'SQL', bson: 'BSON, for mongorestore'};
-const NOT_FOR = {mongodb: ['sql'], redis: ['sql', 'bson']};
+const NOT_FOR = {mongodb: ['sql'], redis: ['sql', 'bson'], s3: ['sql', 'bson']};
 
 async function receive(response, onBytes) {
   let bytes = 0;

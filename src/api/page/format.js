@@ -22,11 +22,11 @@ export function duration(seconds) {
 }
 
 const TONES = {
-  good: ['done', 'processed', 'healthy', 'ok', 'active', 'ready'],
-  busy: ['running', 'queued', 'leased'],
+  good: ['done', 'processed', 'healthy', 'ok', 'active', 'ready', 'nothing_due', 'final'],
+  busy: ['running', 'queued', 'leased', 'planning'],
   warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning', 'conflict'],
-  bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead', 'misfit', 'damaged'],
-  undo: ['rolling back', 'rolled back', 'undoing', 'undone'],
+  bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead', 'misfit', 'damaged', 'suspended'],
+  undo: ['rolling back', 'rolled back', 'rolled_back', 'undoing', 'undone'],
 };
 export const toneOf = state => Object.keys(TONES).find(tone => TONES[tone].includes(state.toLowerCase())) ?? 'plain';
 export const badge = (state, text = title(state)) => h(`span.badge.${toneOf(state)}`, text);

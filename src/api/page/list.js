@@ -13,7 +13,7 @@ function pace(op) {
 }
 
 const row = op => h('li.operation', {'data-key': op.id},
-  h('div.name', h('a', {href: `#/operations/${op.id}`}, op.target), h('small', `#${op.id} · ${op.kind}`)),
+  h('div.name', h('a', {href: `#/operations/${op.id}`}, op.target), h('small', `#${op.id} · ${op.kind}${op.parent ? ` · part of #${op.parent}` : ''}`)),
   h('div.state', badge(op.status)),
   h('div.bar', progressBar(op), h('small', `${percent(op)}% · ${amount(op)}`),
     h(`small.${toneOf(op.status)}`, waitingReason(op))),
@@ -25,7 +25,7 @@ const group = (name, operations) => operations.length > 0 && [h('h2', name), h('
 export function listView({query, signal}) {
   const search = query.get('search') ?? '';
   const offset = Number(query.get('offset'));
-  const pageLink = (label, to) => h('a.button', {href: `#/?${new URLSearchParams({search, offset: to})}`}, label);
+  const pageLink = (label, to) => h('a.button', {href: `#/operations?${new URLSearchParams({search, offset: to})}`}, label);
   const list = h('div');
   watch({search, offset}, signal, ({operations, limit}) => render(list,
     group('Open', operations.filter(op => !op.ended_at)),
@@ -39,7 +39,7 @@ export function listView({query, signal}) {
     placeholder: 'Target, kind or #id'});
   function onsubmit(event) {
     event.preventDefault();
-    location.hash = `/?${new URLSearchParams({search: input.value})}`;
+    location.hash = `/operations?${new URLSearchParams({search: input.value})}`;
   }
   return [
     h('div.heading', h('h1', 'Operations ', healthLink(signal)),

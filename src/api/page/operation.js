@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // One operation: where it stands, how the store copes, its plan and its steps.
 import {allButtons} from './actions.js';
-import {get, request, watch} from './api.js';
+import {get, poll, request, watch} from './api.js';
 import {lineChart} from './charts.js';
-import {button, card, dialog, facts, figure, h, render, saveBlob} from './dom.js';
+import {button, card, dialog, facts, figure, h, render, saveBlob, table} from './dom.js';
 import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
 import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
 import {quarantinePanel, stepPanels} from './steps.js';
 
 const RANGES = ['5 min', '3 h', '3 days'];
+const CHILDREN_MS = 2000;
+const CHILDREN_SHOWN = 100;
 
 function timeFigure({started_at: started, ended_at: ended, progress: {eta_s: eta}}) {
   if (ended) return figure('Took', started && duration((new Date(ended) - new Date(started)) / 1000), `until ${when(ended)}`);
@@ -26,7 +28,8 @@ export function operationHeading(op, current, buttons) {
   const tab = (name, path) => h('a', {href: `#/operations/${op.id}${path}`, 'aria-current': name === current && 'page'}, name);
   return [
     h('div.heading',
-      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
+      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`,
+        op.parent && [' · part of ', h('a', {href: `#/operations/${op.parent}`}, `#${op.parent}`)])),
       buttons && h('div.buttons', buttons)),
     h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive')),
   ];
@@ -76,7 +79,7 @@ const history = op => facts([
   ['Undo', undoText(op)],
 ]);
 
-async function saveCertificate(id) {
+export async function saveCertificate(id) {
   const response = await request(`operations/${id}/certificate?format=html`);
   saveBlob(await response.blob(), `certificate-${id}.html`);
 }
@@ -84,6 +87,28 @@ async function saveCertificate(id) {
 async function certificateButton({id, status}) {
   const exists = status === 'done' && await get(`operations/${id}/certificate`).catch(() => false);
   return exists && h('p', button('Save the certificate', () => saveCertificate(id)));
+}
+
+const childRow = op => [
+  h('div.name', h('a', {href: `#/operations/${op.id}`}, op.target), h('small', `#${op.id} · ${op.kind}`)),
+  op.store,
+  h('div', badge(op.status), op.waiting && h('small', op.waiting)),
+  `${count(op.items.done)} ${wordsOf(op).items} ${wordsOf(op).done}`,
+];
+
+/** Asks again only for the children that may have changed. */
+function childrenPanel(current, signal) {
+  const element = h('div');
+  const known = new Map();
+  poll(element, CHILDREN_MS, signal, async () => {
+    const parent = current();
+    const ids = parent.children.slice(-CHILDREN_SHOWN);
+    const isSettled = ({ended_at: ended, status}) => ended && (parent.wish !== 'rollback' || status === 'rolled back');
+    await Promise.all(ids.filter(id => !known.has(id) || !isSettled(known.get(id))).map(async id => known.set(id, await get(`operations/${id}`))));
+    return ids.length > 0 && card('Parts', table(['Part', 'Store', 'State', 'Items'], ids.map(id => childRow(known.get(id)))),
+      ids.length < parent.children.length && h('small', `The last ${ids.length} of ${count(parent.children.length)}`));
+  });
+  return element;
 }
 
 export async function operationView({name, signal}) {
@@ -117,7 +142,7 @@ export async function operationView({name, signal}) {
   });
 
   const {map, list} = stepPanels(operation, signal);
-  const quarantine = quarantinePanel(() => state?.operation ?? operation, signal);
-  return [top, leftOut, certificate, quarantine, selectionCard(operation), middle, map, list,
+  const current = () => state?.operation ?? operation;
+  return [top, leftOut, certificate, quarantinePanel(current, signal), childrenPanel(current, signal), selectionCard(operation), middle, map, list,
     card('Plan', planView(plan)), card('History', bottom)];
 }

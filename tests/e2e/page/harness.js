@@ -57,7 +57,7 @@ export async function startDaemon(port, ...options) {
   }
   const stop = async signal => child.kill(signal) && (await once(child, 'exit'))[0];
   await until(async () => (await ask('/readyz')).ok);
-  return {url, port, pid: child.pid, ask, json, stop};
+  return {url, port, pid: child.pid, ask, json, stop, log: () => log};
 }
 
 export const startBrowser = () => chromium.launch({

@@ -281,7 +281,8 @@ const journeys = {
 
   async 'the dashboard asks only for metrics that exist'() {
     const {panels} = JSON.parse(fs.readFileSync(new URL('../../../docs/grafana.json', import.meta.url)));
-    const names = panels.flatMap(panel => panel.targets).flatMap(target => target.expr.match(/drover_\w+/g));
+    const names = panels.flatMap(panel => panel.targets).flatMap(target => target.expr.match(/drover_\w+/g))
+      .filter(name => !name.startsWith('drover_policy')); // policies.js asks for these
     const metrics = await until(async () => (await (await daemon.ask('/metrics')).text()).match(/drover_alert_firing/)?.input);
     assert.deepEqual(names.filter(name => !new RegExp(`^${name}[ {]`, 'm').test(metrics)), []);
   },

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The routes of requests to erase people. Identities travel only in bodies, which are never logged,
+ * and the map is always the daemon's. Runs in the connection's thread. */
+#include <stdio.h>
+
+#include "api/api_private.h"
+#include "base/json_build.h"
+#include "engine/erasure/erasure.h"
+#include "engine/subject/subject.h"
+
+enum { LISTED = 200, LISTED_MAX = 1000 };
+
+static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    struct dr_erasure erasure;
+    c->place = DR_AT_DATA;
+    const enum dr_code rc = dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err);
+    *out = rc == DR_OK ? dr_erasure_json(c->api->serve->queue, &erasure) : NULL;
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
+{
+    return read_erasure(c, c->op_id, &c->reply, err);
+}
+
+static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct dr_err *err)
+{
+    struct dr_jr body;
+    const json_t *people = NULL, *ignored = NULL;
+    dr_jr_init(&body, c->json, "body", err);
+    (void)dr_jr_any(&body, "people", true, &people);
+    (void)dr_jr_any(&body, "received", false, &ignored);
+    (void)dr_jr_any(&body, "note", false, &ignored);
+    if (dr_jr_finish(&body) != DR_OK) {
+        return body.rc;
+    }
+    if (!json_is_object(people) && !json_is_array(people)) {
+        return dr_fail(
+            err, DR_INPUT,
+            "body.people: expected an object such as {\"email\": \"...\"}, or a list of them");
+    }
+    *job_out = json_copy(c->json);
+    dr_json_put(job_out, "kind", json_string(dr_subject_service()->kind->name));
+    return *job_out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
+{
+    json_t *job = NULL;
+    enum dr_code rc = read_job(c, &job, err);
+    if (rc == DR_OK) {
+        rc = dr_api_submit_job(c, job, err);
+    }
+    json_decref(job);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *operation = c->reply;
+    const int64_t op_id = json_integer_value(json_object_get(operation, "id"));
+    if ((rc = read_erasure(c, op_id, &c->reply, err)) == DR_OK) {
+        dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
+        (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
+    }
+    json_decref(operation);
+    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+}
+
+struct listing {
+    struct dr_queue *queue;
+    int64_t before, limit;
+    json_t *erasures;
+    json_int_t open, overdue;
+};
+
+static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct listing *l = arg;
+    l->open += e->state == DR_ERASURE_OPEN;
+    l->overdue += dr_erasure_is_overdue(e, dr_wall_now());
+    if (e->op_id > 0 && e->op_id < l->before && (int64_t)json_array_size(l->erasures) < l->limit) {
+        dr_json_push(&l->erasures, dr_erasure_json(l->queue, e));
+    }
+    return l->erasures == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
+{
+    struct listing l = {.queue = c->api->serve->queue, .before = INT64_MAX, .limit = LISTED};
+    enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &l.before, err);
+    if (rc != DR_OK ||
+        (rc = dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err)) != DR_OK) {
+        return rc;
+    }
+    c->place = DR_AT_DATA;
+    l.erasures = json_array();
+    rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
+    c->reply =
+        json_pack("{s:o, s:I, s:I}", "erasures", l.erasures, "open", l.open, "overdue", l.overdue);
+    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr body;
+    const json_t *person = NULL;
+    json_t *found = NULL;
+    dr_jr_init(&body, c->json, "body", err);
+    (void)dr_jr_object(&body, "person", true, &person);
+    enum dr_code rc = dr_jr_finish(&body);
+    if (rc == DR_OK && json_object_size(person) == 0) {
+        rc = dr_fail(err, DR_INPUT,
+                     "body.person: expected an identity such as {\"email\": \"...\"}");
+    }
+    if (rc == DR_OK) {
+        rc = dr_erasure_list(c->api->serve->queue, person, &found, err);
+    }
+    c->reply = json_pack("{s:o}", "erasures", found);
+    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// The requests to erase people, with their due dates. The daemon knows no identities to show.
+import {get, poll} from './api.js';
+import {button, h, table} from './dom.js';
+import {badge, count, duration, when} from './format.js';
+import {saveCertificate} from './operation.js';
+
+const REFRESH_MS = 3000;
+const PAGE_ROWS = 50;
+
+function due({state, due_at: at, done_at: done, overdue}) {
+  const span = duration(Math.abs(Date.now() - new Date(at)) / 1000);
+  if (state === 'open') return h('div', when(at), overdue ? h('small.bad', `overdue by ${span}`) : h('small', `in ${span}`));
+  return h('div', when(at), done > at && h('small.warn', 'answered late'));
+}
+
+const row = erasure => [
+  h('div.name', h('a', {href: `#/operations/${erasure.operation}`}, `#${erasure.operation}`),
+    h('small', erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`)),
+  h('div', badge(erasure.state === 'open' ? erasure.status ?? 'open' : erasure.state), erasure.waits_because && h('small', erasure.waits_because)),
+  when(erasure.received_at),
+  due(erasure),
+  erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && h('small', 'can be rolled back until then')),
+  ['done', 'final'].includes(erasure.state) && button('Certificate', () => saveCertificate(erasure.operation)),
+];
+
+export function erasuresView({query, signal}) {
+  const view = h('div');
+  const before = query.get('before');
+  poll(view, REFRESH_MS, signal, async () => {
+    const {erasures, open, overdue} = await get(`erasures?${new URLSearchParams({limit: PAGE_ROWS, ...before && {before}})}`);
+    return [
+      h('div.heading', h('div', h('h1', 'Erasure requests ', overdue > 0 && badge('failed', `${count(overdue)} overdue`)), h('small', `${count(open)} open`))),
+      erasures.length === 0
+        ? h('p.card.empty', 'No requests yet. They come from drover subject erase, or from an application.')
+        : h('section.card', table(['Request', 'State', 'Received', 'Due', 'Final', ''], erasures.map(row))),
+      erasures.length === PAGE_ROWS && h('div.buttons', h('a.button', {href: `#/erasures?before=${erasures.at(-1).operation}`}, 'Older')),
+    ];
+  });
+  return view;
+}

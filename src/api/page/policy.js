@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// One retention policy, and the pieces that the list of policies shares with it.
+import {askForName} from './actions.js';
+import {get, may, poll, post} from './api.js';
+import {dayChart} from './charts.js';
+import {button, card, dialog, facts, field, h, table} from './dom.js';
+import {badge, capital, count, duration, title, when, wordsOf} from './format.js';
+
+export const REFRESH_MS = 5000;
+const CHART_MS = 30000;
+const RUNS_SHOWN = 30;
+
+export const policyLink = name => h('a', {href: `#/policies/${encodeURIComponent(name)}`}, h('bdi', name));
+const steer = ({name}, verb, body) => post(`policies/${encodeURIComponent(name)}/${verb}`, body);
+const shown = value => (typeof value === 'string' ? value : JSON.stringify(value));
+
+/** What a person should look at, as [tone, text], or nothing. */
+export function concernOf(policy) {
+  const {state, last_run: last} = policy;
+  if (state === 'waiting') return ['warn', 'Waits for approval'];
+  if (state === 'suspended') return ['bad', policy.reason || 'Suspended'];
+  if (last?.status === 'failed' || last?.status === 'blocked') return ['bad', last.reason || `The last run is ${last.status}`];
+  if (policy.overdue) return ['bad', `Data is overdue by ${duration(policy.overdue_seconds)}`];
+  return policy.silent && ['bad', 'No success for too long'];
+}
+
+export function stateBadge(policy) {
+  const needsCare = policy.state === 'active' && concernOf(policy);
+  return needsCare ? badge('failed', policy.overdue ? 'Overdue' : policy.silent ? 'Silent' : 'Failing') : badge(policy.state);
+}
+
+export const outcomeOf = (run, words) => [
+  run.items > 0 || run.status === 'done' ? `${count(run.items)} ${words.items} ${words.done}` : null,
+  run.status !== 'done' && title(run.status).toLowerCase(),
+  run.held > 0 && `${count(run.held)} held`,
+].filter(Boolean).join(', ');
+
+/** The members of two objects that differ, by their dotted names. */
+function differences(before, after, path = '') {
+  const isNested = [before, after].every(value => value?.constructor === Object);
+  if (!isNested) return JSON.stringify(before) === JSON.stringify(after) ? [] : [[path.slice(1), before, after]];
+  return Object.keys({...before, ...after}).flatMap(key => differences(before[key], after[key], `${path}.${key}`));
+}
+
+function question(policy) {
+  const {reason, planned, accepted, proposed} = policy.approval;
+  const value = json => (json === undefined ? h('span.absent', 'not set') : h('code', shown(json)));
+  const rows = differences(accepted ?? proposed, proposed).map(([key, before, after]) => [key, value(before), value(after)]);
+  const words = wordsOf(policy);
+  return [
+    h('p', capital(reason)),
+    rows.length > 0 && table(['Changed', 'Before', 'Now'], rows),
+    planned !== null && h('p', `The run ${words.does} `, h('strong', `${count(planned)} ${words.items}`), ` of ${policy.target}.`),
+  ];
+}
+
+export function approvalCard(policy, refresh) {
+  const answer = verb => steer(policy, verb, {approval: policy.approval.id}).then(refresh);
+  const approve = () => askForName('Approve', policy.name, question(policy), () => answer('approve'));
+  return h('section.card.approval', {'data-key': policy.approval.id},
+    h('div.heading',
+      h('div', h('h2', policyLink(policy.name), ' waits for approval'), h('small', `since ${when(policy.approval.since)}`)),
+      h('div.buttons',
+        may('operate') && button('Reject', () => answer('reject')),
+        may('admin') ? button('Approve', approve, {class: 'primary'}) : h('small', 'An admin can approve.'))),
+    question(policy));
+}
+
+/** `policy` is a name, or undefined for all of them. */
+export function nightCharts(policy, signal) {
+  const element = h('div');
+  const query = new URLSearchParams({utc_offset: -new Date().getTimezoneOffset(), ...policy && {policy}});
+  poll(element, CHART_MS, signal, async () => {
+    const {days} = await get(`policies/days?${query}`);
+    return h('section.card', h('div.columns',
+      h('div', h('h2', 'Items removed each night'), dayChart(days, 'items', 'good')),
+      h('div', h('h2', 'Backlog: due, and left after the runs'), dayChart(days, 'backlog', 'warn'))));
+  });
+  return element;
+}
+
+function buttons(policy, refresh) {
+  const isHalted = policy.state === 'paused' || policy.state === 'suspended' || policy.cause !== null;
+  function ask(verb, label, text) {
+    const reason = h('input', {maxlength: 200});
+    dialog(`${label}?`, [h('p', text), verb !== 'run' && field('Reason (optional)', reason)], label,
+      () => steer(policy, verb, {reason: reason.value}).then(refresh));
+  }
+  const asking = (verb, label, text) => button(label, () => ask(verb, label, text), {'data-key': verb});
+  return may('operate') && h('div.buttons',
+    policy.state === 'active' && asking('run', 'Run now', `This ${wordsOf(policy).does} what is due in ${policy.target}.`),
+    isHalted
+      ? asking('resume', 'Resume', 'The policy runs again, at once if it has missed a time. What a rollback put back may be due again.')
+      : asking('pause', 'Pause', 'No new run starts until somebody resumes the policy.'));
+}
+
+const runRow = run => [
+  when(run.started_at ?? run.due_at),
+  h('div', badge(run.status), run.reason && h('small', run.reason), run.approved_by && h('small', `approved by ${run.approved_by}`)),
+  when(run.cutoff),
+  run.planned !== null && count(run.planned),
+  count(run.items),
+  run.held > 0 && count(run.held),
+  run.operation && h('a', {href: `#/operations/${run.operation}`}, `#${run.operation}`),
+];
+
+const summary = policy => facts([
+  ['Description', policy.description],
+  ['Data', `${policy.target} in ${policy.store}`],
+  ['Selection', policy.selects],
+  ['Kept for', policy.keeps],
+  ['Schedule', [h('code', policy.schedule), ` ${policy.timezone ?? ''}`]],
+  ['Next run', when(policy.next_run_at)],
+  ['Last success', when(policy.last_success_at) ?? 'None yet'],
+  ['Oldest overdue', when(policy.oldest_overdue)],
+  ['Paused', policy.cause === 'paused' && `by ${policy.by}${policy.reason ? `: ${policy.reason}` : ''}`],
+]);
+
+export function policyView({name, query, signal}) {
+  const [top, bottom] = [h('div'), h('div')];
+  const before = query.get('before');
+  const refreshRuns = poll(bottom, REFRESH_MS, signal, async () => {
+    const {runs} = await get(`policies/runs?${new URLSearchParams({policy: name, limit: RUNS_SHOWN, ...before && {before}})}`);
+    return card('Runs',
+      runs.length === 0 ? h('p.muted', 'None yet.') : table(['Started', 'Outcome', 'Cutoff', 'Due', 'Removed', 'Held', 'Operation'], runs.map(runRow)),
+      runs.length === RUNS_SHOWN && h('div.buttons', h('a.button', {href: `#/policies/${encodeURIComponent(name)}?before=${runs.at(-1).id}`}, 'Older')));
+  });
+  const refresh = () => Promise.all([refreshTop(), refreshRuns()]);
+  const refreshTop = poll(top, REFRESH_MS, signal, async () => {
+    const policy = (await get('policies')).policies.find(each => each.name === name);
+    if (!policy) return h('div.heading', h('div', h('h1', h('bdi', name)), h('small', 'This policy is not in the file.')));
+    const [tone, concern] = (!policy.approval && concernOf(policy)) || [];
+    return [
+      h('div.heading', h('div', h('h1', h('bdi', name), ' ', stateBadge(policy)), h('small', policy.kind)), buttons(policy, refresh)),
+      policy.approval && approvalCard(policy, refresh),
+      h('section.card', concern && h(`p.note.${tone}`, concern), summary(policy)),
+    ];
+  });
+  return [top, nightCharts(name, signal), bottom];
+}

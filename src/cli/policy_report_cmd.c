@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `drover policy report`. Runs in the main thread, or in a connection's for --server. */
+#include "base/file.h"
+#include "care/policy/report.h"
+#include "cli/policy_cmd.h"
+
+static enum dr_code write_report(struct dr_cli *c, const json_t *report, const char *path,
+                                 struct dr_err *err)
+{
+    struct dr_str text = {0};
+    if (c->is_json) {
+        char *json = dr_json_text_in_order(report);
+        dr_str_addf(&text, "%s\n", json == NULL ? "" : json);
+        text.is_short = text.is_short || json == NULL;
+        dr_free(json);
+    } else {
+        dr_policy_report_page(report, &text);
+    }
+    if (path == NULL || text.is_short) {
+        return dr_cli_put_text(&text, err);
+    }
+    c->place = DR_AT_NOTHING;
+    const enum dr_code rc = dr_file_replace(path, text.data, text.len, err);
+    if (rc == DR_OK) {
+        dr_cli_say(c, "the report is in %s", path);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code dr_cli_policy_report(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    const char *path = dr_args_text(c->args, "output", NULL);
+    json_t *report = NULL;
+    if (path != NULL && c->served != NULL) {
+        return dr_fail(err, DR_USAGE, "--output does not work with --server; write > FILE instead");
+    }
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_report(c->queue, dr_args_text(c->args, "from", NULL),
+                              dr_args_text(c->args, "to", NULL), &report, err);
+    }
+    if (rc == DR_OK) {
+        rc = write_report(c, report, path, err);
+    }
+    json_decref(report);
+    return rc;
+}
