@@ -8,13 +8,16 @@ import os
 import shutil
 import sys
 
-from sql_site import BLOCKED, DROVER, KILLED, NOT_FOUND, REFUSED, Site, until
+from sql_site import BLOCKED, DROVER, KILLED, NOT_FOUND, REFUSED, SUPPORT, Site, until
 from sql_cases import case, cases, run_cases
 
 import daemons_site
 import redis_site
 from lost_folder import lose
 from secrecy import MARK, Vault, unpacked
+
+sys.path.insert(0, str(SUPPORT.parent / "released"))
+import snapshot  # noqa: E402
 
 INPUT, UNHEALTHY = 4, 13
 ANN = f"ann.o'{MARK}@example.com"
@@ -299,6 +302,22 @@ def the_parts_of_two_keys_are_not_mixed(site):
 
 
 @case("sqlite")
+def archives_of_the_last_release_do_not_bring_the_person_back(site):
+    for name, table, key in ("rows", "log", 1), ("family", "users", 1):
+        vault = Vault(DROVER, f"{site.folder}-{next(numbers)}", has_key=False)
+        vault.data = vault.folder / "drover-data"
+        snapshot.unpack(f"0.2.0/sqlite-{name}-finished", vault.folder, [])
+        db = Site("sqlite", str(vault.folder / "app.db"))
+        (vault.data / "subject-map.json").write_text(json.dumps(
+            {"identities": ["id"], "places": {table: {"store": db.url, "find": {"id": "id"}}}}))
+        with contextlib.chdir(vault.folder):
+            vault.run("subject", "erase", f"id={key}", "--yes")
+            counts = vault.json("rollback", 1, "--yes")["items"]
+        assert counts["left_out"] > 0 and counts["undone"] + counts["left_out"] == counts["done"], counts
+        assert counts["undone"] > 0 and not db.rows(table, f"id = {key}")
+
+
+@case("sqlite")
 def a_history_table_keeps_what_is_left_out(site):
     shop = Shop(site)
     shop.db.sql("CREATE TABLE history (id INTEGER PRIMARY KEY, order_id INT, what VARCHAR(80));")
@@ -330,6 +349,21 @@ def redis_keys_stay_away_and_are_replayed(site):
 
 
 # ---- after a restore ----
+
+@case("sqlite")
+def the_parts_of_an_erasure_can_be_imported_and_then_expire(site):
+    shop = Shop(site)
+    before = shop.contents()
+    shop.erase()
+    lost = lose(shop.vault.data)
+    shop.vault.data.mkdir()
+    assert shop.json("archive", "import", lost)["imported"] == 3 and not shop.vault.leaks()
+    for op in shop.json("status"):
+        shop.json("rollback", op["id"], "--yes")
+    assert shop.contents() == before
+    shop.json("archive", "expire", "--due", **later(40))
+    assert not list(shop.vault.data.glob("archive/*"))
+
 
 @case("sqlite")
 def a_replay_erases_again_from_the_hashes_alone(site):
@@ -376,7 +410,13 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     the_map = site.folder / "map.json"
     the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
     pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
+    shared = {name: machine.env.pop(name) for name in ("DROVER_STATE", "DROVER_ARCHIVE")}
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
+    moved = machine.drover("subject", "erase", "--map", the_map, "email=bob@example.com", "--yes")["id"]
+    machine.env.update(shared)
+    machine.drover("state", "migrate", "--yes")
+    shutil.rmtree(machine.folder / "archive")
+    machine.drover("rollback", moved, "--yes")
     op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
 
     def leaks():
@@ -387,8 +427,10 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     assert not leaks()
     assert MARK in json.dumps(machine.drover("archive", "show", op + 1))
     site.ask(f"UPDATE operations SET archive_until = ended_at WHERE id = {op}")
+    site.ask(f"UPDATE audit SET what = 'asked by ' || $${ANN}$$ WHERE op_id = {op}")
     machine.start()
     until(lambda: machine.drover("subject", "list")["erasures"][0]["state"] == "final")
+    until(lambda: not leaks())
     machine.stop()
     assert not leaks() and MARK not in machine.log.read_text()
     machine.drover("rollback", op, "--yes", code=REFUSED)

@@ -20,6 +20,10 @@ DR_MUST enum dr_code custody_seal_request(const struct dr_cipher_key *key, const
 /* The same for a private operation's job or summary. */
 DR_MUST enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key *key,
                                           const char *text, char **out, struct dr_err *err);
+/* A copy of a manifest's job, with what is sealed in it if it is private. Release *out also after a
+ * failure. */
+DR_MUST enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stored,
+                                      json_t **out, struct dr_err *err);
 /* Returns f->error or `stored`. */
 const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish *f,
                                char stored[DR_REASON_BYTES]);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a manifest, which may come from anywhere, into what the queue keeps about an operation.
  * Any thread. */
+#include "engine/custody/custody_private.h"
 #include "engine/custody/past_private.h"
 
 #include <stdarg.h>
@@ -158,7 +159,12 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
         !replace_hidden_condition(json_object_get(job, "moment"))) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_request_parse(job, "job", &request, err);
+    json_t *whole = NULL;
+    enum dr_code rc = custody_open_job(&p->place, job, &whole, err);
+    if (rc == DR_OK) {
+        rc = dr_request_parse(whole, "job", &request, err);
+    }
+    json_decref(whole);
     if (rc == DR_OK) {
         rc = take_request(p, request, err);
     } else if (rc != DR_NOMEM) {

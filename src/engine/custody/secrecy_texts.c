@@ -137,6 +137,22 @@ static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, 
     return rc;
 }
 
+enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stored, json_t **out,
+                              struct dr_err *err)
+{
+    struct dr_cipher_key key = {0};
+    *out = json_copy(stored);
+    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (sealed_in(*out, "private") != NULL) {
+        rc = dr_data_key_load(place, &key, err);
+    }
+    if (key.is_set) {
+        rc = open_private(&key, out, err);
+    }
+    dr_cipher_key_wipe(&key);
+    return rc;
+}
+
 static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sealed, json_t *job,
                                 struct dr_err *err)
 {

@@ -23,6 +23,7 @@
  * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
  *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
  *   byte, and \ quotes the next character. Alternatives are further places.
+ * - columns: all of an SQLite table, in their order. Its archives of format 1 have no names.
  * - together: the identifiers of `match`, if it has several. Their values, joined by line breaks,
  *   must then be a value of the identifier whose name is their names joined likewise.
  * - gives: the columns of a matching row whose values are identifiers too; optional. The record

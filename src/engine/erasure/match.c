@@ -122,13 +122,17 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
 }
 
 /* SQLite and MariaDB ignore the case of a name. NULL if the row has no such value. */
-static const struct dr_value *find_column(const struct dr_archived_row *row, const char *name,
+static const struct dr_value *find_column(const struct erasure_item *item, const char *name,
                                           uint32_t *column_out)
 {
+    const struct dr_archived_row *row = item->row;
     const struct dr_sql_shape *shape = &row->table->shape;
     const struct dr_value *found = NULL;
+    const bool is_nameless = shape->column_count > 0 && shape->column[0].type == NULL &&
+                             strcmp(shape->column[0].name, "column_1") == 0;
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        const char *own = shape->column[i].name;
+        const char *listed = json_string_value(json_array_get(item->columns, i));
+        const char *own = is_nameless && listed != NULL ? listed : shape->column[i].name;
         if (strcmp(own, name) == 0 || (found == NULL && strcasecmp(own, name) == 0)) {
             found = &row->value[i];
             *column_out = i;
@@ -141,7 +145,7 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
 {
     uint32_t column = 0;
     json_error_t error;
-    const struct dr_value *v = find_column(item->row, name, &column);
+    const struct dr_value *v = find_column(item, name, &column);
     if (v == NULL || v->type != DR_V_TEXT) {
         return NULL;
     }
@@ -221,8 +225,8 @@ bool erasure_item_values(struct erasure_item *item, const char *path, erasure_ta
                (strcmp(path, "id") == 0 && take_from_json(item, "payload.id", take, arg));
     }
     const bool is_column =
-        find_column(item->row, path, &column) != NULL ||
-        (*split_path(path, name) == '\0' && find_column(item->row, name, &column) != NULL);
+        find_column(item, path, &column) != NULL ||
+        (*split_path(path, name) == '\0' && find_column(item, name, &column) != NULL);
     return is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
                ? take_cell(item, column, take, arg)
                : take_from_json(item, path, take, arg);
@@ -346,6 +350,7 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
         return false;
     }
     (void)json_object_clear(item->fitting);
+    item->columns = json_object_get(place, "columns");
     json_object_foreach(match, path, template)
     {
         a.template = json_string_value(template);

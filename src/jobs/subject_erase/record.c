@@ -158,6 +158,13 @@ static void add_place(struct recorder *r, const struct subject_site *site, const
         dr_json_put(&place, "table",
                     database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
     }
+    if (site->table != NULL && site->table->dialect == DR_SQL_SQLITE) {
+        json_t *columns = json_array();
+        for (uint32_t i = 0; i < site->table->column_count; i++) {
+            dr_json_push(&columns, json_string(site->table->column[i].name));
+        }
+        dr_json_put(&place, "columns", columns);
+    }
     if (json_array_size(r->names) > 1) {
         add_together(r, items, &place);
     }
