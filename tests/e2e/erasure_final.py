@@ -324,7 +324,8 @@ def a_history_table_keeps_what_is_left_out(site):
     items = shop.purge("items", "id > 0", "--dest", shop.db.url, "--dest-table", "history")
     shop.erase()
     shop.json("rollback", items, "--yes")
-    assert shop.db.rows("items", columns="id") == ["4", "5"] and shop.db.rows("history", columns="id") == ["1", "2", "3"]
+    assert shop.db.rows("items", columns="id") == ["4", "5"]
+    assert shop.db.rows("history", columns="id") == ["1", "2", "3"]
 
 
 @case("sqlite")

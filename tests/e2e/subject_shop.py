@@ -167,6 +167,35 @@ def killed_at_every_point_there_and_back(shop):
             assert shop.dump() == before, (point, nth)
 
 
+@case
+def older_archives_and_restored_stores_do_not_bring_a_person_back(shop):
+    before = shop.dump()
+    everything = {"whole_collection": True, "allow_scan": True}
+    jobs = [{"kind": "mongodb.purge", "store": "docs", "database": "shop", "collections": ["carts"],
+             "filter": {"owner.name": {"$gt": ""}}},
+            {"kind": "redis.purge", "store": "cache", "match": ["coupon:c*", "session:*"]},
+            {"kind": "s3.purge", "store": "s3://uploads", "prefixes": ["users/"]},
+            {"kind": "qdrant.purge", "store": "search", "collection": "embeddings",
+             "filter": {"must": [{"key": "user_id", "range": {"gt": 0}}]}},
+            {"kind": "sql.purge", "store": "shop", "table": "items", "where": "line = 1"}]
+    for job in jobs:
+        (shop.folder / "job.json").write_text(json.dumps({**job, **everything}))
+        shop.run("run", shop.folder / "job.json", "--yes")
+    shop.run(*erase(4))
+    shop.run("subject", "finalize", len(jobs) + 1, "--yes")
+    answers = [json.loads(shop.run("rollback", n + 1, "--yes", "--json")) for n in range(len(jobs))]
+    assert [answer["items"]["left_out"] for answer in answers] == [3, 6, 3, 3, 3]
+    # Her shipments were found only through carts that were in an archive. A replay knows those.
+    shop.run("subject", "replay", "--yes")
+    after = shop.dump()
+    assert not about(after, 4) and about(after, 42, 44) == about(before, 42, 44)
+    shop.fill()
+    shop.run("subject", "replay", "--yes")
+    after = shop.dump()
+    assert not about(after, 4) and about(after, 42, 44) == about(before, 42, 44)
+    assert json.loads(shop.run("subject", "replay", "--yes", "--json"))["nothing_due"]
+
+
 def main():
     names = [word for word in sys.argv[2:] if word != "--long"] or [""]
     chosen = [function for function in cases + [killed_at_every_point_there_and_back] * IS_LONG
