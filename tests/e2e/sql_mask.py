@@ -47,7 +47,7 @@ def conflicts(site, operation=1):
     return {line["key"]["id"]: line["cause"] for line in map(json.loads, lines)}
 
 
-@case(*ALL)
+@case(*USUAL, long=ALL)
 def masks_repeats_and_rolls_back(site):
     whole = people(site, "users")
     site.sql("CREATE TABLE logins (id int PRIMARY KEY, user_id int, who text,"
@@ -86,7 +86,7 @@ def masks_repeats_and_rolls_back(site):
     assert site.rows("users") == whole and site.rows("logins") == logins
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", "postgres", long=ALL)
 def rollback_keeps_later_changes(site):
     people(site, "later", 20)
     mask(site, "later", "id <= 10", PEOPLE)
@@ -104,7 +104,7 @@ def rollback_keeps_later_changes(site):
         assert site.rows("later", "id = 4 AND phone IS NULL AND login = 'other'")
 
 
-@case(*USUAL, long=ALL)
+@case("mariadb", long=ALL)
 def rollback_after_a_migration(site):
     people(site, "moved", 20)
     whole = site.rows("moved", columns="id, email, login, name")
@@ -118,7 +118,7 @@ def rollback_after_a_migration(site):
     assert site.rows("moved", columns="id, mail, login, name") == whole
 
 
-@case(*USUAL, long=ALL)
+@case("postgres", long=ALL)
 def kills_and_lost_replies(site):
     whole = people(site, "killed")
     store = "store.sqlite" if site.kind == "sqlite" else "store.sql"
@@ -143,7 +143,7 @@ def kills_and_lost_replies(site):
     assert site.rows("killed") == whole
 
 
-@case(*USUAL, long=ALL)
+@case("postgres", long=ALL)
 def plan_refuses_what_does_not_fit(site):
     site.sql("CREATE TABLE strict1 (id int PRIMARY KEY, needed varchar(40) NOT NULL, single varchar(40) UNIQUE,"
              " tenant int, paired varchar(40), tiny varchar(12), amount int,"
@@ -168,7 +168,7 @@ def plan_refuses_what_does_not_fit(site):
     assert site.rows("strict1", "checked LIKE 'masked-%'", "id") == ["1"]
 
 
-@case(*ALL)
+@case(*USUAL, long=ALL)
 def every_type_comes_back(site):
     shutil.rmtree(site.data, ignore_errors=True)
     columns = {"date": ("'2001-02-03'", "1900-01-01"), "decimal(8,2)": ("n + 0.25", "0"),
@@ -235,7 +235,7 @@ def changed_row_is_read_again(site):
     assert site.rows("busy") == whole
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", "mariadb", long=ALL)
 def table_without_a_key(site):
     """Rows have twins in several batches, and some look masked from the start."""
     site.fill("keyless", "account int, ip varchar(40), agent varchar(40), amount decimal(6,2)",
