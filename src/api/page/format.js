@@ -24,7 +24,7 @@ export function duration(seconds) {
 const TONES = {
   good: ['done', 'processed', 'healthy', 'ok', 'active', 'ready', 'nothing_due', 'final'],
   busy: ['running', 'queued', 'leased', 'planning'],
-  warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning', 'conflict'],
+  warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning', 'conflict', 'given up'],
   bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead', 'misfit', 'damaged', 'suspended'],
   undo: ['rolling back', 'rolled back', 'rolled_back', 'undoing', 'undone'],
 };

@@ -28,7 +28,7 @@ export function operationHeading(op, current, buttons) {
   const tab = (name, path) => h('a', {href: `#/operations/${op.id}${path}`, 'aria-current': name === current && 'page'}, name);
   return [
     h('div.heading',
-      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`,
+      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind}`, !op.store.endsWith(':') && ` · ${op.store}`,
         op.parent && [' · part of ', h('a', {href: `#/operations/${op.parent}`}, `#${op.parent}`)])),
       buttons && h('div.buttons', buttons)),
     h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive')),

@@ -14,7 +14,7 @@ const valueText = value => h('code', typeof value === 'string' ? value : JSON.st
 const selectionFacts = ({selection, note}) =>
   facts([...Object.entries(selection ?? {}).map(([key, value]) => [title(key), valueText(value)]), ['Note', note]]);
 
-export const selectionCard = op => (op.selection || op.note) && card('Selection', selectionFacts(op));
+export const selectionCard = op => (Object.keys(op.selection ?? {}).length > 0 || op.note) && card('Selection', selectionFacts(op));
 
 export const troubleFigures = ({conflicts, misfits, damaged}) => [
   figure('Conflicts', count(conflicts), 'their key is taken'),

@@ -25,9 +25,9 @@ function row(policy) {
   return [
     h('div.name', policyLink(policy.name), h('small', policy.target)),
     h('div', stateBadge(policy), concern && h(`small.${tone}`, concern)),
-    policy.keeps,
-    last ? h('div', when(last.started_at ?? last.due_at), h('small', outcomeOf(last, wordsOf(policy)))) : 'Never',
-    when(policy.next_run_at) ?? '–',
+    h('div.keeps', policy.keeps),
+    last ? h('div', h('time', when(last.started_at ?? last.due_at)), h('small', outcomeOf(last, wordsOf(policy)))) : 'Never',
+    h('time', when(policy.next_run_at) ?? '–'),
   ];
 }
 

@@ -7,6 +7,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/request/parse.h"
 
 enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
 
@@ -50,14 +51,33 @@ static void add_phrase(struct dr_str *out, const char *before, const json_t *val
     }
 }
 
+/* "30d" becomes "30 days". Other forms stay as they are written. */
+static void add_span(struct dr_str *out, const char *before, const json_t *span)
+{
+    static const char *const units[][2] = {
+        {"h", "hour"}, {"d", "day"}, {"w", "week"}, {"mo", "month"}, {"y", "year"}};
+    const char *text = json_is_string(span) ? json_string_value(span) : "";
+    const int digits = (int)strspn(text, "0123456789");
+    for (size_t i = 0; digits > 0 && i < sizeof units / sizeof units[0]; i++) {
+        if (strcmp(text + digits, units[i][0]) == 0) {
+            dr_str_addf(out, "%s%.*s %s%s", before, digits, text, units[i][1],
+                        digits == 1 && text[0] == '1' ? "" : "s");
+            return;
+        }
+    }
+    add_phrase(out, before, span);
+}
+
 static void add_age(struct dr_str *out, const json_t *text)
 {
     const json_t *rule = json_object_get(text, "older_than"), *ages = json_object_get(rule, "ages");
     const json_t *column = json_object_get(rule, "column"), *age = NULL;
     const char *tenant = NULL;
     column = column != NULL ? column : json_object_get(json_is_object(rule) ? rule : text, "field");
-    add_phrase(out, "", json_is_object(rule) ? json_object_get(rule, "age") : rule);
-    add_phrase(out, " after ", rule == NULL ? NULL : column);
+    add_span(out, "", json_is_object(rule) ? json_object_get(rule, "age") : rule);
+    if (rule != NULL && json_is_string(column)) {
+        dr_str_addf(out, " after \"%s\"", json_string_value(column));
+    }
     add_phrase(out, "; by ", json_object_get(rule, "tenant"));
     add_phrase(out, ": ", json_is_array(ages) ? ages : NULL);
     size_t count = 0;
@@ -65,7 +85,7 @@ static void add_age(struct dr_str *out, const json_t *text)
     {
         if (count++ < SHOWN_ENTRIES_MAX) {
             dr_str_addf(out, "%s%s", count == 1 ? ": " : ", ", tenant);
-            add_phrase(out, "=", age);
+            add_span(out, " ", age);
         }
     }
     if (count > SHOWN_ENTRIES_MAX) {
@@ -88,9 +108,26 @@ static json_t *keeps_json(const json_t *text)
     add_phrase(&out, out.len == 0 ? "the newest " : "; always the newest ",
                json_object_get(newest, "count"));
     add_phrase(&out, " for each ", json_object_get(newest, "per"));
-    add_phrase(&out, out.len == 0 ? "until unused for " : "; until unused for ",
-               json_object_get(text, "idle"));
+    add_span(&out, out.len == 0 ? "until unused for " : "; until unused for ",
+             json_object_get(text, "idle"));
     dr_str_add(&out, out.len == 0 ? "until it matches the selection" : "");
+    return take_text(&out);
+}
+
+/* How long removed items stay in the archive. */
+static json_t *archived_json(const json_t *text)
+{
+    const json_t *days = json_object_get(text, "archive_days");
+    struct dr_str out = {0};
+    if (json_is_true(json_object_get(text, "irreversible"))) {
+        return json_null();
+    }
+    if (json_is_string(days)) {
+        add_span(&out, "", days);
+    } else {
+        dr_str_addf(&out, "%lld days",
+                    days == NULL ? DR_ARCHIVE_DAYS_DEFAULT : json_integer_value(days));
+    }
     return take_text(&out);
 }
 
@@ -180,6 +217,8 @@ static json_t *add_entry(struct report *r, const json_t *policy)
     for (size_t i = 0; i < sizeof copied / sizeof copied[0]; i++) {
         dr_json_put(&entry, copied[i], or_null(policy, copied[i]));
     }
+    dr_json_put(&entry, "archived_for", archived_json(json_object_get(policy, "text")));
+    dr_json_put(&entry, "last_status", or_null(json_object_get(policy, "last_run"), "status"));
     dr_json_put(&entry, "first_run_at", json_null());
     return json_object_set_new(r->by_name, member(policy, "name"), entry) == 0 ? entry : NULL;
 }

@@ -25,7 +25,7 @@ static const char head[] =
     "td,th{border-bottom:1px solid #bbb;padding:.3em 1em .3em "
     "0;text-align:left;vertical-align:top}\n"
     "td{overflow-wrap:anywhere;min-width:8em}th{border-color:#111}\n"
-    "small,time,span{display:block}small{color:#555}time{white-space:nowrap}\n"
+    "small,time,span{display:block}small{color:#555}time,code,.whole{white-space:nowrap}\n"
     ".number{text-align:right;white-space:nowrap;min-width:0}\n"
     "</style>\n<h1>Data retention report</h1>\n";
 
@@ -101,6 +101,10 @@ static const char *find_concern(const json_t *policy)
             return states[i][1];
         }
     }
+    const char *last = json_string_value(json_object_get(policy, "last_status"));
+    if (last != NULL && (strcmp(last, "failed") == 0 || strcmp(last, "blocked") == 0)) {
+        return "the last run failed";
+    }
     if (json_is_true(json_object_get(policy, "overdue"))) {
         return "data is overdue";
     }
@@ -117,14 +121,19 @@ static void add_runs_cell(struct dr_str *out, const json_t *policy)
     static const char *const others[][2] = {
         {"failed", "failed"}, {"unfinished", "not finished"}, {"rolled_back", "rolled back"}};
     char a[WORD_BYTES], b[WORD_BYTES];
-    dr_str_addf(out, "<td>%s of %s complete", count_text(policy, "succeeded", a),
-                count_text(policy, "runs", b));
+    dr_str_addf(out, "<td><span class=whole>%s of %s complete</span>",
+                count_text(policy, "succeeded", a), count_text(policy, "runs", b));
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         if (number(policy, others[i][0]) > 0) {
             dr_str_addf(out, "<small>%s %s</small>", count_text(policy, others[i][0], a),
                         others[i][1]);
         }
     }
+    dr_str_add(out, "<small>");
+    add_text(out, "code", policy, "schedule");
+    dr_str_addc(out, ' ');
+    add_text(out, "bdi", policy, "timezone");
+    dr_str_add(out, "</small>");
     if (number(policy, "runs") > 0) {
         dr_str_addf(out, "<small>since %.10s</small>", time_text(policy, "first_run_at", a));
     }
@@ -145,8 +154,10 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     add_text(out, "small", policy, "selects");
     dr_str_add(out, "<td>");
     add_text(out, "span", policy, "keeps");
-    dr_str_add(out, "<small>schedule</small>");
-    add_text(out, "small", policy, "schedule");
+    const char *archived = json_string_value(json_object_get(policy, "archived_for"));
+    dr_str_add(out, archived == NULL ? "<small>not archived" : "<small>then archived for ");
+    add_text(out, "bdi", policy, "archived_for");
+    dr_str_add(out, "</small>");
     add_runs_cell(out, policy);
     dr_str_addf(out, "<td class=number>%s<small>%s %s</small>", count_text(policy, "items", word),
                 words->items, words->done);

@@ -15,7 +15,6 @@
 enum {
     ARENA_BLOCK_BYTES = 4096,
     URL_BYTES_MAX = 4096,
-    ARCHIVE_DAYS_DEFAULT = 30,
     RUN_TIME_S_MAX = 365 * 24 * 3600,
     ARCHIVE_DAYS_MAX = 3650,
     DRIFT_MAX = 1000,
@@ -157,7 +156,7 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
     uint64_t run_time_s = 0;
     (void)dr_jr_span(jr, "run_time", false, DR_SECOND_MS, 1, RUN_TIME_S_MAX, &run_time_s);
     r->run_time_s = (uint32_t)run_time_s;
-    uint64_t days = ARCHIVE_DAYS_DEFAULT;
+    uint64_t days = DR_ARCHIVE_DAYS_DEFAULT;
     (void)dr_jr_span(jr, "archive_days", false, DR_DAY_MS, 1, ARCHIVE_DAYS_MAX, &days);
     r->archive_days = r->irreversible ? 0 : (uint32_t)days;
     read_note(jr, r);

@@ -61,7 +61,7 @@ await travel({
     await until(() => find(ODD));
     await page.goto(daemon.url);
     await enter('Token', tokenOf('admin'));
-    await see('90d after at');
+    await see('90 days after "at"');
     await visit('?search=x');
     await see('Operations', 'h1');
   },
@@ -166,7 +166,8 @@ await travel({
     await page.getByRole('link', {name: `#${operation}`, exact: true}).click();
     await see('sql.purge', 'table');
     await checkLayout('parent');
-    const answers = await Promise.all(['/erasures', '/operations', `/operations/${operation}`].map(path => daemon.json(path)));
+    const answers = await Promise.all(['/erasures', '/operations', ...[operation, operation + 1].flatMap(
+      id => ['', '/plan', '/steps', '/explain'].map(part => `/operations/${id}${part}`))].map(path => daemon.json(path)));
     assert.ok(![JSON.stringify(answers), fs.readFileSync(certificate), daemon.log()].join().includes(EMAIL));
   },
 
@@ -174,6 +175,19 @@ await travel({
     const names = fs.readFileSync(new URL('../../../docs/grafana.json', import.meta.url), 'utf8').match(/drover_policy\w+/g);
     const metrics = await (await daemon.ask('/metrics')).text();
     assert.deepEqual(names.filter(name => !new RegExp(`^${name}[ {]`, 'm').test(metrics)), []);
+  },
+
+  async 'a backlog stands until a later plan'() {
+    const day = 864e5;
+    const copy = (daysAgo, status, planned, items) => `INSERT INTO copy SELECT * FROM policy_runs WHERE id = 1;
+      UPDATE copy SET id = ${-daysAgo}, due_at = ${daysAgo}, started_at = ${Date.now() - daysAgo * day}, status = '${status}', planned = ${planned},
+        items = ${items}, op_id = 0 WHERE id = 1;`;
+    sql('data/queue.db', `CREATE TEMP TABLE copy AS SELECT * FROM policy_runs WHERE 0; ${copy(9, 'done', 500, 500)} ${copy(8, 'stopped', 900, 600)}
+      ${copy(7, 'failed', -1, 0)} ${copy(5, 'rolled_back', 700, 700)} ${copy(4, 'done', 800, 800)} INSERT INTO policy_runs SELECT * FROM copy`);
+    const {days} = await daemon.json('/policies/days?policy=old-sessions');
+    const first = days.findIndex(each => each.runs > 0);
+    assert.deepEqual(days.slice(first, first + 7).map(({items, backlog}) => [items, backlog]),
+      [[500, 0], [600, 300], [0, 300], [0, 300], [0, 700], [800, 0], [0, 0]]);
   },
 
   async 'a thousand policies are paged and searched'() {
