@@ -154,6 +154,20 @@ def a_collation_finds_nobody_else_and_a_stranger_gets_a_record(shop):
     assert [lead["name"] for lead in shop.documents.find("shop", "leads")] == ["José"]
 
 
+@case
+def held_items_stay_and_are_counted(shop):
+    shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
+    shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")
+    shop.run(*erase(4))
+    held = {row["place"]: row["held"] for row in certificate(shop)["places"] if row["held"]}
+    assert held == {"users": 1, "orders": 3, "items": 6, "reviews": 1, "sessions": 1}
+    assert len(about(shop.dump(), 4)) == 12
+    for name in "ab":
+        shop.run("legal-hold", "release", name, "--reason", "x", "--yes")
+    shop.run(*erase(4))
+    assert not about(shop.dump(), 4)
+
+
 def killed_at_every_point_there_and_back(shop):
     before = shop.dump()
     for point in ("child.planned", "child.stored", "archive.put.synced", "erase.before", "erase.after"):

@@ -170,7 +170,7 @@ def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
         people.write_text(text)
         found = s.find("--people-from", str(people), *words)
         assert (found["people"], found["found"]) == (2, 2), text
-    for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", 'email\n"secret@x\n', "id,x\n,1\n"):
+    for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", "id\n1.0\n", 'email\n"secret@x\n', "id,x\n,1\n"):
         people.write_text(text)
         assert "secret" not in s.subject("find", "--people-from", str(people), code=INPUT), text
     for words, code in (((), USAGE), (("secret@x",), USAGE), (("phone=secret",), INPUT), (("email=",), INPUT),

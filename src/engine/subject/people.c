@@ -170,11 +170,23 @@ static enum dr_code begin_without_header(struct people *p, struct dr_csv *c,
     return DR_OK;
 }
 
+static enum dr_code read_cell(const struct people *p, size_t line, const char *identity,
+                              const char *cell, json_t **person)
+{
+    const char *point = cell + strspn(cell, "0123456789");
+    if (point > cell && (strcmp(point, ".0") == 0 || strcmp(point, ".00") == 0)) {
+        return dr_fail(p->err, DR_INPUT,
+                       "line %zu: %s ends in \"%s\"; format its column as whole numbers", line,
+                       identity, point);
+    }
+    const enum dr_code rc = *person == NULL ? add_person(p, person) : DR_OK;
+    return rc == DR_OK ? set_value(p, line, *person, identity, cell) : rc;
+}
+
 static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
 {
     json_t *person = NULL;
     enum dr_code rc = DR_OK;
-    bool is_heading = false;
     if (c->filled > p->width) {
         return dr_fail(p->err, DR_INPUT,
                        "line %zu has %zu cells instead of %zu; name the columns in a header, and "
@@ -183,16 +195,12 @@ static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
     }
     for (uint32_t k = 0; rc == DR_OK && k < p->map->identity_count; k++) {
         const char *cell = p->column[k] == NOT_THERE ? "" : dr_csv_cell(c, (size_t)p->column[k]);
-        /* Files that were joined repeat their header. */
-        is_heading = is_heading || dr_csv_is_heading(cell, p->map->identity[k]);
-        if (*cell != '\0' && !is_heading) {
-            rc = person == NULL ? add_person(p, &person) : DR_OK;
+        if (person == NULL && dr_csv_is_heading(cell, p->map->identity[k])) {
+            return DR_OK; /* files that were joined repeat their header */
         }
-        if (*cell != '\0' && !is_heading && rc == DR_OK) {
-            rc = set_value(p, c->line, person, p->map->identity[k], cell);
-        }
+        rc = *cell == '\0' ? DR_OK : read_cell(p, c->line, p->map->identity[k], cell, &person);
     }
-    return rc != DR_OK || person != NULL || is_heading
+    return rc != DR_OK || person != NULL
                ? rc
                : dr_fail(p->err, DR_INPUT, "line %zu has no identity; fill it in or remove it",
                          c->line);
@@ -209,7 +217,9 @@ static enum dr_code read_file(struct people *p, const char *text, const char *id
     }
     const struct dr_csv start = dr_csv_begin(clean, separators);
     p->unit = "line";
-    if (!find_header(p, &c, &start, separators, identity)) {
+    if (clean[strspn(clean, "\n")] == '\0') {
+        rewind_to(&c, &start, '\n');
+    } else if (!find_header(p, &c, &start, separators, identity)) {
         rc = begin_without_header(p, &c, &start, separators, identity);
     }
     while (rc == DR_OK && dr_csv_next(&c)) {

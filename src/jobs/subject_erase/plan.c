@@ -95,8 +95,9 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     uint64_t counts[DR_SUBJECT_KEEP + 1] = {0};
     uint64_t held = 0;
     for (size_t i = 0; i < s->site_count; i++) {
-        counts[s->site[i]->action] += s->site[i]->count;
-        held += s->site[i]->held;
+        const struct subject_site *site = s->site[i];
+        counts[site->action] += site->count > site->held ? site->count - site->held : 0;
+        held += site->held;
     }
     dr_plan_add_scope(p, "found", "%s items to delete, %s to mask and %s to keep",
                       dr_plan_count_text(p, counts[DR_SUBJECT_DELETE]),

@@ -191,8 +191,13 @@ static json_t *finish_places(const struct certifier *c, json_int_t *unsearched_o
         const json_t *root = json_array_get(c->places, (size_t)number_in(site, "root"));
         json_t *row = json_array_get(c->places, i);
         const bool is_searched = json_is_true(json_object_get(site, "searched"));
-        if (strcmp(json_string_value(json_object_get(site, "action")), "keep") == 0) {
-            add_to(row, "kept", number_in(site, "count"));
+        const char *action = json_string_value(json_object_get(site, "action"));
+        const json_int_t rest = number_in(site, "count") - number_in(row, "deleted");
+        if (strcmp(action, "keep") == 0) {
+            add_to(row, "kept", rest);
+        } else if (strcmp(action, "delete") == 0 && number_in(root, "held") > 0 &&
+                   number_in(row, "held") == 0 && rest > 0) {
+            add_to(row, "held", rest); /* a held row keeps its whole family */
         }
         if (json_is_string(json_object_get(site, "reason")) && number_in(site, "count") > 0) {
             dr_json_push(&reasons,

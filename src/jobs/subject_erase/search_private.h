@@ -37,6 +37,7 @@ struct subject_site {
     json_t *keys;   /* their keys, as a job lists them */
     json_t *items;  /* the whole items, for an export */
     uint64_t count, held;
+    uint64_t going;       /* a child: what the plans of its parents delete */
     uint64_t near_misses; /* the store takes them for equal, but their text differs */
     uint64_t misfits;     /* values that cannot have the type of their field */
     bool is_reached;      /* a listed child: a foreign key leads to it */
@@ -76,6 +77,7 @@ struct subject_search {
     const json_t *people;
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
     bool is_erasing, wants_items;
+    bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
 
     enum dr_code rc;
@@ -98,7 +100,7 @@ static inline bool subject_ok(const struct subject_search *s)
 
 /* ---- search.c ---- */
 
-/* Fills a search whose first five fields are set. Only reads; blocks. */
+/* Fills a search whose fields down to `has_holds` are set. Only reads; blocks. */
 void subject_search_run(struct subject_search *s);
 void subject_search_fini(struct subject_search *s);
 void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, ...)

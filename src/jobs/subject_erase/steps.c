@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "engine/erasure/erasure.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/children.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -43,8 +44,10 @@ static void count_child(struct preparer *p, const struct subject_site *head, con
             continue;
         }
         is_masked = is_masked || site->is_releasing;
-        if (site->root == head->root && !site->is_read && strcmp(action, "delete") == 0) {
-            site->count += rows;
+        if (site->root == head->root && site->action == DR_SUBJECT_DELETE &&
+            strcmp(action, "delete") == 0) {
+            site->count += site->is_read ? 0 : rows;
+            site->going += rows;
         }
     }
     p->erasure->cleared += strncmp(action, "set ", strlen("set ")) == 0 && !is_masked ? rows : 0;
@@ -189,6 +192,13 @@ static void add_all_steps(struct preparer *p)
             }
         }
     }
+    for (size_t i = 0; i < s->site_count; i++) { /* a held row keeps its whole family */
+        struct subject_site *site = s->site[i];
+        if (site->action == DR_SUBJECT_DELETE && !site->has_own_job && site->root->held > 0 &&
+            site->count > site->going) {
+            site->held = site->count - site->going;
+        }
+    }
     dr_free(order);
     dr_free(is_last);
 }
@@ -247,12 +257,21 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                json_array_size(e->people) > 0) {
         rc = refuse_unfinished(context->queue, json_array_get(e->people, 0), err);
     }
+    json_t *holds = NULL;
+    if (rc == DR_OK && context != NULL && context->queue != NULL) {
+        rc = dr_legal_hold_list(context->queue, false, &holds, err);
+    }
+    const bool has_holds = json_array_size(holds) > 0;
+    json_decref(holds);
     if (rc != DR_OK) {
         return rc;
     }
     struct preparer p = {r, e, s, context, json_object()};
-    *s = (struct subject_search){
-        .map = e->map, .people = e->people, .known = e->known, .is_erasing = true};
+    *s = (struct subject_search){.map = e->map,
+                                 .people = e->people,
+                                 .known = e->known,
+                                 .is_erasing = true,
+                                 .has_holds = has_holds};
     subject_search_run(s);
     if (subject_ok(s)) {
         add_all_steps(&p);

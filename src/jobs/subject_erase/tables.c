@@ -367,9 +367,10 @@ static void choose_read(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        site->is_read = site->table != NULL &&
-                        (!s->is_erasing || site->root == site || site->has_own_job ||
-                         site->action != DR_SUBJECT_DELETE || json_object_size(site->wanted) > 0);
+        site->is_read =
+            site->table != NULL &&
+            (!s->is_erasing || s->has_holds || site->root == site || site->has_own_job ||
+             site->action != DR_SUBJECT_DELETE || json_object_size(site->wanted) > 0);
         for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
