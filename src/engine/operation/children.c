@@ -76,6 +76,16 @@ bool dr_child_is_step(const struct dr_lease *lease)
     return dr_json_scan_has_key(lease->query, JOB_KEY);
 }
 
+json_t *dr_child_repeated_job(const struct dr_lease *lease)
+{
+    json_t *command = json_loads(lease->query, 0, NULL);
+    json_t *job = json_is_true(json_object_get(command, REPEAT_KEY))
+                      ? json_incref(json_object_get(command, JOB_KEY))
+                      : NULL;
+    json_decref(command);
+    return job;
+}
+
 /* ---- what a step's children have done ---- */
 
 struct call {

@@ -6,11 +6,29 @@
 #include "engine/plan/builder.h"
 #include "jobs/subject_erase/kind_private.h"
 
-/* The steps of one store and stage run in their order, and are undone in the reverse one. */
+static bool has_relatives(const struct dr_sql_table *t)
+{
+    return t->child_count + t->foreign_key_count + t->trigger_count > 0 ||
+           t->dialect == DR_SQL_SQLITE;
+}
+
+/* Whether their jobs may touch the same items, or depend on each other's. */
+static bool are_related(const struct subject_site *a, const struct subject_site *b)
+{
+    if (strcmp(a->place->url, b->place->url) != 0) {
+        return false;
+    }
+    if (a->table != NULL) {
+        return a->table == b->table || (has_relatives(a->table) && has_relatives(b->table));
+    }
+    return a->place->table == NULL || strcmp(a->place->table, b->place->table) == 0;
+}
+
+/* Related steps of one stage run in their order, and are undone in the reverse one. */
 static int64_t step_before(const struct subject_erasure *e, size_t i)
 {
     for (size_t k = i; k-- > 0 && e->step[k].stage == e->step[i].stage;) {
-        if (strcmp(e->step[k].site->place->url, e->step[i].site->place->url) == 0) {
+        if (are_related(e->step[k].site, e->step[i].site)) {
             return (int64_t)k + 1;
         }
     }

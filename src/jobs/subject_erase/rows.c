@@ -290,8 +290,9 @@ static void add_column(const struct query *q, uint32_t i, struct dr_str *sql)
 static void add_literal(const struct query *q, uint32_t i, const json_t *tuple, struct dr_str *sql)
 {
     dr_str_add(sql, q->is_lowered[i] ? "lower(" : "");
-    dr_sql_key_add_literal(q->table, q->compared[i], json_string_value(json_array_get(tuple, i)),
-                           sql);
+    dr_sql_key_add_literal(
+        q->table, q->compared[i],
+        json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple), sql);
     dr_str_add(sql, q->is_lowered[i] ? ")" : "");
 }
 
@@ -366,6 +367,47 @@ static void run_query(struct query *q, const json_t *tuples)
     dr_str_fini(&q->text);
     dr_str_fini(&q->id);
     dr_str_fini(&sql);
+}
+
+static enum dr_code stop_at_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *value,
+                                DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    return DR_EXISTS;
+}
+
+bool subject_rows_are_gone(const json_t *job)
+{
+    const json_t *columns = json_object_get(job, "keys_columns");
+    const json_t *keys = json_object_get(job, "keys");
+    struct dr_sqldb *db = NULL;
+    struct dr_sql_table *t = NULL;
+    struct dr_str sql = {0};
+    struct dr_err ignored = {0};
+    bool is_gone = columns != NULL &&
+                   subject_tables_open(json_string_value(json_object_get(job, "store")), &db,
+                                       &ignored) == DR_OK &&
+                   dr_sql_table_describe(db, json_string_value(json_object_get(job, "database")),
+                                         json_string_value(json_object_get(job, "table")), &t,
+                                         &ignored) == DR_OK &&
+                   !t->may_hide_rows;
+    struct query q = {.table = t, .lookup = NO_LOOKUP};
+    for (; is_gone && q.compared_count < json_array_size(columns); q.compared_count++) {
+        q.compared[q.compared_count] =
+            dr_sql_table_column(t, json_string_value(json_array_get(columns, q.compared_count)));
+        is_gone = q.compared[q.compared_count] != NULL;
+    }
+    for (size_t done = 0; is_gone && done < json_array_size(keys);) {
+        dr_str_clear(&sql);
+        add_select(&q, &sql);
+        done += add_condition(&q, keys, done, &sql);
+        dr_str_add(&sql, " LIMIT 1");
+        is_gone = !sql.is_short &&
+                  dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) == DR_OK;
+    }
+    dr_str_fini(&sql);
+    dr_sql_table_destroy(t);
+    dr_sqldb_close(db);
+    return is_gone;
 }
 
 /* ---- places and links ---- */

@@ -44,6 +44,21 @@ static json_t *left_json(const json_t *summary)
                      number_in(json_object_get(summary, "layout"), "kept"));
 }
 
+/* Whether the step has started no child, and need not. */
+static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
+{
+    struct dr_op child;
+    if (lease->is_undo || strstr(lease->query, "\"keys_columns\"") == NULL ||
+        dr_queue_next_child(q, lease->op_id, lease->step_id, 0, &child, NULL) != DR_OK ||
+        child.id != 0) {
+        return false;
+    }
+    json_t *job = dr_child_repeated_job(lease);
+    const bool is_gone = subject_rows_are_gone(job);
+    json_decref(job);
+    return is_gone;
+}
+
 /* A plan with nothing due is not stored, so a document keeps what it has left, if anything. */
 static enum dr_code run_child(const struct dr_context *context, const struct dr_step_env *env,
                               struct dr_lease *lease, struct dr_step_report *report,
@@ -320,7 +335,8 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     const size_t bytes = strlen(lease->query);
     json_t *command = NULL;
     if (dr_child_is_step(lease)) {
-        return run_child(impl, env, lease, report, err);
+        report->is_done = finds_nothing(env->queue, lease);
+        return report->is_done ? DR_OK : run_child(impl, env, lease, report, err);
     }
     enum dr_code rc = lease->is_undo
                           ? dr_certificate_withdraw(env->queue, lease->op_id, err)

@@ -139,6 +139,7 @@ void subject_values_match_key(struct subject_search *s, const struct subject_sit
 
 /* Describes the tables, follows their foreign keys, and refuses what could not work. */
 void subject_tables_model(struct subject_search *s);
+enum dr_code subject_tables_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
 void subject_tables_close(struct subject_search *s); /* the connections */
 /* The column that a path begins with, or NULL. */
 const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path);
@@ -148,6 +149,9 @@ bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term
                       struct dr_str *text);
 /* Reads the rows of a root and of its children. */
 void subject_rows_read(struct subject_search *s, struct subject_site *root);
+/* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
+ * it. False for another job, and after any failure. */
+bool subject_rows_are_gone(const json_t *job);
 /* Refuses if rows that nobody erases would keep a row from being deleted. */
 void subject_rows_check_references(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */

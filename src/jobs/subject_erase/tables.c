@@ -23,9 +23,15 @@ static bool remember(struct subject_search *s, struct subject_table entry)
     return true;
 }
 
-static struct dr_sqldb *connect_to(struct subject_search *s, const struct subject_site *site)
+enum dr_code subject_tables_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
     static const char file[] = "sqlite:";
+    return strncmp(url, file, strlen(file)) == 0 ? dr_sqldb_open_file(url + strlen(file), out, err)
+                                                 : dr_sqldb_open(url, out, err);
+}
+
+static struct dr_sqldb *connect_to(struct subject_search *s, const struct subject_site *site)
+{
     const char *url = site->place->url;
     struct dr_sqldb *db = NULL;
     for (size_t i = 0; i < s->table_count; i++) {
@@ -33,9 +39,7 @@ static struct dr_sqldb *connect_to(struct subject_search *s, const struct subjec
             return s->table[i].db;
         }
     }
-    const enum dr_code rc = strncmp(url, file, strlen(file)) == 0
-                                ? dr_sqldb_open_file(url + strlen(file), &db, &s->err)
-                                : dr_sqldb_open(url, &db, &s->err);
+    const enum dr_code rc = subject_tables_open(url, &db, &s->err);
     return subject_check(s, site, rc) && remember(s, (struct subject_table){url, db, NULL}) ? db
                                                                                             : NULL;
 }
@@ -403,6 +407,16 @@ void subject_tables_model(struct subject_search *s)
                          "%s: no identity reaches this place, because no foreign key leads to it "
                          "from %s; give it \"find\"",
                          site->place->where, site->root->name);
+        }
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table != NULL && site->table->may_hide_rows &&
+            !json_is_true(json_object_get(site->place->option, "allow_row_security"))) {
+            subject_fail(s, DR_REFUSED,
+                         "%s: row security may hide the person's rows of %s from this login; use "
+                         "another, or set allow_row_security under \"options\"",
+                         site->place->where, site->table->name);
         }
     }
     if (subject_ok(s)) {
