@@ -203,13 +203,14 @@ def earlier_attempts_go_with_the_erasure_that_becomes_final(site):
 def an_older_job_forgets_the_name_with_its_archive(site):
     shop = Shop(site)
     quoted = ANN.replace("'", "''")
-    old = shop.purge("letters", f"email = '{quoted}'", "--note", f"for {ANN}")
+    old = shop.purge("letters", f"email IN ('{quoted}', 'bob@example.com')", "--note", f"for {ANN}")
     family = shop.purge("orders", f"user_id IN (SELECT id FROM users WHERE email = '{quoted}')", "--with-children")
     shop.json("subject", "finalize", shop.erase(), "--yes")
     assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
+    shop.json("rollback", family, "--yes", code=REFUSED)  # it had nobody else, so it is gone
     (shop.vault.data / "log").unlink()
-    for op in old, family:
-        shop.vault.run("archive", "expire", op, "--yes")
+    assert shop.vault.leaks()
+    shop.vault.run("archive", "expire", old, "--yes")
     assert not shop.vault.leaks(), shop.vault.leaks()
     assert "[erased]" in shop.json("status", old)["selection"]["where"]
 

@@ -204,6 +204,9 @@ static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e
     if (rc == DR_OK && erasure_is_done(e)) {
         rc = dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err);
     }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = erasure_expire_emptied(q, s.marks, r->by, err);
+    }
     erasure_marks_destroy(s.marks);
     if (rc == DR_OK) {
         rc = date_certificate(q, e->op_id, err);

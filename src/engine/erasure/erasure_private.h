@@ -80,7 +80,17 @@ static inline bool erasure_is_done(const struct dr_erasure *e)
 {
     return e->state == DR_ERASURE_DONE || e->state == DR_ERASURE_FINAL;
 }
+bool erasure_may_have_items(const struct dr_op *op); /* in an archive of its own. Pure */
 /* dr_erasure_trace, even if this process has just done it. */
 DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);
+
+/* ---- sieve.c, emptied.c ---- */
+
+/* Whether the row must stay away. `at` is its time if it has none. */
+DR_MUST enum dr_code erasure_marks_reject(const struct erasure_marks *list,
+                                          const struct dr_archived_row *row, dr_wall_ms at,
+                                          bool *is_out, struct dr_err *err);
+DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,
+                                            const char *by, struct dr_err *err);
 
 #endif

@@ -86,20 +86,26 @@ static bool concerns(void *arg, const struct dr_archived_table *table)
     return false;
 }
 
-static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
-                            struct dr_err *err)
+enum dr_code erasure_marks_reject(const struct erasure_marks *list,
+                                  const struct dr_archived_row *row, dr_wall_ms at, bool *is_out,
+                                  struct dr_err *err)
 {
-    const struct sieve *s = arg;
-    struct erasure_item item = {.row = row,
-                                .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    struct erasure_item item = {.row = row, .at = row->archived_at != 0 ? row->archived_at : at};
     *is_out = false;
-    for (const struct erasure_marks *m = s->list; m != NULL && !*is_out; m = m->next) {
+    for (const struct erasure_marks *m = list; m != NULL && !*is_out; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby) && !*is_out; i++) {
             const json_t *place = json_array_get(m->nearby, i);
             *is_out = !erasure_place_is_kept(place) && erasure_item_fits(&item, m, place);
         }
     }
     return erasure_item_fini(&item, err);
+}
+
+static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
+                            struct dr_err *err)
+{
+    const struct sieve *s = arg;
+    return erasure_marks_reject(s->list, row, s->origin.at, is_out, err);
 }
 
 static struct erasure_origin origin_in_manifest(const json_t *facts)

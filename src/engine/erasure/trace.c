@@ -33,7 +33,7 @@ static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct d
     return erasure_marks_add(t->queue, e, false, &t->list, err);
 }
 
-static bool may_have_items(const struct dr_op *op)
+bool erasure_may_have_items(const struct dr_op *op)
 {
     return op->archive_until != 0 && !op->is_archive_expired && !op->is_irreversible &&
            op->source_op == 0 && op->started_at != 0 && !op->has_children;
@@ -141,7 +141,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     struct tracing *t = arg;
     struct dr_rows *rows = NULL;
     bool is_concerned = false;
-    if (!may_have_items(op)) {
+    if (!erasure_may_have_items(op)) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
@@ -233,9 +233,10 @@ static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_e
 {
     struct census *c = arg;
     bool is_concerned = false;
-    const enum dr_code rc = may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
-                                ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
-                                : DR_OK;
+    const enum dr_code rc =
+        erasure_may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
+            ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
+            : DR_OK;
     c->count += is_concerned;
     c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
     return rc;
