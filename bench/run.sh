@@ -36,6 +36,7 @@ bench/bench_sql.sh build/bench "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_
 python3 bench/bench_sql_rollback.py build/bench/drover "$dir/rollback" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_export.py build/bench/drover "$dir/export" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_sql_keys.py build/bench/drover "$dir/keys" "${BENCH_SQL_ROWS:-2000000}"
+python3 bench/bench_policies.py build/bench/drover "$dir/policies" "${BENCH_POLICIES:-1000}"
 python3 bench/bench_mask.py build/bench/drover "$dir/mask" "${BENCH_SQL_ROWS:-2000000}"
 python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"

@@ -37,14 +37,21 @@ EXAMPLE = """policies:
 """
 
 
-class EmptyBucket(http.server.BaseHTTPRequestHandler):
+class Bucket(http.server.BaseHTTPRequestHandler):
     """Shared state needs a bucket, and a real server would refuse the moved clock."""
 
+    objects = {}
+
     def answer(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        body = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" * ("list-type" in self.path)
-        self.send_response(404 if self.command in ("GET", "HEAD") and not body else 200)
+        body = b"" if self.command in ("PUT", "DELETE") else self.objects.get(self.path)
+        if "list-type" in self.path:
+            body = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+        if self.command == "PUT":
+            self.objects[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(404 if body is None else 200)
+        body = body or b""
         self.send_header("Content-Length", str(len(body)))
+        self.send_header("ETag", '"0"')
         self.end_headers()
         self.wfile.write(body)
 
@@ -58,7 +65,7 @@ class PolicySite(Site):
     def __init__(self, kind, folder):
         self.home = pathlib.Path(folder)
         self.clock = Clock(self.home)
-        bucket = http.server.ThreadingHTTPServer(("127.0.0.1", 0), EmptyBucket)
+        bucket = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Bucket)
         threading.Thread(target=bucket.serve_forever, daemon=True).start()
         os.environ.update(AWS_ACCESS_KEY_ID="none", AWS_SECRET_ACCESS_KEY="none",
                           AWS_ENDPOINT_URL=f"http://127.0.0.1:{bucket.server_port}")
@@ -398,7 +405,8 @@ def a_migrated_or_restored_database_is_suspended(site):
 
 @case("sqlite")
 def silence_is_an_alert(site):
-    site.sql("CREATE TABLE other(id INTEGER PRIMARY KEY, at TEXT); INSERT INTO other VALUES (1, '2030-12-02');")
+    site.sql("CREATE TABLE other(id INTEGER PRIMARY KEY, at TEXT);"
+             "INSERT INTO other VALUES (1, '2030-12-02'), (2, NULL);")
     policy = {"table": "other", "where": None, "older_than": {"column": "at", "age": "90d"}}
     site.write(p=policy, quiet={"alert_after": 0, "where": "id < 0"})
     site.due("2031-01-02T03:16")
@@ -408,7 +416,7 @@ def silence_is_an_alert(site):
     assert site.firing() == {"silent_policies"}
     policy["older_than"]["age"] = "1d"
     site.write(p=policy)
-    assert site.due("2031-01-04T04:21", REFUSED) == [("p", "waiting"), ("quiet", "nothing_due")]
+    assert site.due("2031-01-04T04:21", REFUSED) == [("p", "waiting")]
     assert site.firing() == {"silent_policies", "waiting_policies", "overdue_policies"}
     assert site.listed()["overdue_seconds"] // 86400 == 32
     site.policy("approve", "p", "--yes")

@@ -19,6 +19,8 @@ def prepare(host):
     samples.uploads(host, "my-bucket")
     host.run("drover-sample . 200")
     host.write("job.json", '{"kind": "sql.purge", "store": "sqlite:app.db", "table": "sessions", "where": "id < 300"}')
+    host.write("policies.yaml", "policies:\n  old-sessions: {store: 'sqlite:app.db', table: sessions, where: id < 0,"
+                                " schedule: '@daily'}\n")
     host.write("drop.json", '{"mongo_uri": "mongodb://router", "tenant_db_name": "acme"}')
     host.daemon("drover serve --data daemon --raft-listen 127.0.0.1:8351 --bootstrap")
 

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Old sessions go, and after the approval those of ten days ago too."""
+import samples
+from host import same
+
+
+def prepare(host):
+    host.db = samples.shop(host)
+
+
+def add_sessions(host):
+    host.db.sql("UPDATE sessions SET expires = now() - interval '10 days'"
+                " WHERE id = (SELECT min(id) FROM sessions);")
+
+
+def check(host):
+    same(host.db.number("SELECT count(*) FROM sessions WHERE expires < now() - interval '7 days'"), 0)
+    same(host.db.number("SELECT least(count(*), 1) FROM sessions"), 1)
