@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "care/health_private.h"
+#include "care/policy/runner.h"
 #include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
 #include "tables/health/health.h"
@@ -352,6 +353,9 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                       .now = dr_queue_now(q)};
     *out = NULL;
     enum dr_code rc = is_dry_run ? DR_OK : dr_queue_own(q, err);
+    if (rc == DR_OK && !is_dry_run) {
+        rc = dr_policy_settle(q, err); /* while the operations of its runs are still there */
+    }
     if (rc != DR_OK) {
         return rc;
     }

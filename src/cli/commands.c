@@ -249,6 +249,10 @@ static const struct dr_option policy_run_options[] = {
     {"due", NULL, "run every policy whose time has come", .type = DR_OPT_FLAG},
     {0},
 };
+static const struct dr_option policy_list_options[] = {
+    {"measure", NULL, "ask the stores for their oldest overdue item", .type = DR_OPT_FLAG},
+    {0},
+};
 static const struct dr_option policy_runs_options[] = {
     {"limit", "N", "at most N runs (default 20, 0 for all)", .type = DR_OPT_U64},
     {0},
@@ -412,8 +416,8 @@ static const struct dr_command other_commands[] = {
      "Asks the stores and changes nothing. With one name, it prints the whole plan.", no_options,
      .action = dr_cli_policy_plan},
     {"policy list", "", 0, 0, "list the policies with their last and next run",
-     "OVERDUE is how long the oldest item that the last run has left has been due.", no_options,
-     .action = dr_cli_policy_list},
+     "OVERDUE is how long the oldest item that the last run has left has been due.",
+     policy_list_options, .action = dr_cli_policy_list},
     {"policy runs", "[NAME]", 0, 1, "list the runs of policies, newest first",
      "Times are in each policy's zone. With --json, each run also has the policy's text.",
      policy_runs_options, .action = dr_cli_policy_runs},

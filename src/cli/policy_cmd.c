@@ -93,7 +93,7 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
     struct dr_policy_set *set = NULL;
     json_t *mistakes = json_array();
     json_t *names = json_array();
-    size_t guessed = 0;
+    bool has_guess = false;
     enum dr_code rc = mistakes == NULL ? dr_fail_nomem(err) : load_needed(c, mistakes, &set, err);
     for (size_t i = 0; i < json_array_size(mistakes); i++) {
         (void)fprintf(stderr, "%s\n", dr_cli_text_of(json_array_get(mistakes, i), "message"));
@@ -102,13 +102,11 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
     }
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         dr_json_push(&names, json_string(set->at[i].name));
-        guessed += set->at[i].job[0] == '\0';
+        has_guess = has_guess || set->at[i].job[0] == '\0';
     }
-    if (guessed > 0) {
-        dr_cli_say(c,
-                   "note: the stores of %zu policies are not known here, so their keys were "
-                   "checked against every kind of store; --config FILE names them",
-                   guessed);
+    if (has_guess) {
+        dr_cli_say(c, "note: some stores are not known here, so their policies were checked "
+                      "against every kind of store; --config FILE names them");
     }
     if (rc == DR_OK && c->is_json) {
         rc = dr_cli_put_json(json_pack("{s:b, s:O, s:O}", "valid", set != NULL, "policies", names,
@@ -186,103 +184,6 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
     }
     json_decref(answer);
     return dr_cli_put_text(&out, err);
-}
-
-/* --- list and runs ---------------------------------------------------------------------------- */
-
-static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
-{
-    char span[TEXT_BYTES];
-    const json_t *p = json_array_get(list, row);
-    const json_t *run = json_object_get(p, "last_run");
-    const json_int_t overdue_s = json_integer_value(json_object_get(p, "overdue_seconds"));
-    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
-    dr_str_add(&cell[1], dr_cli_text_of(p, "state"));
-    add_time(&cell[2], run, "started_at", p);
-    dr_str_add(&cell[3], json_is_object(run) ? dr_cli_text_of(run, "status") : "-");
-    add_count(&cell[4], run, "items");
-    if (overdue_s >= 2 * (DR_DAY_MS / 1000)) {
-        dr_str_addf(&cell[5], "%lld days", (long long)overdue_s / (DR_DAY_MS / 1000));
-    } else {
-        dr_str_add(&cell[5], overdue_s > 0
-                                 ? dr_human_ms((uint64_t)overdue_s * 1000, span, sizeof span)
-                                 : "-");
-    }
-    add_time(&cell[6], p, "next_run_at", p);
-    dr_str_add(&cell[7], dr_cli_text_of(p, "timezone"));
-    add_remark(&cell[8], "reason: ", dr_cli_text_of(p, "reason"));
-    add_remark(&cell[8],
-               "needs approval: ", dr_cli_text_of(json_object_get(p, "approval"), "reason"));
-    add_remark(&cell[8], "failed: ",
-               dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_cli_text_of(run, "reason") : "");
-    add_remark(&cell[8], "",
-               dr_policy_has_trouble(p, DR_POLICY_SILENT) ? "no success for too long" : "");
-    return true;
-}
-
-enum dr_code dr_cli_policy_list(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
-{
-    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
-                                               {"STATE", false, 0},
-                                               {"LAST RUN", false, 0},
-                                               {"RESULT", false, 0},
-                                               {"ITEMS", true, 0},
-                                               {"OVERDUE", true, 0},
-                                               {"NEXT RUN", false, 0},
-                                               {"ZONE", false, 0},
-                                               {0}};
-    json_t *answer = NULL;
-    enum dr_code rc = dr_cli_policy_open(c, err);
-    if (rc != DR_OK || (rc = dr_policy_list(c->queue, &answer, err)) != DR_OK) {
-        return rc;
-    }
-    const char *wrong = dr_cli_text_of(json_object_get(answer, "file"), "error");
-    if (wrong[0] != '\0') {
-        (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
-    }
-    return print_answer(c, answer, "policies", columns, fill_policy, err);
-}
-
-static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
-{
-    const json_t *run = json_array_get(list, row);
-    const json_t *keys = json_object_get(run, "text");
-    const json_t *op = json_object_get(run, "operation");
-    dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(json_object_get(run, "id")));
-    dr_str_add(&cell[1], dr_cli_text_of(run, "policy"));
-    add_time(&cell[2], run, "started_at", keys);
-    dr_str_add(&cell[3], dr_cli_text_of(run, "status"));
-    add_time(&cell[4], run, "cutoff", keys);
-    add_count(&cell[5], run, "items");
-    add_count(&cell[6], run, "held");
-    dr_str_addf(&cell[7], json_is_integer(op) ? "%lld" : "-", (long long)json_integer_value(op));
-    add_remark(&cell[8], "", dr_cli_text_of(run, "reason"));
-    add_remark(&cell[8], "approved by ", dr_cli_text_of(run, "approved_by"));
-    return true;
-}
-
-enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
-{
-    static const struct dr_column columns[] = {{"RUN", true, 0},
-                                               {"POLICY", false, NAME_WIDTH_MAX},
-                                               {"STARTED", false, 0},
-                                               {"RESULT", false, 0},
-                                               {"CUTOFF", false, 0},
-                                               {"ITEMS", true, 0},
-                                               {"HELD", true, 0},
-                                               {"OPERATION", true, 0},
-                                               {0}};
-    const uint64_t limit = dr_args_u64(c->args, "limit", RUNS_DEFAULT);
-    const struct dr_policy_runs_query query = {
-        .name = c->word_count > 0 ? c->word[0] : NULL,
-        .limit = limit == 0 || limit > DR_POLICY_RUNS_LISTED_MAX ? DR_POLICY_RUNS_LISTED_MAX
-                                                                 : (uint32_t)limit};
-    json_t *answer = NULL;
-    enum dr_code rc = dr_cli_policy_open(c, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_runs(c->queue, &query, &answer, err);
-    }
-    return rc == DR_OK ? print_answer(c, answer, "runs", columns, fill_run, err) : rc;
 }
 
 /* --- plan ------------------------------------------------------------------------------------- */
@@ -385,6 +286,144 @@ enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *
     return rc != DR_OK ? rc
                        : print_answer(c, json_pack("{s:o}", "policies", list), "policies", columns,
                                       fill_plan, err);
+}
+
+/* --- list and runs ---------------------------------------------------------------------------- */
+
+static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
+{
+    char span[TEXT_BYTES];
+    const json_t *p = json_array_get(list, row);
+    const json_t *run = json_object_get(p, "last_run");
+    const json_int_t overdue_s = json_integer_value(json_object_get(p, "overdue_seconds"));
+    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
+    dr_str_add(&cell[1], dr_cli_text_of(p, "state"));
+    add_time(&cell[2], run, "started_at", p);
+    dr_str_add(&cell[3], json_is_object(run) ? dr_cli_text_of(run, "status") : "-");
+    add_count(&cell[4], run, "items");
+    if (overdue_s >= 2 * (DR_DAY_MS / 1000)) {
+        dr_str_addf(&cell[5], "%lld days", (long long)overdue_s / (DR_DAY_MS / 1000));
+    } else {
+        dr_str_add(&cell[5], overdue_s > 0
+                                 ? dr_human_ms((uint64_t)overdue_s * 1000, span, sizeof span)
+                             : json_is_true(json_object_get(p, "overdue_known")) ? "-"
+                                                                                 : "?");
+    }
+    add_time(&cell[6], p, "next_run_at", p);
+    dr_str_add(&cell[7], dr_cli_text_of(p, "timezone"));
+    add_remark(&cell[8], "reason: ", dr_cli_text_of(p, "reason"));
+    add_remark(&cell[8],
+               "needs approval: ", dr_cli_text_of(json_object_get(p, "approval"), "reason"));
+    add_remark(&cell[8], "failed: ",
+               dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_cli_text_of(run, "reason") : "");
+    add_remark(&cell[8], "",
+               dr_policy_has_trouble(p, DR_POLICY_SILENT) ? "no success for too long" : "");
+    return true;
+}
+
+static void add_measurement(json_t *policy, const json_t *plan)
+{
+    dr_wall_ms cutoff = 0;
+    dr_wall_ms oldest = 0;
+    const bool has_item = dr_parse_instant(dr_cli_text_of(plan, "cutoff"), &cutoff) &&
+                          dr_parse_instant(dr_cli_text_of(plan, "oldest_overdue"), &oldest);
+    (void)json_object_update_new(
+        policy, json_pack("{s:O?, s:I, s:b}", "oldest_overdue",
+                          json_object_get(plan, "oldest_overdue"), "overdue_seconds",
+                          (json_int_t)(has_item && cutoff > oldest ? (cutoff - oldest) / 1000 : 0),
+                          "overdue_known", json_is_string(json_object_get(plan, "cutoff"))));
+}
+
+/* Replaces what the last runs have found, in the answer only. */
+static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out, struct dr_err *err)
+{
+    struct dr_policy_set *set = NULL;
+    enum dr_code rc = load_needed(c, NULL, &set, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        const struct dr_policy *p =
+            dr_policy_find(set, dr_cli_text_of(json_array_get(list, i), "name"));
+        json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
+        const json_t *error = json_object_get(planned, "error");
+        if (json_is_object(error)) {
+            (void)fprintf(stderr, "drover: policy %s: %s\n", dr_cli_text_of(planned, "name"),
+                          dr_cli_text_of(error, "message"));
+        } else if (planned != NULL) {
+            add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
+        }
+        json_decref(planned);
+    }
+    dr_policy_set_destroy(set);
+    return rc;
+}
+
+enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
+                                               {"STATE", false, 0},
+                                               {"LAST RUN", false, 0},
+                                               {"RESULT", false, 0},
+                                               {"ITEMS", true, 0},
+                                               {"OVERDUE", true, 0},
+                                               {"NEXT RUN", false, 0},
+                                               {"ZONE", false, 0},
+                                               {0}};
+    json_t *answer = NULL;
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc != DR_OK || (rc = dr_policy_list(c->queue, &answer, err)) != DR_OK) {
+        return rc;
+    }
+    if (dr_args_has(c->args, "measure") &&
+        (rc = measure(c, json_object_get(answer, "policies"), exit_out, err)) != DR_OK) {
+        json_decref(answer);
+        return rc;
+    }
+    const char *wrong = dr_cli_text_of(json_object_get(answer, "file"), "error");
+    if (wrong[0] != '\0') {
+        (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
+    }
+    return print_answer(c, answer, "policies", columns, fill_policy, err);
+}
+
+static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *run = json_array_get(list, row);
+    const json_t *keys = json_object_get(run, "text");
+    const json_t *op = json_object_get(run, "operation");
+    dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(json_object_get(run, "id")));
+    dr_str_add(&cell[1], dr_cli_text_of(run, "policy"));
+    add_time(&cell[2], run, "started_at", keys);
+    dr_str_add(&cell[3], dr_cli_text_of(run, "status"));
+    add_time(&cell[4], run, "cutoff", keys);
+    add_count(&cell[5], run, "items");
+    add_count(&cell[6], run, "held");
+    dr_str_addf(&cell[7], json_is_integer(op) ? "%lld" : "-", (long long)json_integer_value(op));
+    add_remark(&cell[8], "", dr_cli_text_of(run, "reason"));
+    add_remark(&cell[8], "approved by ", dr_cli_text_of(run, "approved_by"));
+    return true;
+}
+
+enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {{"RUN", true, 0},
+                                               {"POLICY", false, NAME_WIDTH_MAX},
+                                               {"STARTED", false, 0},
+                                               {"RESULT", false, 0},
+                                               {"CUTOFF", false, 0},
+                                               {"ITEMS", true, 0},
+                                               {"HELD", true, 0},
+                                               {"OPERATION", true, 0},
+                                               {0}};
+    const uint64_t limit = dr_args_u64(c->args, "limit", RUNS_DEFAULT);
+    const struct dr_policy_runs_query query = {
+        .name = c->word_count > 0 ? c->word[0] : NULL,
+        .limit = limit == 0 || limit > DR_POLICY_RUNS_LISTED_MAX ? DR_POLICY_RUNS_LISTED_MAX
+                                                                 : (uint32_t)limit};
+    json_t *answer = NULL;
+    enum dr_code rc = dr_cli_policy_open(c, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_runs(c->queue, &query, &answer, err);
+    }
+    return rc == DR_OK ? print_answer(c, answer, "runs", columns, fill_run, err) : rc;
 }
 
 /* --- pause and resume ------------------------------------------------------------------------- */

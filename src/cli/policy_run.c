@@ -236,7 +236,7 @@ static bool is_work_over(void *arg)
 }
 
 /* DR_BUSY: another process owns the folder. */
-static enum dr_code work_in_folder(struct session *s, struct dr_err *err)
+static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_err *err)
 {
     const struct dr_pool_choice choice = {.has = is_chosen, .is_over = is_work_over, .arg = s};
     char holder[DR_NAME_BYTES];
@@ -252,6 +252,13 @@ static enum dr_code work_in_folder(struct session *s, struct dr_err *err)
     }
     enum dr_code rc = s->has_worked ? DR_OK : dr_cli_own(c, err);
     s->has_worked = rc == DR_OK;
+    struct dr_op op;
+    if (rc == DR_OK && c->word_count > 0) { /* this one shows its progress */
+        rc = dr_queue_op(c->queue, op_id, &op, err);
+        return rc != DR_OK || dr_op_status_is_resting(op.status)
+                   ? rc
+                   : dr_cli_pool(c, op_id, false, err);
+    }
     return rc == DR_OK ? dr_cli_pool_of_choice(c, &choice, err) : rc;
 }
 
@@ -289,8 +296,9 @@ static enum dr_code work_once(struct session *s, bool *has_more_out, struct dr_e
         if (number_of(one, "operation") == 0) {
             continue;
         }
-        const enum dr_code rc = dr_queue_is_shared(s->c->queue) ? work_on_shared_state(s, one, err)
-                                                                : work_in_folder(s, err);
+        const enum dr_code rc = dr_queue_is_shared(s->c->queue)
+                                    ? work_on_shared_state(s, one, err)
+                                    : work_in_folder(s, number_of(one, "operation"), err);
         if (rc != DR_BUSY) {
             *has_more_out = true;
             return rc;

@@ -106,6 +106,7 @@ static const struct {
 } option_roles[] = {
     {NULL, "sample", DR_ROLE_ROWS},
     {"health", "recover", DR_ROLE_OPERATE},
+    {"policy list", "measure", DR_ROLE_OPERATE},
     {"stores", "connect", DR_ROLE_OPERATE},
     {"tune", "max-items", DR_ROLE_ADMIN},
     /* Whoever chooses where the rows go can read the archive. */

@@ -15,6 +15,7 @@ import socket
 import subprocess
 import sys
 import threading
+import urllib.parse
 import urllib.request
 
 from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, running, until
@@ -45,9 +46,14 @@ class Bucket(http.server.BaseHTTPRequestHandler):
     def answer(self):
         body = b"" if self.command in ("PUT", "DELETE") else self.objects.get(self.path)
         if "list-type" in self.path:
-            body = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+            prefix = urllib.parse.parse_qs(self.path.partition("?")[2]).get("prefix", [""])[0]
+            listed = "".join(f"<Contents><Key>{path.split('/', 2)[2]}</Key><Size>{len(data)}</Size></Contents>"
+                             for path, data in sorted(self.objects.items()) if path.startswith("/unused/" + prefix))
+            body = f"<ListBucketResult><IsTruncated>false</IsTruncated>{listed}</ListBucketResult>".encode()
         if self.command == "PUT":
             self.objects[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
+        if self.command == "DELETE":
+            self.objects.pop(self.path, None)
         self.send_response(404 if body is None else 200)
         body = body or b""
         self.send_header("Content-Length", str(len(body)))
@@ -168,6 +174,7 @@ def the_example_runs_as_written(site):
     assert site.policy("plan")["policies"][0]["plan"]["cutoff"].startswith("2030-12-02T1")
     assert not (site.data / "queue.db").exists()
     assert site.listed("old-sessions")["next_run_at"] == "2031-01-02T02:15:00.000Z"
+    assert site.policy("list", "--measure")["policies"][0]["overdue_seconds"] // 86400 == 70
     assert site.due("2031-01-02T02:14") == []
     assert site.due("2031-01-02T02:15:30") == [("old-sessions", "done")]
     run, = site.runs()
@@ -216,9 +223,10 @@ def a_daily_cron_line_runs_a_policy_that_came_since_yesterday(site):
     written = datetime.datetime.fromisoformat("2031-01-01T12:00+00:00").timestamp()
     os.utime(site.file, (written, written))
     assert site.due("2031-01-02T06:00") == [("p", "done")]
-    site.write(p={"schedule": "0 4 * * *"})
+    site.write(p={"schedule": "0 4 * * *"}, off={"where": "id <= 20"})
     os.utime(site.file, (2e9, 2e9))
-    assert site.due("2031-01-02T07:00") == []  # the new schedule has missed nothing
+    assert site.due("2031-01-02T07:00") == []  # neither has missed anything
+    assert site.due("2031-01-03T03:16") == [("off", "done")]
 
 
 @case("sqlite", long=BOTH)
@@ -301,7 +309,7 @@ def a_wider_edit_waits_and_its_approval_covers_nothing_else(site):
     assert site.run(code=REFUSED)["status"] == "waiting" and site.firing() == {"waiting_policies"}
     shown = site.listed()["approval"]
     assert (shown["cause"], shown["planned"], shown["proposed"]["where"]) == ("widened", 10, "id <= 20")
-    site.policy("pause", "p")
+    site.policy("pause", "p", "--reason", "ä" * 600)
     site.policy("resume", "p")
     site.policy("approve", "p", code=REFUSED)  # not confirmed
     site.write(p={"where": "id <= 30"})
@@ -427,6 +435,34 @@ def silence_is_an_alert(site):
     site.drover("cleanup", "--all", "--yes")
     site.drover("status", "1", code=NOT_FOUND)
     assert site.runs("p")[-1]["items"] == 1
+
+
+@case(long=BOTH)
+def a_pause_or_an_edit_during_the_plan_counts(site):
+    site.write(p={})
+    for change in (("pause", "p"), ("list",)):
+        with running(DROVER, "--data", site.data, "policy", "run", "p",
+                     env=dict(os.environ, DROVER_FAULT="policy.stored=stop")) as command:
+            until(lambda: "T (stopped)" in pathlib.Path(f"/proc/{command.pid}/status").read_text())
+            site.write(p={"where": "id <= 10" if "pause" in change else "id <= 10 AND id > 5"})
+            site.policy(*change)
+            command.send_signal(signal.SIGCONT)
+            assert (command.wait(120), site.left()) == (EARLY, 100), change
+        site.policy("resume", "p")
+    assert site.run()["items"] == 5
+
+
+@case(long=("sqlite",))
+def a_daemon_ends_although_a_plan_hangs(site):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"postgres://app@127.0.0.1:{silent.getsockname()[1]}/db?connect_timeout=300"
+        site.write(**{f"a{n}": {"store": url} for n in range(6)}, z={})
+        site.listed()
+        site.at("2031-01-02T03:16")
+        with site.daemon() as daemon:
+            until(lambda: site.left() == 90)
+            daemon.send_signal(signal.SIGTERM)
+            assert daemon.wait(60) == 0
 
 
 def swap_config_map(site, number, text):

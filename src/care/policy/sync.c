@@ -39,6 +39,12 @@ dr_wall_ms dr_policy_new_upto(const struct dr_policy_set *set, dr_wall_ms now)
     return written > now - DR_DAY_MS ? written : now - DR_DAY_MS;
 }
 
+/* Until a policy could first have run, its edits need no approval. */
+static bool is_draft(const struct sync *s, const struct dr_policy *p)
+{
+    return s->is_looking || !p->is_enabled;
+}
+
 /* --- inside the transaction ------------------------------------------------------------------- */
 
 static int64_t new_lineage(void)
@@ -69,10 +75,11 @@ static void remove_policy(const struct sync *s, const struct entry *e, struct dr
     }
 }
 
-static bool has_other_schedule(const char *stored, const struct dr_policy *p)
+static bool has_new_schedule(const struct dr_policy_row *row, const struct dr_policy *p)
 {
-    json_t *old = dr_policy_parse_stored(stored);
+    json_t *old = dr_policy_parse_stored(row->text);
     const bool has =
+        row->is_removed || (p->is_enabled && json_is_false(json_object_get(old, "enabled"))) ||
         json_equal(json_object_get(old, "schedule"), json_object_get(p->keys, "schedule")) == 0 ||
         json_equal(json_object_get(old, "timezone"), json_object_get(p->keys, "timezone")) == 0;
     json_decref(old);
@@ -108,14 +115,15 @@ static void update_policy(const struct sync *s, const struct entry *e, struct dr
     } else if (row->is_removed || strcmp(row->text, p->text) != 0) {
         audit(c, row->is_removed ? "added again in" : "changed in", s->set->path);
     }
-    if (row->due_upto < s->new_upto && has_other_schedule(row->text, p)) {
-        row->due_upto = s->new_upto; /* the past times of a new schedule were not missed */
+    if (has_new_schedule(row, p)) { /* its past times were not missed */
+        row->due_upto = row->due_upto > s->new_upto ? row->due_upto : s->new_upto;
+        row->first_seen_at = c->now;
     }
     if (row->job == NULL || p->job[0] != '\0' || strcmp(row->text, p->text) != 0) {
         row->job = p->job;
     }
     row->text = p->text;
-    row->accepted = row->accepted[0] != '\0' || s->is_looking ? row->accepted : p->job;
+    row->accepted = row->accepted[0] != '\0' || is_draft(s, p) ? row->accepted : p->job;
     row->source = s->set->path;
     row->is_removed = false;
     c->is_changed = true;
@@ -192,7 +200,7 @@ static bool is_current(const struct sync *s, const struct dr_policy_row *row,
                        const struct dr_policy *p)
 {
     const bool has_job = p->job[0] == '\0' || (strcmp(row->job, p->job) == 0 &&
-                                               (row->accepted[0] != '\0' || s->is_looking));
+                                               (row->accepted[0] != '\0' || is_draft(s, p)));
     return !row->is_removed && has_job && strcmp(row->text, p->text) == 0 &&
            strcmp(row->source, s->set->path) == 0;
 }

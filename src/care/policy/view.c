@@ -222,6 +222,7 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     const bool is_halted = row->halt[0] != '\0';
     const bool has_overdue = row->overdue_since != 0;
     const dr_wall_ms after = row->due_upto > now + DR_DAY_MS ? now : row->due_upto;
+    const dr_wall_ms next_at = dr_cron_next(&p->cron, p->zone, after);
     json_t *job = dr_policy_parse_stored(row->job);
     json_t *j = json_pack("{s:o}", "name", text_json(row->name));
     dr_json_put(&j, "description", member_json(p->keys, "description"));
@@ -234,9 +235,7 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     dr_json_put(&j, "cause", text_json(row->halt));
     dr_json_put(&j, "reason", text_json(row->halt_reason));
     dr_json_put(&j, "by", text_json(row->halt_by));
-    dr_json_put(
-        &j, "next_run_at",
-        time_json(is_halted || !p->is_enabled ? 0 : dr_cron_next(&p->cron, p->zone, after)));
+    dr_json_put(&j, "next_run_at", time_json(is_halted || !p->is_enabled ? 0 : next_at));
     dr_json_put(&j, "last_success_at", time_json(row->success_at));
     dr_json_put(&j, "last_run", last->id != 0 ? run_json(last, open) : json_null());
     dr_json_put(&j, "oldest_overdue", time_json(has_overdue ? row->oldest_overdue : 0));
@@ -244,6 +243,9 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
                 json_integer(has_overdue && now > row->overdue_since
                                  ? (now - row->overdue_since) / 1000
                                  : 0));
+    dr_json_put(
+        &j, "overdue_known",
+        json_boolean(has_overdue || (last->cutoff != 0 && last->is_success && next_at > now)));
     dr_json_put(&j, "silent",
                 json_boolean(is_late(p, row, row->success_at, p->alert_after_ms, now)));
     dr_json_put(

@@ -6,6 +6,7 @@ from host import same
 
 def prepare(host):
     host.db = samples.shop(host)
+    host.db.sql("UPDATE sessions SET expires = now() - interval '60 days' WHERE id % 2 = 0;")
 
 
 def add_sessions(host):
