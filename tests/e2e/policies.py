@@ -47,7 +47,8 @@ class Bucket(http.server.BaseHTTPRequestHandler):
         body = b"" if self.command in ("PUT", "DELETE") else self.objects.get(self.path)
         if "list-type" in self.path:
             prefix = urllib.parse.parse_qs(self.path.partition("?")[2]).get("prefix", [""])[0]
-            listed = "".join(f"<Contents><Key>{path.split('/', 2)[2]}</Key><Size>{len(data)}</Size></Contents>"
+            listed = "".join(f"<Contents><Key>{path.split('/', 2)[2]}</Key><Size>{len(data)}</Size>"
+                             "<LastModified>2031-01-01T00:00:00.000Z</LastModified></Contents>"
                              for path, data in sorted(self.objects.items()) if path.startswith("/unused/" + prefix))
             body = f"<ListBucketResult><IsTruncated>false</IsTruncated>{listed}</ListBucketResult>".encode()
         if self.command == "PUT":
