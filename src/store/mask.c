@@ -45,7 +45,10 @@ static const char *read_scalar(const json_t *j, struct dr_arena *a)
 /* What follows "random" or "hash": nothing, the suffix, or {"suffix": ...}. */
 static const char *read_suffix(const json_t *j, struct dr_arena *a)
 {
-    if (json_is_null(j) || json_is_true(j) || (json_is_object(j) && json_object_size(j) == 0)) {
+    /* In YAML, the schema makes a string of true. */
+    const bool is_true =
+        json_is_true(j) || (json_is_string(j) && strcmp(json_string_value(j), "true") == 0);
+    if (json_is_null(j) || is_true || (json_is_object(j) && json_object_size(j) == 0)) {
         return "";
     }
     j = json_object_size(j) == 1 ? json_object_get(j, "suffix") : j;

@@ -304,6 +304,17 @@ def held_rows_are_not_masked(site):
                                                                                           PEOPLE)
 
 
+@case("sqlite")
+def spellings_of_yaml(site):
+    people(site, "spelled", 10)
+    job = pathlib.Path(site.data + ".yaml")
+    job.write_text(f"kind: sql.mask\nstore: {site.url}\ntable: spelled\nwhere: id = 1\nmask:\n  phone:\n"
+                   "  score: 'null'\n  name: {text: 010}\n  login: {random: true}\n  email: {hash: '@x.invalid'}\n")
+    site.drover("run", str(job), "--yes")
+    row, = site.rows("spelled", "phone IS NULL AND score IS NULL", "name || login || email")
+    assert re.fullmatch(f"010{TOKEN}{{13}}{TOKEN}{{17}}@x.invalid", row)
+
+
 @case("sqlite", long=ALL)
 def archive_and_irreversible(site):
     people(site, "shown", 10)
