@@ -4,9 +4,11 @@
  *   "keys": [NAME], "prefixes": [FOLDER]   without both, the whole bucket
  *   "before_ms": only names that were last changed before this moment
  *   "spared": a prefix that is left out
+ *   "planned_on": the endpoint; nothing is scanned or counted at another
  *
  * A range is DR_BY_KEYS, with a slice of the selection's entries. A survey has one chunk for every
- * DR_OBJECTS_SLICE entries, and in `extra`: "bytes", "versions", "versioned" and "oldest_ms". */
+ * DR_OBJECTS_SLICE entries, and in `extra`: "bytes", "versions", "versioned", "suspended",
+ * "oldest_ms" and "planned_on". */
 #ifndef DR_STORE_OBJECTS_H
 #define DR_STORE_OBJECTS_H
 
@@ -31,7 +33,7 @@ struct dr_objects_selection {
     size_t count;
     bool has_age;
     dr_wall_ms before;
-    const char *spared; /* or NULL */
+    const char *spared, *endpoint; /* or NULL */
 };
 
 /* Reads a spec into the arena. DR_INPUT names the entry that is wrong. Pure. */

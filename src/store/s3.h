@@ -43,6 +43,8 @@ DR_MUST enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr
 void dr_s3_destroy(struct dr_s3 *s3);
 /* "s3://bucket/prefix", without a slash at the end. Lives as long as the client. */
 const char *dr_s3_url(const struct dr_s3 *s3);
+/* The server's URL, or "" for Amazon's. Lives as long as the client. */
+const char *dr_s3_endpoint(const struct dr_s3 *s3);
 
 /* Creates or replaces an object. */
 DR_MUST enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,

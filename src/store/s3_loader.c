@@ -32,6 +32,12 @@ const char *dr_s3_url(const struct dr_s3 *s3)
     return url;
 }
 
+const char *dr_s3_endpoint(const struct dr_s3 *s3)
+{
+    const char *endpoint = CALL(dr_s3_endpoint)(s3);
+    return endpoint;
+}
+
 enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
                        uint64_t limit_ms, struct dr_err *err)
 {

@@ -372,7 +372,7 @@ static json_t *load_description(void)
 
 static const char *role_text(enum dr_api_role role)
 {
-    static const char *const names[] = {"none", "read", "operate", "admin", "rows"};
+    static const char *const names[] = {"none", "read", "operate", "admin", "rows", "holds"};
     return names[role];
 }
 

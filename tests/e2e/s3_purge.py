@@ -17,7 +17,7 @@ from s3_client import send  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 SERVER = str(pathlib.Path(__file__).resolve().parent.parent / "support/s3_server.sh")
-REFUSED, INPUT, KILLED = 3, 4, -9
+REFUSED, INPUT, BLOCKED, KILLED = 3, 4, 9, -9
 COPIED = ("content-type", "cache-control", "content-disposition", "content-encoding", "x-amz-meta-")
 cases = []
 case = cases.append
@@ -169,6 +169,15 @@ def a_mistake_never_widens_the_selection(s):
         s.purge(*words, prefix=None, code=INPUT)
     s.purge(prefix=None, code=REFUSED)
     s.purge(prefix="*")
+    assert set(s.objects()) == {"file"}
+
+
+@case
+def a_purge_does_not_continue_at_another_endpoint(s):
+    s.put("file")
+    s.purge(code=KILLED, DROVER_FAULT="erase.read=kill")
+    s.drover("run", "1", "--yes", code=BLOCKED,
+             AWS_ENDPOINT_URL=os.environ["AWS_ENDPOINT_URL"].replace("127.0.0.1", "localhost"))
     assert set(s.objects()) == {"file"}
 
 

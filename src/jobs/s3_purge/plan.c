@@ -62,6 +62,8 @@ static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
     const char *spared = json_string_value(json_object_get(p->request->json, "spared"));
     const json_int_t bytes = json_integer_value(json_object_get(p->extra, "bytes"));
     const json_int_t versions = json_integer_value(json_object_get(p->extra, "versions"));
+    const char *endpoint = json_string_value(json_object_get(p->extra, "planned_on"));
+    dr_plan_add_scope(p, "server", "%s", endpoint[0] == '\0' ? "Amazon S3" : endpoint);
     show_entries(p, &d->selection, true);
     show_entries(p, &d->selection, false);
     if (spared != NULL) {
@@ -93,6 +95,11 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     s->part.estimated = c->rows_matched;
     dr_plan_select_by(p, selecting);
     add_scope(p, s->job);
+    if (json_is_true(json_object_get(p->extra, "suspended")) && !p->request->irreversible) {
+        dr_plan_warn(p, &s->part,
+                     "the bucket's versioning is suspended; old versions come back only after it "
+                     "is enabled again");
+    }
     struct dr_step_source source = {.step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
                                     .part = &s->part,
                                     .arg = s,

@@ -20,7 +20,8 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
     const json_t *ignored = NULL;
     (void)dr_jr_array(jr, "keys", false, DR_OBJECTS_LISTED_MAX, &ignored);
     (void)dr_jr_array(jr, "prefixes", false, DR_OBJECTS_LISTED_MAX, &ignored);
-    (void)dr_jr_any(jr, "before_ms", false, &ignored); /* every plan replaces these two */
+    (void)dr_jr_any(jr, "before_ms", false, &ignored); /* every plan replaces these three */
+    (void)dr_jr_any(jr, "planned_on", false, &ignored);
     (void)dr_jr_any(jr, "spared", false, &ignored);
     if (jr->rc != DR_OK) {
         return jr->rc;
@@ -95,6 +96,7 @@ enum dr_code dr_s3_purge_locate(struct dr_request *r, const struct dr_context *c
 {
     const char *archives = find_archives(r, context);
     (void)json_object_del(r->json, "spared");
+    (void)json_object_del(r->json, "planned_on");
     (void)json_object_del(r->json, "before_ms");
     if (r->age != NULL) {
         dr_age_fix(r->age, r->planned_at, 0);
@@ -109,7 +111,11 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
                                  struct dr_err *err)
 {
     json_t *extra = NULL;
-    const enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    if (rc == DR_OK &&
+        json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0) {
+        rc = dr_fail_nomem(err);
+    }
     if (r->age != NULL && s->collection->rows_matched > 0) {
         dr_age_note_oldest(r->age, json_integer_value(json_object_get(extra, "oldest_ms")),
                            r->age->span);

@@ -103,13 +103,14 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
                                struct dr_objects_selection *out, struct dr_err *err)
 {
     const json_t *before = json_object_get(spec, "before_ms");
-    const char *spared = objects_text(spec, "spared");
+    const char *spared = objects_text(spec, "spared"), *endpoint = objects_text(spec, "planned_on");
     const size_t room = json_array_size(json_object_get(spec, "keys")) +
                         json_array_size(json_object_get(spec, "prefixes")) + 1;
     *out = (struct dr_objects_selection){.entry = dr_arena_alloc(arena, room * sizeof *out->entry),
                                          .has_age = before != NULL,
                                          .before = json_integer_value(before)};
     if (out->entry == NULL ||
+        (endpoint != NULL && (out->endpoint = dr_arena_strdup(arena, endpoint)) == NULL) ||
         (spared != NULL && (out->spared = dr_arena_strdup(arena, spared)) == NULL)) {
         return dr_fail_nomem(err);
     }

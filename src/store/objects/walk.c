@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists the selected names, for a scan, a count and the survey. Runs on the store's thread, which
  * lists several entries and reads several objects at a time. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -173,6 +172,14 @@ static enum dr_code begin_range(struct objects_store *s, const struct dr_range *
                                 struct dr_err *err)
 {
     const enum dr_code rc = objects_begin(s, range->spec, err);
+    const char *planned = s->selection.endpoint;
+    /* Another server may have a bucket of the same name. */
+    if (rc == DR_OK && planned != NULL && strcmp(planned, dr_s3_endpoint(s->s3)) != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "the purge of %s was planned at %s; set AWS_ENDPOINT_URL as it was then and "
+                       "retry, or stop it and plan again",
+                       s->bucket, planned[0] == '\0' ? "Amazon" : planned);
+    }
     return rc == DR_OK && (range->access != DR_BY_KEYS ||
                            range->offset + range->length > s->selection.count)
                ? dr_fail(err, DR_INPUT, "%s: the step does not fit the job's keys and prefixes",
@@ -229,7 +236,7 @@ struct census {
     struct dr_collection *collection;
     struct dr_chunk *chunk;
     bool is_archived, is_tried;
-    uint64_t versions;
+    uint64_t bytes, versions;
     dr_wall_ms oldest;
 };
 
@@ -251,7 +258,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
         c->oldest = l->oldest;
     }
     all->rows_matched += l->names;
-    all->bytes_total += l->bytes;
+    c->bytes += l->bytes;
     c->versions += l->versions;
     all->rows_held += l->held;
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
@@ -264,6 +271,20 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     }
     c->is_tried = true;
     return try_reading(l, err);
+}
+
+static const char *describe_census(const struct objects_store *s, const struct census *c)
+{
+    json_t *json =
+        json_pack("{s:I, s:I, s:b, s:b, s:I, s:s}", "bytes", (json_int_t)c->bytes, "versions",
+                  (json_int_t)c->versions, "versioned", objects_has_versions(s), "suspended",
+                  s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms", (json_int_t)c->oldest,
+                  "planned_on", dr_s3_endpoint(s->s3));
+    char *text = json == NULL ? NULL : dr_json_text(json);
+    const char *kept = text == NULL ? NULL : dr_arena_strdup(c->arena, text);
+    dr_free(text);
+    json_decref(json);
+    return kept;
 }
 
 enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *survey,
@@ -297,12 +318,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     survey->database = "s3";
     survey->collection = c.collection;
     survey->collection_count = 1;
-    survey->extra = dr_arena_printf(c.arena,
-                                    "{\"bytes\":%" PRIu64 ",\"versions\":%" PRIu64
-                                    ",\"versioned\":%s,\"oldest_ms\":%" PRId64 "}",
-                                    c.collection->bytes_total, c.versions,
-                                    objects_has_versions(s) ? "true" : "false", c.oldest);
-    c.collection->bytes_total = 0; /* the size of the whole bucket is not known */
+    survey->extra = describe_census(s, &c);
     return rc == DR_OK && survey->extra == NULL ? dr_fail_nomem(err) : rc;
 }
 

@@ -257,3 +257,8 @@ const char *dr_s3_url(const struct dr_s3 *s3)
 {
     return s3->url;
 }
+
+const char *dr_s3_endpoint(const struct dr_s3 *s3)
+{
+    return s3->endpoint == NULL ? "" : s3->endpoint;
+}
