@@ -3,12 +3,14 @@
 usage: legal_holds_sql.py BUILD [--long] [NAME...]"""
 import json
 import os
+import pathlib
 import shutil
 import sqlite3
 import subprocess
 import sys
 import urllib.parse
 
+from client_lib import Folder, ask
 from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
@@ -264,6 +266,73 @@ def another_address_is_the_same_database(s):
     if s.kind == "sqlite":
         os.unlink(s.folder + "-link")
         assert s.json(*s.job("aliased", "id <= 100", s.url + "-copy"), "--dry-run")["held"] == 0
+
+
+@case(*QUICK, long=ALL)
+def masks_and_ages_leave_held_rows_out(s):
+    s.fill("people", "id INT PRIMARY KEY, name VARCHAR(20), seen INT", "n, 'ann', 1500000000 + n * 86400", 20)
+    s.fill("bills", "id INT PRIMARY KEY, person INT, FOREIGN KEY (person) REFERENCES people(id)", "n, n + 10", 2)
+    s.hold("oldest", "people", "id <= 3")
+    s.hold("bills", "bills", "person IN (SELECT id FROM people WHERE name = 'ann' AND id = 11)")
+    plan = s.summary("people", "id < 10", "--older-than", "30d", "--field", "seen")
+    assert (plan["held"], plan["oldest_overdue"][:10]) == (3, "2017-07-18"), plan
+    s.drover("run", *write_job(s, kind="sql.mask", table="people", where="id < 20", mask={"name": None}), "--yes")
+    assert s.ids("people", "name = 'ann'") == [1, 2, 3, 11, 20] and s.items()["held"] == 4
+
+
+@case("sqlite")
+def a_sharded_table_is_held_on_every_shard(s):
+    nodes = [f"{s.folder}-node{n}" for n in range(3)]
+    for node in nodes:
+        pathlib.Path(node).touch()
+    s.drover("table", "create", "users", "--columns", "id INTEGER PRIMARY KEY, account INTEGER", "--shards", "2",
+             "--rf", "1", "--node", f"sqlite:{nodes[0]}", "--node", f"sqlite:{nodes[1]}", "--yes")
+    for key in range(1, 13):
+        place, = s.json("table", "route", "users", str(key))
+        with sqlite3.connect(place["holders"][0].removeprefix("sqlite:")) as node:
+            node.execute(f"INSERT INTO {place['table']} VALUES (?, ?)", (key, key % 3))
+    s.hold("shard", "users_s0", url=f"sqlite:{nodes[0]}", code=INPUT)
+    assert s.hold("h", "users", "account = 1", url="catalog:tables")["items"] == 4
+    s.drover("table", "rebalance", "users", "--add", f"sqlite:{nodes[2]}", "--remove", f"sqlite:{nodes[0]}",
+             "--hold", "0s", "--yes")
+    items = s.json("sql", "purge", "--table", "users", "--where", "id < 12", "--allow-scan", "--yes")["items"]
+    assert (items["done"], items["held"]) == (7, 4), items
+    s.drover("table", "drop", "users", "--hold", "0s", "--yes", code=REFUSED)
+    s.drover("table", "exec", "users", "--do", "DELETE FROM {shard}", "--undo", "SELECT 1", "--yes", code=REFUSED)
+
+
+@case("postgres")
+def the_token_servers_purge_is_refused(s):
+    s.accounts("users")
+    s.hold("h", "users", "account = 4")
+    assert "legal hold h" in s.drover("tokenserver", "purge", "--url", s.url, "--oneshot", "secret", code=REFUSED)
+
+
+@case("sqlite")
+def adding_and_releasing_need_their_own_role(s):
+    s.accounts("served")
+    folder = Folder(DROVER, s.data)
+    tokens = {name: f"{name}-0123456789abcdef" for name in ("boss", "counsel")}
+    (folder.path / folder.write("tokens", f"admin:boss:{tokens['boss']}\nread+holds:counsel:{tokens['counsel']}\n")
+     ).chmod(0o600)
+    hold = {"name": "h", "store": s.url, "table": "served", "where": "account = 4", "reason": "case 17"}
+    with folder.daemon("--no-catalog", "--tokens", "tokens") as port:
+        def call(who, path, body=None):
+            status, text = ask(port, "GET" if body is None else "POST", path, body, {"api-key": tokens[who]})
+            return status, json.loads(text)
+
+        def command(who, *words):
+            return folder.run("--server", f"http://127.0.0.1:{port}", "--json", *words, env={"DROVER_TOKEN": tokens[who]})
+        assert call("boss", "/legal-holds", hold)[0] == 403
+        assert call("counsel", "/legal-holds", {**hold, "wher": "1"})[0] == 400
+        assert call("counsel", "/legal-holds", hold)[1]["added_by"] == "api:counsel"
+        assert json.loads(command("boss", *s.job("served", "id <= 100")).stdout)["items"]["held"] == 10
+        assert command("boss", "legal-hold", "release", "h").returncode != 0
+        assert call("boss", "/legal-holds/h/release", {})[0] == 403
+        add = "legal-hold", "add", "other", "--url", s.url, "--table", "served", "--reason", "case 18"
+        assert json.loads(command("counsel", *add).stdout)["items"] == 510
+        assert call("counsel", "/legal-holds/h/release", {"reason": "settled"})[1]["released_by"] == "api:counsel"
+        assert [len(call("boss", "/legal-holds" + query)[1]["legal_holds"]) for query in ("", "?all=1")] == [1, 2]
 
 
 @case("sqlite")

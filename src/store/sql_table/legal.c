@@ -136,18 +136,6 @@ static bool may_be_renamed(const json_t *hold, const struct dr_sql_table *t,
     return is_alike || (is_near && is_certain(hold) && !r->is_hidden);
 }
 
-/* Whether deleting rows of `t` could change what the hold selects in another table. The parents of
- * held rows stay anyway. */
-static bool is_read_by(const json_t *hold, const struct dr_sql_table *t)
-{
-    const char *where = dr_legal_text(hold, "where");
-    bool is_read = where != NULL && dr_sql_reads_table(where, t->name);
-    for (uint32_t i = 0; is_read && i < t->child_count; i++) {
-        is_read = !dr_legal_names(hold, t->child[i].child_schema, t->child[i].child_table);
-    }
-    return is_read;
-}
-
 static void add_term(const char *where, const struct relation *r, struct dr_str *out)
 {
     dr_str_add(out, out->len > 0 ? " OR " : "");
@@ -163,6 +151,7 @@ struct reading {
     const struct dr_sql_table *table;
     struct dr_arena *arena;
     struct dr_str terms;
+    bool is_named;      /* a hold is on the table itself */
     const char *reader; /* a hold whose subquery reads the table */
     struct dr_sql_legal *out;
 };
@@ -172,6 +161,44 @@ static enum dr_code refuse(struct reading *g, const char *text, struct dr_err *e
     g->out->refusal = text;
     dr_err_clear(err);
     return text == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static void add_names(const char *const *name, uint32_t count, struct dr_str *out)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_add(out, i > 0 ? ", " : "");
+        dr_sql_quote_name(out, name[i]);
+    }
+}
+
+/* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
+ * parent, the rows that held rows refer to are held too; otherwise all are. */
+static void add_reader(struct reading *g, const json_t *hold)
+{
+    const struct dr_sql_table *t = g->table;
+    const char *where = dr_legal_text(hold, "where");
+    bool is_parent = false;
+    if (where == NULL || !dr_sql_reads_table(where, t->name)) {
+        return;
+    }
+    for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
+        if (k->columns.count == 0 || !dr_legal_names(hold, k->child_schema, k->child_table)) {
+            continue;
+        }
+        dr_str_add(&g->terms, g->terms.len > 0 ? " OR ((" : "((");
+        add_names(k->parent_column, k->columns.count, &g->terms);
+        dr_str_add(&g->terms, ") IN (SELECT ");
+        add_names(k->child_column, k->columns.count, &g->terms);
+        dr_str_add(&g->terms, " FROM ");
+        dr_sql_quote_name(&g->terms, k->child_schema);
+        dr_str_addc(&g->terms, '.');
+        dr_sql_quote_name(&g->terms, k->child_table);
+        dr_str_add(&g->terms, " WHERE ");
+        dr_sql_add_where(&g->terms, where);
+        dr_str_add(&g->terms, " IS NOT FALSE)) IS TRUE");
+        is_parent = true;
+    }
+    *(is_parent ? &g->out->name : &g->reader) = dr_legal_text(hold, "name");
 }
 
 static enum dr_code add_hold(struct reading *g, const json_t *hold, struct dr_err *err)
@@ -193,10 +220,13 @@ static enum dr_code add_hold(struct reading *g, const json_t *hold, struct dr_er
                       err);
     }
     if (rc != DR_OK || (!r.covers && r.parts == NULL)) {
-        g->reader = !r.is_missing && is_read_by(hold, g->table) ? name : g->reader;
+        if (rc == DR_OK && !r.is_missing) {
+            add_reader(g, hold);
+        }
         return rc;
     }
     g->out->name = name;
+    g->is_named = true;
     add_term(where, &r, &g->terms);
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
                 dr_str_text(&g->terms));
@@ -238,7 +268,7 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
                                     near),
                     err);
     }
-    const bool is_all = out->refusal != NULL || (g.terms.len == 0 && g.reader != NULL);
+    const bool is_all = out->refusal != NULL || (!g.is_named && g.reader != NULL);
     out->name = out->name != NULL ? out->name : g.reader;
     if (rc == DR_OK && (is_all || g.terms.len > 0 || g.terms.is_short)) {
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));

@@ -2,6 +2,9 @@
 /* The statements of legal holds. A row is never removed. Any thread. */
 #include "engine/queue/legal_holds.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
 
@@ -139,13 +142,15 @@ struct held_work {
 
 static enum dr_code run_held(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] =
-        "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark) VALUES(?1, ?2,"
-        " 'verify step ' || ?3, ?4 || ' items stay because of legal holds', 'held_items', ?3, ?4, "
-        "'')";
+    static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark)"
+                              " VALUES(?, ?, ?, ?, 'held_items', ?, ?, '')";
     const struct held_work *w = job->arg;
-    return dr_q_run(&q->w, err, sql, "iiii", w->lease->op_id, dr_queue_now(q), w->lease->step_id,
-                    (int64_t)w->items);
+    char by[48];
+    char what[64];
+    (void)snprintf(by, sizeof(by), "verify step %" PRId64, w->lease->step_id);
+    (void)snprintf(what, sizeof(what), "%" PRIu64 " items stay because of legal holds", w->items);
+    return dr_q_run(&q->w, err, sql, "iissii", w->lease->op_id, dr_queue_now(q), by, what,
+                    w->lease->step_id, (int64_t)w->items);
 }
 
 enum dr_code dr_queue_note_held(struct dr_queue *q, const struct dr_lease *l, uint64_t items,
