@@ -43,7 +43,8 @@ def a_hold_in_mid_run_and_a_renamed_collection(s):
 
 
 def held_files_keep_their_chunks(s):
-    s.fill("fs.files", ({"_id": n, "owner": n % 2, "uploadDate": date(100 if n else 0)} for n in range(6)), "uploadDate")
+    s.fill("fs.files", ({"_id": n, "owner": n % 2, "uploadDate": date(100 if n else 0)} for n in range(6)),
+           "uploadDate")
     s.fill("fs.chunks", ({"_id": n, "files_id": n // 2, "n": n % 2} for n in range(12)), "files_id")
     same(hold(s, "odd", "--collection", "fs.files", "--filter", "{owner: 1}"), 3)
     s.purge(*by_age("fs.files", "uploadDate"))

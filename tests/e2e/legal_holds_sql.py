@@ -298,7 +298,8 @@ def a_sharded_table_is_held_on_every_shard(s):
     items = s.json("sql", "purge", "--table", "users", "--where", "id < 12", "--allow-scan", "--yes")["items"]
     assert (items["done"], items["held"]) == (7, 4), items
     s.drover("table", "drop", "users", "--hold", "0s", "--yes", code=REFUSED)
-    s.drover("table", "exec", "users", "--do", "DELETE FROM {shard}", "--undo", "SELECT 1", "--yes", code=REFUSED)
+    s.drover("table", "exec", "users", "--do", "DELETE FROM {shard}", "--undo", "SELECT 1 FROM {shard}", "--yes",
+             code=REFUSED)
 
 
 @case("postgres")
@@ -322,7 +323,8 @@ def adding_and_releasing_need_their_own_role(s):
             return status, json.loads(text)
 
         def command(who, *words):
-            return folder.run("--server", f"http://127.0.0.1:{port}", "--json", *words, env={"DROVER_TOKEN": tokens[who]})
+            return folder.run("--server", f"http://127.0.0.1:{port}", "--json", *words,
+                              env={"DROVER_TOKEN": tokens[who]})
         assert call("boss", "/legal-holds", hold)[0] == 403
         assert call("counsel", "/legal-holds", {**hold, "wher": "1"})[0] == 400
         assert call("counsel", "/legal-holds", hold)[1]["added_by"] == "api:counsel"
@@ -375,7 +377,8 @@ def the_record_is_kept_and_mistakes_are_refused(s):
                                      ("h", None, "id = 1", INPUT), ("h", "missing", None, NOT_FOUND)):
         s.hold(name, table, where, code=code)
     s.drover("legal-hold", "add", "h", "--url", s.url, "--match", "a*", "--reason", "r", code=INPUT)
-    s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "", "--reason", "r", code=INPUT)
+    s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "", "--reason", "r",
+             code=INPUT)
     first = s.hold("h", "recorded", "account = 4")
     assert s.hold("h", "recorded", "account = 4") == first
     s.hold("h", "recorded", "account = 5", code=INPUT)
