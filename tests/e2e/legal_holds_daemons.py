@@ -11,7 +11,8 @@ sql_cases.cases.clear()
 @case("postgres", long=sql_cases.INNODB)
 def running_daemons_obey_a_new_hold(site):
     daemon, counsel = Machine(site).start(), Machine(site)
-    purges = [Purge(site, has_children=has_children).submit(daemon, rate=20) for has_children in (False, True)]
+    shapes = (False, True) if "--long" in sys.argv else (False,)
+    purges = [Purge(site, has_children=has_children).submit(daemon, rate=20) for has_children in shapes]
     held = []
     for purge in purges:
         purge.wait_for_progress()
