@@ -61,7 +61,8 @@ def main() -> None:
     print(f"{'load (policy check), seconds':44} {seconds_of(*policy, 'check'):6.2f}")
     print(f"{'one run of each with nothing due, seconds':44} {seconds_of(*policy, 'run', '--due'):6.2f}")
     print(f"{'policy list, seconds':44} {seconds_of(*policy, 'list'):6.2f}")
-    print(f"{'idle daemon, % of a core':44} {idle_percent(program, data, seconds):6.2f} (without policies {without:.2f})")
+    idle = idle_percent(program, data, seconds)
+    print(f"{'idle daemon, % of a core':44} {idle:6.2f} (without policies {without:.2f})")
 
 
 if __name__ == "__main__":
