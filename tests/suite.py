@@ -70,7 +70,8 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_subject_shop", "test_subject_sql",
+WITH_LONG_FORM = {"test_erasure_final",
+                  "test_subject_shop", "test_subject_sql",
                   "test_ages_sql", "test_nights",
                   "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting", "test_daemons",
                   "test_encryption", "test_export", "test_export_readers", "test_import", "test_mongodb_purge",

@@ -9,7 +9,7 @@ import shutil
 import sys
 
 from sql_site import BLOCKED, DROVER, KILLED, NOT_FOUND, REFUSED, SUPPORT, Site, until
-from sql_cases import case, cases, run_cases
+from sql_cases import IS_LONG, case, cases, run_cases
 
 import daemons_site
 import redis_site
@@ -405,6 +405,16 @@ def a_replay_spares_new_customers(site):
 
 # ---- shared state and a bucket ----
 
+def migrate_an_erasure(machine, the_map):
+    shared = {name: machine.env.pop(name) for name in ("DROVER_STATE", "DROVER_ARCHIVE")}
+    op = machine.drover("subject", "erase", "--map", the_map, "email=bob@example.com", "--yes")["id"]
+    machine.env.update(shared)
+    machine.drover("state", "migrate", "--yes")
+    shutil.rmtree(machine.folder / "archive")
+    assert machine.drover("subject", "list", "email=bob@example.com")["erasures"][0]["state"] == "done"
+    machine.drover("rollback", op, "--yes")
+
+
 @case("postgres")
 def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     site.shop.sql(SHOP)
@@ -412,13 +422,9 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     the_map = site.folder / "map.json"
     the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
     pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
-    shared = {name: machine.env.pop(name) for name in ("DROVER_STATE", "DROVER_ARCHIVE")}
+    if IS_LONG:
+        migrate_an_erasure(machine, the_map)
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
-    moved = machine.drover("subject", "erase", "--map", the_map, "email=bob@example.com", "--yes")["id"]
-    machine.env.update(shared)
-    machine.drover("state", "migrate", "--yes")
-    shutil.rmtree(machine.folder / "archive")
-    machine.drover("rollback", moved, "--yes")
     op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
 
     def leaks():
