@@ -91,7 +91,7 @@ const journeys = {
     await page.getByRole('link', {name: /^tenant drop/}).click();
     await page.fill('[name=url]', store);
     await page.fill('[name=database]', 'acme');
-    await page.click('summary');
+    await page.getByText('Speed and quiet hours').click();
     await page.fill('[name=rate]', '5');
     await press('Show the plan');
     await see('about 4,000');
