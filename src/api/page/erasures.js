@@ -17,7 +17,7 @@ function due({state, due_at: at, done_at: done, overdue}) {
 const row = erasure => [
   h('div.name', h('a', {href: `#/operations/${erasure.operation}`}, `#${erasure.operation}`),
     h('small', erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`)),
-  h('div', badge(erasure.state === 'open' ? erasure.status ?? 'open' : erasure.state), erasure.waits_because && h('small', erasure.waits_because)),
+  h('div', badge(erasure.state === 'open' ? erasure.status ?? 'open' : erasure.state), erasure.state === 'done' && erasure.waits_because && h('small', erasure.waits_because)),
   when(erasure.received_at),
   due(erasure),
   erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && h('small', 'can be rolled back until then')),

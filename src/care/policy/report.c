@@ -71,21 +71,26 @@ static void add_span(struct dr_str *out, const char *before, const json_t *span)
 static void add_age(struct dr_str *out, const json_t *text)
 {
     const json_t *rule = json_object_get(text, "older_than"), *ages = json_object_get(rule, "ages");
-    const json_t *column = json_object_get(rule, "column"), *age = NULL;
-    const char *tenant = NULL;
-    column = column != NULL ? column : json_object_get(json_is_object(rule) ? rule : text, "field");
-    add_span(out, "", json_is_object(rule) ? json_object_get(rule, "age") : rule);
-    if (rule != NULL && json_is_string(column)) {
-        dr_str_addf(out, " after \"%s\"", json_string_value(column));
+    const json_t *age = json_is_object(rule) ? json_object_get(rule, "age") : rule;
+    const char *column = member(rule, "column"), *by = member(rule, "tenant"), *tenant = NULL;
+    const char *written = json_string_value(age);
+    column = column != NULL ? column : member(json_is_object(rule) ? rule : text, "field");
+    if (age != NULL && column != NULL &&
+        (written == NULL ? json_integer_value(age) == 0 : strcmp(written, "0") == 0)) {
+        dr_str_addf(out, "until \"%s\"", column);
+    } else if (age != NULL) {
+        add_span(out, "", age);
+        if (column != NULL) {
+            dr_str_addf(out, " after \"%s\"", column);
+        }
     }
-    add_phrase(out, "; by ", json_object_get(rule, "tenant"));
-    add_phrase(out, ": ", json_is_array(ages) ? ages : NULL);
+    add_phrase(out, "; for some tenants ", json_is_array(ages) ? ages : NULL);
     size_t count = 0;
     json_object_foreach((json_t *)ages, tenant, age)
     {
-        if (count++ < SHOWN_ENTRIES_MAX) {
-            dr_str_addf(out, "%s%s", count == 1 ? ": " : ", ", tenant);
-            add_span(out, " ", age);
+        if (by != NULL && count++ < SHOWN_ENTRIES_MAX) {
+            add_span(out, count == 1 ? "; " : ", ", age);
+            dr_str_addf(out, " for %s %s", by, tenant);
         }
     }
     if (count > SHOWN_ENTRIES_MAX) {
