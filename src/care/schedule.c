@@ -2,12 +2,11 @@
 /* The daemon's thread for health checks, recovery, alerts and cleanup. A failed task is logged and
  * runs again at its next time. It never blocks the workers. */
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
-#include "base/backoff.h"
+#include "base/bell.h"
 #include "base/mem.h"
 #include "care/health.h"
 #include "engine/queue/daemons.h"
@@ -40,7 +39,7 @@ struct dr_scheduler {
     struct dr_health_rules rules;
     struct dr_alerter *alerter;
     pthread_t thread;
-    atomic_bool is_stopping;
+    struct dr_bell bell; /* closed to stop the thread */
     bool has_led;
     dr_mono_ms next_mono[ROUNDS]; /* HEALTH, QUORUM, CLUSTERS */
     dr_wall_ms next_wall[ROUNDS]; /* DAILY, WEEKLY */
@@ -433,29 +432,21 @@ static void try_round(struct dr_scheduler *t, enum round round)
     plan_round(t, round);
 }
 
-static bool is_over(void *arg)
+static uint64_t wait_ms_of(const struct dr_scheduler *t)
 {
-    struct dr_scheduler *t = arg;
-    return atomic_load(&t->is_stopping);
-}
-
-static bool is_any_due(void *arg)
-{
-    struct dr_scheduler *t = arg;
-    for (int r = 0; r < ROUNDS; r++) {
-        if (is_due(t, (enum round)r)) {
-            return true;
-        }
+    const uint64_t every[] = {t->schedule.health_ms, t->schedule.clusters_ms};
+    uint64_t ms = SLICE_MS;
+    for (size_t i = 0; i < sizeof every / sizeof every[0]; i++) {
+        ms = every[i] > 0 && every[i] < ms ? every[i] : ms;
     }
-    return is_over(t);
+    return ms;
 }
 
 static void *scheduler_main(void *arg)
 {
     struct dr_scheduler *t = arg;
-    while (!is_over(t)) {
-        (void)dr_wait_ms(SLICE_MS, is_any_due, t);
-        for (int r = 0; r < ROUNDS && !is_over(t); r++) {
+    while (dr_bell_wait(&t->bell, wait_ms_of(t))) {
+        for (int r = 0; r < ROUNDS && dr_bell_wait(&t->bell, 0); r++) {
             if (is_due(t, (enum round)r)) {
                 try_round(t, (enum round)r);
             }
@@ -493,6 +484,7 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
         return dr_fail_nomem(err);
     }
     t->config = *c;
+    dr_bell_init(&t->bell);
     enum dr_code rc = prepare(t, err);
     bool is_wanted = rc == DR_OK && t->schedule.is_enabled;
     if (is_wanted && pthread_create(&t->thread, NULL, scheduler_main, t) != 0) {
@@ -502,6 +494,7 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
     }
     if (rc != DR_OK || !is_wanted) { /* switched off: *out stays NULL */
         dr_alerter_destroy(t->alerter);
+        dr_bell_fini(&t->bell);
         dr_free(t);
         return rc;
     }
@@ -512,9 +505,10 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
 void dr_scheduler_stop(struct dr_scheduler *t)
 {
     if (t != NULL) {
-        atomic_store(&t->is_stopping, true);
+        dr_bell_close(&t->bell);
         (void)pthread_join(t->thread, NULL);
         dr_alerter_destroy(t->alerter);
+        dr_bell_fini(&t->bell);
         dr_free(t);
     }
 }

@@ -204,6 +204,22 @@ def check_names_every_mistake_and_needs_nothing(site):
     assert not site.data.exists()
 
 
+@case("sqlite")
+def the_kind_follows_from_the_store_and_the_keys(site):
+    host = f"app:hunter2@127.0.0.1:{reserve_port()}"
+    sql = {"store": f"mysql://{host}/shop", "table": "t", "where": "a = 1"}
+    mongodb = {"store": f"mongodb://{host}/shop", "table": "t", "older_than": {"field": "at", "age": "1d"}}
+    redis = {"store": f"redis://{host}", "match": ["a:*"]}
+    policies = {"sql.purge": {**sql, "replicas": [f"mysql://{host}/copy"]}, "sql.mask": {**sql, "mask": {"a": None}},
+                "sql.purge-family": {**sql, "with_children": True}, "mongodb.purge": mongodb,
+                "mongodb.mask": {**mongodb, "mask": {"a": None}}, "redis.purge": redis,
+                "redis.expire": {**redis, "expire": "1d"}, "s3.purge": {"store": "s3://unused", "prefixes": ["a/"]},
+                "tenant.drop": {"kind": "tenant.drop", "store": "shop", "database": "main", "table": "t"}}
+    site.file.write_text(json.dumps({"defaults": {"schedule": "@daily"}, "policies": policies}))
+    assert [policy["kind"] for policy in site.policy("list")["policies"]] == sorted(policies)
+    assert not any(b"hunter2" in path.read_bytes() for path in site.data.glob("queue.db*"))
+
+
 @case("sqlite", long=BOTH)
 def each_due_time_runs_once(site):
     site.write(p={"schedule": "30 2 * * *", "timezone": "Europe/Berlin", "where": "id < 0"})
@@ -301,7 +317,7 @@ def a_failing_or_hanging_policy_leaves_the_others_running(site):
     assert not any(b"hunter2" in path.read_bytes() for path in [told, *site.data.glob("queue.db*")])
 
 
-@case(*BOTH)
+@case("sqlite", long=BOTH)
 def a_wider_edit_waits_and_its_approval_covers_nothing_else(site):
     site.write(p={})
     site.run()

@@ -249,8 +249,8 @@ static json_t *merge_keys(const struct loading *l, json_t *node)
     json_object_foreach(node, key, value)
     {
         json_t *given = json_object_get(keys, key);
-        if (json_is_null(value) && given != NULL) {
-            bad |= json_object_del(keys, key);
+        if (json_is_null(value) && (given != NULL || strcmp(key, "description") == 0)) {
+            (void)json_object_del(keys, key);
         } else if (strcmp(key, "tuning") == 0 && json_is_object(value) && json_is_object(given)) {
             bad |= json_object_update(given, value);
         } else {

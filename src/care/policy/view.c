@@ -88,8 +88,11 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
     struct dr_policy_run_list open = {0};
     struct dr_policy_run_list runs = {0};
     struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_settle_open(q, a, &open, err);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_check_restored(q, err);
     *out = NULL;
+    if (rc == DR_OK) {
+        rc = dr_policy_settle_open(q, a, &open, err);
+    }
     if (rc == DR_OK && (rc = read_runs(q, query, a, &runs, err)) == DR_OK) {
         json_t *list = json_array();
         for (size_t i = 0; i < runs.count; i++) {
