@@ -11,7 +11,7 @@ import sys
 import zoneinfo
 
 from sql_site import KILLED, REFUSED, open_site
-from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+from sql_cases import ALL, SERVERS, case, run_cases
 
 INPUT = 4
 USUAL = ("sqlite", "mariadb", "postgres")
@@ -208,7 +208,8 @@ def old_partitions_are_dropped(site):
 @case(*USUAL, long=ALL)
 def thousands_of_tenants_have_their_own_ages(site):
     draw = random.Random(1)
-    for column_type, name, default in ("bigint", lambda n: 2 ** 60 + n, "30d"), ("varchar(20)", "o'r {}é".format, "forever"):
+    for column_type, name, default in (("bigint", lambda n: 2 ** 60 + n, "30d"),
+                                       ("varchar(20)", "o'r {}é".format, "forever")):
         days = {name(n): draw.choice([None, 0, draw.randrange(1, 90), 30]) for n in range(3000)}
         rows = [(epoch(draw.randrange(100), 12), draw.choice([None, *map(name, draw.sample(range(3500), 9))]))
                 for _ in range(500)]

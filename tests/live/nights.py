@@ -34,7 +34,8 @@ BERLIN, UTC, DAY = zoneinfo.ZoneInfo("Europe/Berlin"), datetime.timezone.utc, da
 FIRST_NIGHT = datetime.datetime(2024, 3, 1 if IS_LONG else 30, 3, 40, tzinfo=BERLIN)
 NIGHTS = 60 if IS_LONG else 10
 # The night before which each happens.
-HOLD, KILL, EDIT, APPROVE, ROLL_BACK, RESUME, RELEASE = (9, 19, 34, 37, 41, 45, 50) if IS_LONG else (1, 2, 7, 8, 7, 9, 9)
+HOLD, KILL, EDIT, APPROVE, ROLL_BACK, RESUME, RELEASE = (
+    (9, 19, 34, 37, 41, 45, 50) if IS_LONG else (1, 2, 7, 8, 7, 9, 9))
 RETURN = KILL + 4
 HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 300, 20
 POLICIES = """defaults: {schedule: "15 3 * * *", timezone: Europe/Berlin, run_time: 2h, archive_days: 14,

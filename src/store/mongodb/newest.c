@@ -60,8 +60,11 @@ static enum dr_code require_plain(struct mg_scope *c, const char *field, json_t 
 {
     struct mg_scope part = {.query = json_object()};
     enum dr_code rc = mg_scope_compare(&part, field, condition, err);
-    enum dr_code added = mg_scope_require(c, part.query, rc == DR_OK ? err : NULL);
-    return rc == DR_OK ? added : rc;
+    if (rc == DR_OK) {
+        rc = mg_scope_require(c, json_incref(part.query), err);
+    }
+    json_decref(part.query);
+    return rc;
 }
 
 /* The document that has `skip` newer ones, with only `by` and _id. */

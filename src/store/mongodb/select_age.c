@@ -229,14 +229,16 @@ static enum dr_code add_range(struct mg_scope *c, enum dr_time_type type, struct
     const struct dr_age *age = c->age;
     const int64_t cutoff_s = age->cutoff < 0 ? 0 : age->cutoff / DR_SECOND_MS;
     const int64_t slack_s = type == DR_TIME_TEXT ? 2 * DAY_S : 0; /* for its offset */
-    json_t *range = json_pack("{s:o, s:o}", "$gte", time_json(type, first_s(age, type)), "$lt",
-                              time_json(type, cutoff_s + slack_s));
     json_t *earlier = json_object_get(c->query, age->column);
     enum dr_code rc = earlier == NULL
                           ? DR_OK
                           : mg_scope_require(c, json_pack("{s:O}", age->column, earlier), err);
-    enum dr_code added = mg_scope_compare(c, age->column, range, rc == DR_OK ? err : NULL);
-    rc = rc == DR_OK ? added : rc;
+    if (rc == DR_OK) {
+        rc = mg_scope_compare(c, age->column,
+                              json_pack("{s:o, s:o}", "$gte", time_json(type, first_s(age, type)),
+                                        "$lt", time_json(type, cutoff_s + slack_s)),
+                              err);
+    }
     if (rc != DR_OK || (age->group_count == 0 && type != DR_TIME_TEXT)) {
         return rc;
     }
