@@ -95,8 +95,8 @@ class Carts:
         self.client = server.copies[0]
 
     def add(self, items):
-        self.client.many(("HSET", f"cart:{owner}:{id}", "at", at.isoformat() if id % 2 else int(at.timestamp()))
-                         for at, id, owner in items)
+        self.client.many([("HSET", f"cart:{owner}:{id}", "at", at.isoformat() if id % 2 else int(at.timestamp()))
+                          for at, id, owner in items])
 
     def touch(self, item):
         self.client.call("EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then redis.call('HINCRBY', KEYS[1], 'views', 1)"
