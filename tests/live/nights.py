@@ -35,7 +35,7 @@ FIRST_NIGHT = datetime.datetime(2024, 3, 1 if IS_LONG else 30, 3, 40, tzinfo=BER
 NIGHTS = 60 if IS_LONG else 10
 # The night before which each happens.
 HOLD, KILL, EDIT, APPROVE, ROLL_BACK, RESUME, RELEASE = (
-    (9, 19, 34, 37, 41, 45, 50) if IS_LONG else (1, 2, 7, 8, 7, 9, 9))
+    (9, 19, 34, 37, 41, 45, 50) if IS_LONG else (1, 2, 7, 8, 8, 9, 9))
 RETURN = KILL + 4
 HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 40, 20
 POLICIES = """defaults: {schedule: "15 3 * * *", timezone: Europe/Berlin, run_time: 2h, archive_days: 14,
@@ -60,6 +60,10 @@ def until(what, condition, meanwhile=lambda: None):
         assert time.monotonic() < deadline, f"waited in vain for {what}"
         meanwhile()
         time.sleep(0.1)
+
+
+def moment_of(night):
+    return (FIRST_NIGHT + night * DAY).astimezone(UTC)
 
 
 def month_before(moment):
@@ -125,7 +129,7 @@ class Nights:
 
     def listed(self):
         assert self.daemon.poll() is None, "the daemon has ended"
-        with contextlib.suppress(OSError), urllib.request.urlopen(self.url + "/v1/policies", timeout=WAIT_S) as answer:
+        with contextlib.suppress(OSError), urllib.request.urlopen(self.url + "/policies", timeout=WAIT_S) as answer:
             return {policy["name"]: policy for policy in json.load(answer)["policies"]}
         return {}
 
@@ -169,6 +173,12 @@ class Nights:
                          "--reason", "a dispute")
         self.model.has_holds = is_adding
 
+    def catch_up(self, name, night):
+        """The run that was missed follows at once, while the clock still shows that night."""
+        del self.model.halted[name]
+        until("the missed run", lambda: self.listed()[name]["last_run"]["status"] == "done")
+        self.check_run(name, self.listed()[name], moment_of(night), True)
+
     def intervene(self, night):
         model = self.model
         if night in (HOLD, RELEASE):
@@ -182,25 +192,29 @@ class Nights:
             model.halted["events"], model.default_days = "waiting", 5
         if night == APPROVE:
             self.command("policy", "approve", "events", "--yes")
-            del model.halted["events"]
+            self.catch_up("events", night - 1)
         if night == ROLL_BACK:
             self.command("rollback", self.listed()["sessions"]["last_run"]["operation"], "--yes")
             model.items["sessions"] |= model.last_deleted["sessions"]
             model.halted["sessions"] = "suspended"
         if night == RESUME:
             self.command("policy", "resume", "sessions")
-            del model.halted["sessions"]
+            self.catch_up("sessions", night - 1)
 
     # The nights
 
-    def has_run(self, now):
-        def is_over(policy):
+    def has_run(self, night, now):
+        """A run that was killed while planning keeps its due time, and stands for those that were missed since."""
+        def is_over(name, policy):
             run = policy["last_run"]
+            at = run and run["ended_at" if night == RETURN else "due_at"]
             return policy["state"] == "suspended" or (
-                run and run["due_at"] and datetime.datetime.fromisoformat(run["due_at"]) > now - DAY / 2
-                and run["status"] not in ("queued", "planning", "running"))
+                at and datetime.datetime.fromisoformat(at) > now - DAY / 2
+                and run["status"] not in ("queued", "planning", "running")
+                and (night != RETURN or name == "broken"
+                     or self.places[name].ids().isdisjoint(item.id for item in self.model.due(name, now)[0])))
         policies = self.listed()
-        return policies and all(map(is_over, policies.values()))
+        return policies and all(itertools.starmap(is_over, policies.items()))
 
     def check_run(self, name, policy, now, is_only_run):
         """Brings the model forward."""
@@ -218,18 +232,11 @@ class Nights:
 
     def run_policies(self, night, now):
         turns = itertools.count()
-        until("the runs", lambda: self.has_run(now), lambda: self.work_by_night(now, next(turns)))
+        until("the runs", lambda: self.has_run(night, now), lambda: self.work_by_night(now, next(turns)))
         policies = self.listed()
         assert policies["broken"]["last_run"]["status"] == "failed", policies["broken"]
         for name in self.places:
-            self.check_run(name, policies[name], now, night not in (RETURN, APPROVE, RESUME))
-        if night == RETURN:  # the run that was killed has deleted some of them
-            self.model.last_deleted["sessions"] = {
-                item for item in self.model.last_deleted["sessions"] if item.id in self.archived(policies["sessions"])}
-
-    def archived(self, policy):
-        rows = self.command("archive", "show", policy["last_run"]["operation"], "--limit", 0)["rows"]
-        return {row["row"]["id"] for row in rows}
+            self.check_run(name, policies[name], now, night != RETURN)
 
     def die(self, now):
         """Each policy has deleted some of what was due."""
@@ -242,7 +249,7 @@ class Nights:
         assert left > 0
 
     def night(self, night):
-        now = (FIRST_NIGHT + night * DAY).astimezone(UTC)
+        now = moment_of(night)
         self.work_by_day(now, 25)
         self.intervene(night)
         self.clock.set(now)
@@ -262,12 +269,12 @@ class Nights:
         for name in "orders", "builds", "logs", "carts", "broken":
             nights = collections.Counter((datetime.date.fromisoformat(run["due_at"][:10]) - FIRST_NIGHT.date()).days
                                          for run in runs if run["policy"] == name)
-            assert nights.pop(KILL, 0) <= 1, (name, nights)
-            assert nights == {night: 1 for night in range(NIGHTS) if not KILL <= night < RETURN}, (name, nights)
+            assert max(nights.pop(KILL, 0), nights.pop(RETURN, 0)) == 1, (name, nights)
+            assert nights == {night: 1 for night in range(NIGHTS) if not KILL <= night <= RETURN}, (name, nights)
 
     def run(self):
         for back in range(35, 0, -1):
-            self.work_by_day((FIRST_NIGHT - back * DAY).astimezone(UTC), 8)
+            self.work_by_day(moment_of(-back), 8)
         self.clock.set(FIRST_NIGHT - DAY / 2)
         self.start()
         try:
