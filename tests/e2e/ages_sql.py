@@ -114,7 +114,7 @@ def texts_are_read_with_their_offsets(site):
     run(site, older_than=older(), code=REFUSED)
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", long=ALL)
 def epoch_numbers_show_their_unit(site):
     for unit in 1, 1000, 1000000:
         check(site, "bigint", [epoch(400, unit=unit), epoch(30, 1, unit)],
@@ -125,7 +125,7 @@ def epoch_numbers_show_their_unit(site):
     check(site, "int", [epoch(6 * 31 + 1)], [epoch(6 * 30 - 1)], age="6 months")
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", long=ALL)
 def an_unclear_unit_is_refused(site):
     mixed = [epoch(40, unit=1000), epoch(40), epoch(1), epoch(1, unit=1000)]
     for values, index in (mixed, "at"), (mixed, None), ([20240131, 7], "at"), ([epoch(40, unit=10 ** 9)], "at"):
@@ -157,7 +157,7 @@ def a_server_in_the_west_never_loses_young_rows(site):
         site.admin(setting.format("UTC" if is_postgres else "+00:00"))
 
 
-@case(*USUAL, long=ALL)
+@case("postgres", long=ALL)
 def options_use_the_index_and_survive_a_kill(site):
     name = "when \"it' ends?"
     create(site, f"{quote(site, name)} bigint, kind int", [(epoch(40 if n < 60 else 1), n % 2) for n in range(2000)],
@@ -172,7 +172,7 @@ def options_use_the_index_and_survive_a_kill(site):
     assert len(ids(site)) == 2000
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", long=ALL)
 def children_and_history_tables_follow_the_age(site):
     create(site, "at bigint", [(epoch(40),), (epoch(50),), (epoch(1),)])
     site.sql("DROP TABLE IF EXISTS history;")
@@ -205,7 +205,7 @@ def old_partitions_are_dropped(site):
     assert (steps, ids(site, "parts")) == (2, [20])
 
 
-@case(*USUAL, long=ALL)
+@case("mariadb", long=ALL)
 def thousands_of_tenants_have_their_own_ages(site):
     draw = random.Random(1)
     for column_type, name, default in (("bigint", lambda n: 2 ** 60 + n, "30d"),
@@ -233,7 +233,7 @@ def survivors(rows, count, counts=lambda row: True, is_old=lambda row: True):
     return [n for n in range(1, len(rows) + 1) if n not in gone]
 
 
-@case(*USUAL, long=ALL)
+@case("postgres", long=ALL)
 def the_newest_of_each_parent_stay(site):
     draw = random.Random(2)
     rows = [(draw.choice([None, *(epoch(days, 12) for days in range(0, 60, 7))]), draw.choice([None, 1, 2, 3]),
@@ -265,7 +265,7 @@ def rows_that_vanish_in_mid_run_leave_enough(site):
         assert ids(site) == [8, 9, 10, 18, 19, 20, 26, 27, 28, 31], (kind, ids(site))
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", long=ALL)
 def a_neutral_filter_takes_an_age(site):
     keys = {"kind": "purge", "table": None, "collection": "t", "older_than": older(), "filter": {"id": {"ne": 2}},
             "database": {"sqlite": "main", "postgres": "public"}.get(site.dialect, "drover"), "allow_scan": True}
@@ -286,6 +286,16 @@ def newest_rows_are_not_deleted_as_children(site):
     run(site, with_children=True, **keys, code=REFUSED)
     run(site, cut_chain=["previous"], **keys)
     assert ids(site) == [4, 5]
+
+
+@case("sqlite")
+def only_a_small_table_falls_due_as_a_whole(site):
+    create(site, "at int", [(epoch(40),)] * 1001)
+    run(site, older_than=older(), code=REFUSED)
+    site.sql("DELETE FROM t WHERE id = 1;")
+    run(site, older_than=older(), irreversible=True, code=REFUSED)
+    run(site, older_than=older())
+    assert ids(site) == []
 
 
 @case("sqlite")

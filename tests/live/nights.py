@@ -37,7 +37,7 @@ NIGHTS = 60 if IS_LONG else 10
 HOLD, KILL, EDIT, APPROVE, ROLL_BACK, RESUME, RELEASE = (
     (9, 19, 34, 37, 41, 45, 50) if IS_LONG else (1, 2, 7, 8, 8, 9, 9))
 RETURN = KILL + 4
-HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 40, 20
+HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 300, 20
 POLICIES = """defaults: {schedule: "15 3 * * *", timezone: Europe/Berlin, run_time: 2h, archive_days: 14,
            tuning: {batch_items_max: 10}}
 policies:

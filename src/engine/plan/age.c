@@ -4,7 +4,12 @@
 
 #include "engine/plan/plan_private.h"
 
-enum { GROUPS_SHOWN = 8, TENANTS_SHOWN = 3, CLOCK_SLACK_MS = 5 * DR_MINUTE_MS };
+enum {
+    QUIET_ITEMS_MAX = 1000,
+    GROUPS_SHOWN = 8,
+    TENANTS_SHOWN = 3,
+    CLOCK_SLACK_MS = 5 * DR_MINUTE_MS
+};
 
 static const char *rule_text(struct dr_plan *p, struct dr_age_span span)
 {
@@ -63,6 +68,14 @@ void dr_plan_tell_age(struct dr_plan *p)
     }
     dr_plan_add_scope(p, "keeps", "the newest %s by %s%s", dr_plan_count_text(p, age->newest.count),
                       age->newest.by, per.len > 0 ? dr_plan_take_text(p, &per) : "");
+}
+
+/* All of a small table falls due when its writers pause, which must not fail a nightly job. */
+bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const struct dr_request *r = p->request;
+    return r->whole_collection || (json_is_object(json_object_get(r->json, "older_than")) &&
+                                   !r->irreversible && c->rows_total <= QUIET_ITEMS_MAX);
 }
 
 static json_t *time_json(bool is_known, dr_wall_ms at)

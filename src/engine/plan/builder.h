@@ -118,6 +118,8 @@ DR_MUST enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err 
 /* Refuses views, system collections, triggers, and an undo that the store cannot do. */
 DR_MUST enum dr_code dr_plan_guard_collection(const struct dr_plan *p,
                                               const struct dr_collection *c, struct dr_err *err);
+/* Whether the job may select every item of the collection. */
+bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c);
 /* Refuses a filter that does not fit the collection, or matches every `item` ("row") of it. */
 DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                           const char *item, struct dr_err *err);

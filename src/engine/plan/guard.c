@@ -68,13 +68,13 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     }
     bool is_all =
         c->rows_matched > 0 && c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
-    if (is_all && dr_plan_is_estimate(p, c) && !p->request->whole_collection) {
+    if (is_all && dr_plan_is_estimate(p, c) && !dr_plan_may_take_all(p, c)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
                        "; set \"whole_collection\": true if that is intended",
                        c->name, item, c->rows_total);
     }
-    if (is_all && !p->request->whole_collection) {
+    if (is_all && !dr_plan_may_take_all(p, c)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s (%" PRIu64
                        "); set \"whole_collection\": true if that is intended",

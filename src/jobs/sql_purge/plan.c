@@ -135,7 +135,7 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
 static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_err *err)
 {
-    if (!f->matches_all || p->request->whole_collection) {
+    if (!f->matches_all || dr_plan_may_take_all(p, c)) {
         return DR_OK;
     }
     if (p->request->mask != NULL) {
