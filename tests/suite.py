@@ -64,7 +64,7 @@ ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", 
 ONLY_IN_SOAK = {"fuzz", "crash table manticore"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
-                  "points|page|docs|released|cluster)|"
+                  "points|page|docs|released|cluster|nights)|"
                   "test_(rollback_model|conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
@@ -93,7 +93,7 @@ ON_POSTGRES = [f"test_queue{name}" for name in ("_rounds", "_trouble", "_sim", "
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|"
-                          "passwords|redis|tokenserver|week|qdrant_promote$)")
+                          "passwords|redis|tokenserver|week|nights|ages|qdrant_promote$)")
 INSTALLED = "build/test/as-installed"
 
 
