@@ -27,7 +27,8 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
         return jr->rc;
     }
     const char *url = NULL;
-    if (!dr_jr_string(jr, "store", true, &url)) { /* `locate` makes it optional */
+    if (r->store_url == NULL &&
+        !dr_jr_string(jr, "store", true, &url)) { /* `locate` makes it optional */
         return jr->rc;
     }
     if (r->store_url == NULL || strncmp(r->store_url, "s3://", strlen("s3://")) != 0) {
