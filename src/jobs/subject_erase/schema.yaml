@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 subject.erase:
   properties:
-    people: {type: [array, object, string], description: "people by their identities, or the text of a CSV file"}
+    people:
+      type: [array, object, string]
+      description: people by their identities, or the text of a CSV file
+      additionalProperties: &identity {type: [string, integer, array, 'null'], items: *id}
+      items: {type: [object, string, integer], additionalProperties: *identity}
     known: {type: object, description: identifiers that count as found}
-    map: {type: [object, string], description: "the map, or its text"}
+    map: {<<: *map, type: [object, string], description: "the map, or its text"}
     map_name: {<<: *text, description: the map's name in messages}
