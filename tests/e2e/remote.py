@@ -20,7 +20,8 @@ from tcp_proxy import Rule, TcpProxy
 check = Checks()
 USAGE, REFUSED, INPUT, STORE, EARLY, NOT_FOUND = 2, 3, 4, 5, 8, 11
 ROLES = ("read", "operate", "admin", "read+rows")
-LOCAL = {"serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal",
+LOCAL = {"schema", "policy suggest", "subject map", "subject check",
+         "serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal",
          "help", "manual", "completion", "version", "policy check"}
 # What differs between two runs of one command.
 MOMENTS = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:[\d.]+)?Z?|[\d.]+ ?(ms|s)\b|\d\d:\d\d:\d\d|\d+ [GM]iB|"

@@ -2,6 +2,7 @@
 /* Describes the kind "subject.erase" to the rest of drover, and reads its jobs. */
 #include <inttypes.h>
 #include <string.h>
+#include <text/jobs/subject_erase/schema.yaml.h>
 
 #include "base/secret.h"
 #include "engine/queue/queue.h"
@@ -160,6 +161,7 @@ static const struct dr_kind_key selecting[] = {{.name = "people_count", .is_in_t
 
 const struct dr_kind dr_subject_erase_kind = {
     .name = "subject.erase",
+    .schema = schema_yaml,
     .summary = "Erase people in every place of a map",
     .say = {"erase", "erases", "erased", "items"},
     .form = &subject_form,

@@ -9,3 +9,5 @@ subject.erase:
     known: {type: object, description: identifiers that count as found}
     map: {<<: *map, type: [object, string], description: "the map, or its text"}
     map_name: {<<: *text, description: the map's name in messages}
+    replay: {<<: *flag, description: erase again whoever was erased before}
+    since: {<<: *id, description: only the erasures since this date}
