@@ -170,6 +170,11 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
     }
 }
 
+static bool is_fit_for_job(const char *name)
+{
+    return dr_request_check_name("", name, NULL) == DR_OK;
+}
+
 static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *const *table, size_t count, const struct dr_protect *protect)
 {
@@ -185,6 +190,10 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
             dr_str_add(out, "  #   Its name is protected, so it gets no policy.\n");
         } else if (column == NULL) {
             dr_str_add(out, "  #   No column with a time was found.\n");
+        } else if (!is_fit_for_job(database_of(table[i])) || !is_fit_for_job(name_of(table[i])) ||
+                   !is_fit_for_job(name_of(column))) {
+            dr_str_add(
+                out, "  #   A job cannot use a name that is so long or has control characters.\n");
         } else {
             const size_t number = json_object_size(used);
             add_policy_name(out, table[i], &used);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 purge:
+  without: [keep_newest]
   required: [database, collection]
   properties:
     <<: *ages

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 redis.purge:
-  without: [expire, spread]
+  without: [expire, spread, keep_newest]
   properties:
     <<: *ages
     keys: {<<: *texts, description: only these keys}

@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`policy suggest`, `subject map` and `subject check` on real servers. PyYAML reads the drafts too."""
+import contextlib
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+import yaml
+from sql_site import DROVER, open_site
+
+from mongo_bson import Date, Long, Oid
+from mongo_set import ReplicaSet, find_mongod
+from redis_site import Site as RedisSite
+from sql_cases import case, run_cases
+
+INPUT, STORE, NOT_FOUND, FOUND = 4, 5, 11, 13
+ODD = ["no", "010", "a: b #c", "it's \"x\" {y}", "two\nlines\u202e", "größe"]
+ENGINES = ("sqlite", "mariadb", "postgres")
+SHOP = """
+CREATE TABLE users (id int PRIMARY KEY, email varchar(80), born date, email_verified boolean);
+CREATE TABLE orders (id int PRIMARY KEY, user_id int, placed_at bigint, total_at_risk int,
+                     FOREIGN KEY (user_id) REFERENCES users (id));
+CREATE INDEX placed ON orders (placed_at);
+CREATE TABLE parcels (id int PRIMARY KEY, order_id int, street text, FOREIGN KEY (order_id) REFERENCES orders (id));
+CREATE TABLE articles (id int PRIMARY KEY, created_by int, FOREIGN KEY (created_by) REFERENCES users (id));
+CREATE TABLE likes (id int PRIMARY KEY, user_id int, FOREIGN KEY (user_id) REFERENCES users (id) ON DELETE SET NULL);
+CREATE TABLE suppliers (id int PRIMARY KEY, phone text);
+CREATE VIEW people_view AS SELECT email FROM users;
+INSERT INTO users VALUES (1, 'ann@example.org', '1990-01-01', true), (2, 'bob@example.org', '1991-01-01', true);
+INSERT INTO orders VALUES (1, 1, 1500000000000, 5), (2, 2, 1500000000000, 7), (3, 2, 1500000000000, 7);
+INSERT INTO parcels VALUES (1, 1, 'a'), (2, 2, 'b');
+INSERT INTO articles VALUES (1, 1);
+"""
+
+
+def drover(folder, *words, code=0):
+    done = subprocess.run([DROVER, "--data", "data", *words], cwd=folder, capture_output=True, text=True, check=False)
+    assert done.returncode == code, f"{words}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def draft(folder, name, *words):
+    """Saves a draft, and returns its values."""
+    answer = json.loads(drover(folder, *words, "--json"))
+    assert yaml.safe_load(answer["text"]) == answer["file"] and "\u202e" not in answer["text"], answer["text"]
+    assert "example.org" not in answer["text"]
+    pathlib.Path(folder, name).write_text(answer["text"], encoding="utf-8")
+    return answer["file"]
+
+
+def findings(folder, *words, code=FOUND):
+    answer = json.loads(drover(folder, "subject", "check", *words, "--json", code=code))
+    return {(finding["type"], finding["table"]) for finding in answer["findings"]}
+
+
+def save(folder, name, values):
+    pathlib.Path(folder, name).write_text(json.dumps(values), encoding="utf-8")
+    return name
+
+
+def planned(folder, policies):
+    """The items that each policy would delete. Every item of the samples is old."""
+    save(folder, "all.json", {"defaults": {"whole_collection": True}, "policies": policies})
+    answer = json.loads(drover(folder, "--policies", "all.json", "policy", "plan", "--json"))
+    return {plan["name"]: plan["plan"]["estimated"] for plan in answer["policies"]}
+
+
+def open_shop(kind, folder):
+    site = open_site(kind, folder)
+    site.home = folder
+    site.sql(SHOP)
+    site.fill("events", "user_id int, ts int, body text", "n, 1500000000 + n, 'some text that takes room'", 900)
+    quote = "`" if site.dialect == "mariadb" else '"'
+    for name in ODD:
+        table = quote + name.replace(quote, quote * 2) + quote
+        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, user_id int, {quote}on{quote} date);"
+                 f"INSERT INTO {table} VALUES (1, 1, '2001-01-01');")
+    pathlib.Path(folder, "data").mkdir()
+    save(folder, "data/drover.json", {"stores": {"shop": site.url}, "protect": ["users"]})
+    return site
+
+
+@case(*ENGINES, long=("mysql",))
+def suggested_policies_are_disabled_and_can_be_planned(site):
+    policies = draft(site.home, "policies.yaml", "policy", "suggest", "--url", "shop")["policies"]
+    assert {policy["table"] for policy in policies.values()} == {"orders", "events", *ODD} - {ODD[4]}
+    assert not any(policy["enabled"] for policy in policies.values())
+    assert policies["old-events"]["older_than"] == {"column": "ts", "age": "2y", "type": "seconds"}
+    assert policies["old-orders"]["older_than"] == {"column": "placed_at", "age": "2y", "type": "milliseconds"}
+    assert "allow_scan" not in policies["old-orders"]
+    drover(site.home, "policy", "check", "policies.yaml")
+    counts = planned(site.home, policies)
+    assert counts["old-no"] == 1 and counts["old-events"] > 1, counts
+    assert len(site.rows("events")) == 900
+
+
+@case(*ENGINES)
+def a_draft_has_no_password(site):
+    for words in (("policy", "suggest"), ("subject", "map")):
+        text = drover(site.home, *words, "--url", site.url)
+        assert site.kind == "sqlite" or (site.password not in text and site.password_url not in text), text
+        assert (site.url if site.kind == "sqlite" else f"drover@127.0.0.1:{site.port}/drover") in text
+
+
+@case(*ENGINES, long=("mysql",))
+def a_drafted_map_finds_a_person_and_the_check_finds_the_rest(site):
+    values = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
+    places = values["places"]
+    assert values["identities"] == ["email", "user_id"]
+    assert places["users"]["find"] == [{"id": "user_id"}, {"email": "email"}]
+    assert places["users"]["children"] == {"orders": {"action": "delete"}, "parcels": {"action": "delete"},
+                                           "articles": {"action": "mask", "mask": {"created_by": None}}}
+    assert {place.get("table", name) for name, place in places.items()} == {"users", "events", *ODD}
+    assert findings(site.home, "--map", "map.yaml") == {("unmapped", "suppliers")}
+    drover(site.home, "subject", "find", "--map", "map.yaml", "email=ann@example.org")
+
+
+@case(*ENGINES)
+def the_check_counts_children_other_maps_and_reasons(site):
+    def map_of(name, table, find, **more):
+        return save(site.home, name, {"identities": ["id"], **more,
+                                      "places": {"a": {"store": "shop", "table": table, "find": {find: "id"}}}})
+    users = map_of("users.json", "users", "id", not_personal={"shop": dict.fromkeys(ODD, "test data")})
+    events = map_of("events.json", "events", "user_id", not_personal={"shop": {"suppliers": "companies"}})
+    assert findings(site.home, "--map", users) == {("unmapped", "events"), ("unmapped", "suppliers")}
+    assert findings(site.home, "--map", users, "--map", events, "--url", site.url, code=0) == set()
+    assert findings(site.home, "--map", users, "--map", events, "--map", map_of("old.json", "gone", "id")) == {
+        ("missing", "gone")}
+
+
+@case("postgres")
+def schemas_and_partitions_are_tables_of_their_own_name(site):
+    site.sql("CREATE SCHEMA crm; CREATE TABLE crm.calls (at timestamptz, phone text) PARTITION BY RANGE (at);"
+             "CREATE TABLE crm.calls_all PARTITION OF crm.calls DEFAULT;")
+    policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--database", "crm")["policies"]
+    assert [(p["database"], p["table"]) for p in policies.values()] == [("crm", "calls")]
+    draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
+    assert findings(site.home, "--map", "map.yaml") == {("unmapped", "suppliers"), ("unmapped", "calls")}
+    site.sql("DROP SCHEMA crm CASCADE;")
+
+
+@case("sqlite")
+def what_cannot_be_looked_at_is_not_a_success(site):
+    drover(site.home, "subject", "map", "--url", "redis://cache.invalid", code=INPUT)
+    drover(site.home, "policy", "suggest", "--url", "shpo", code=INPUT)
+    drover(site.home, "subject", "check", "--map", "absent.yaml", code=INPUT)
+    absent = save(site.home, "m.json", {"identities": ["id"],
+                                        "places": {"a": {"store": "sqlite:absent.db", "find": {"id": "id"}}}})
+    drover(site.home, "subject", "check", "--map", absent, code=STORE)
+    assert not pathlib.Path(site.home, "absent.db").exists()
+    assert len(draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--limit", "1")["policies"]) == 1
+
+
+@case("sqlite")
+def on_redis_keys_that_never_expire_get_a_policy(site):
+    with contextlib.closing(RedisSite(DROVER, "redis-server", site.home)) as servers:
+        redis = servers.server()
+        redis.many([("SET", f"cart:{n}", 1) for n in range(50)] + [("SET", "ann:1", 1), ("SET", b"\0\xff:", 1)] +
+                   [("SET", f"session:{n}", 1, "EX", 9000) for n in range(50)])
+        policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", redis.url)["policies"]
+        assert [policy["match"] for policy in policies.values()] == [["cart:*"]]
+        assert planned(site.home, policies) == {"old-cart": 0}
+        del policies["old-cart"]["idle"]
+        assert planned(site.home, policies) == {"old-cart": 50}
+
+
+def on_mongodb(folder, servers):
+    client, url = servers.primary(), f"mongodb://{servers.hosts[0]}/app"
+    client.insert("app", "users", [{"_id": 1, "contact": {"eMail": "ann@example.org"}}])
+    client.insert("app", "carts", [{"_id": n, "userId": 1, "meta": {"updatedAt": Long(1500000000000)},
+                                    "items": [{"addedAt": Date(1500000000000)}]} for n in range(300)])
+    client.insert("app", "no", [{"_id": Oid(bytes.fromhex("5" * 24))}])
+    client.insert("app", "leads", [{"_id": n} for n in range(300)] + [{"_id": 300, "phone": "1"}])
+    client.run("app", {"create": "all_users", "viewOn": "users", "pipeline": []})
+    policies = draft(folder, "policies.yaml", "policy", "suggest", "--url", url)["policies"]
+    assert [(p["collection"], p["older_than"]["field"]) for p in policies.values()] == [
+        ("carts", "meta.updatedAt"), ("no", "_id")]
+    assert planned(folder, policies) == {"old-carts": 300, "old-no": 1}
+    places = draft(folder, "map.yaml", "subject", "map", "--url", url)["places"]
+    assert {name: place["find"] for name, place in places.items()} == {
+        "users": [{"_id": "user_id"}, {"contact.eMail": "email"}], "carts": [{"userId": "users._id"}]}
+    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads")}
+
+
+def main():
+    if "mongodb" not in sys.argv[2:]:
+        return run_cases(open_shop)
+    if not find_mongod():
+        print("SKIP drafts on MongoDB: it is not installed\n0 passed, 0 failed, 1 skipped")
+        return 0
+    with tempfile.TemporaryDirectory() as folder, ReplicaSet(folder, 1) as servers:
+        on_mongodb(folder, servers)
+    print("1 passed, 0 failed, 0 skipped")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
