@@ -192,7 +192,9 @@ static void follow(struct cursor *c, const struct way *way)
     }
 }
 
-static bool search(json_t *from, const json_t *node, const struct way *way, struct cursor *c)
+/* Readers go through policies or places in order, so the search resumes at the last one. */
+static bool search(struct dr_yaml *d, json_t *from, const json_t *node, const struct way *way,
+                   struct cursor *c)
 {
     if (from == node) {
         follow(c, way);
@@ -200,15 +202,22 @@ static bool search(json_t *from, const json_t *node, const struct way *way, stru
     }
     struct way next = {.up = way};
     for (; next.index < json_array_size(from); next.index++) {
-        if (search(json_array_get(from, next.index), node, &next, c)) {
+        if (search(d, json_array_get(from, next.index), node, &next, c)) {
             return true;
         }
     }
-    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
+    const bool is_second = way != NULL && way->up == NULL;
+    void *at = is_second ? json_object_iter_at(from, d->last_member) : NULL;
+    for (size_t left = json_object_size(from); left > 0; left--) {
+        at = at != NULL ? at : json_object_iter(from);
         next.key = json_object_iter_key(at);
-        if (search(json_object_iter_value(at), node, &next, c)) {
+        if (search(d, json_object_iter_value(at), node, &next, c)) {
+            if (is_second) {
+                dr_copy_text(d->last_member, sizeof d->last_member, next.key);
+            }
             return true;
         }
+        at = json_object_iter_next(from, at);
     }
     return false;
 }
@@ -224,7 +233,7 @@ static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node,
     c->place = d->place;
     dr_str_init(&c->path);
     if (node != NULL) {
-        (void)search(d->root, node, NULL, c);
+        (void)search(d, d->root, node, NULL, c);
     }
     if (key != NULL) {
         step(c, key, 0);

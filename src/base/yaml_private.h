@@ -12,8 +12,9 @@
 struct dr_yaml {
     char *name;
     json_t *root;
-    json_t *place;   /* of the root; for JSON it is made when a line is first asked for */
-    char *json_text; /* NULL for YAML */
+    json_t *place;         /* of the root; for JSON it is made when a line is first asked for */
+    char *json_text;       /* NULL for YAML */
+    char last_member[256]; /* the second key on the way to the last node that was looked for */
 };
 
 static inline unsigned place_line(const json_t *place)

@@ -142,7 +142,8 @@ def the_schema_and_each_kind_know_the_same_keys():
     assert set(jobs) == set(SCHEMAS["job"]["properties"]["kind"]["enum"])
     for kind, job in jobs.items():
         described = set(branch_of(kind)["properties"])
-        known = known_keys("job", job) - (added - described) - {"linked_tables"} - REFUSED.get(kind, set())
+        refused = REFUSED["sql.purge-family"] if kind in ("sql.purge-family", "sql.mask") else set()
+        known = known_keys("job", job) - ((added | refused | {"linked_tables"}) - described)
         assert_same(kind, described, known)
         assert set(branch_of(kind)["required"]) <= set(job), kind
     keys = branch_of("sql.purge")["properties"]

@@ -215,7 +215,12 @@ static void test_ten_thousand_policies_with_an_alias_each_have_their_lines(DR_UN
     const json_t *policies = json_object_get(dr_yaml_root(d), "policies");
     const json_t *last = json_object_get(policies, "p9999");
     assert_string_equal(json_string_value(json_object_get(last, "table")), "9999");
-    assert_int_equal(dr_yaml_line(d, last, "table"), 30002);
+    for (unsigned i = 0; i <= 10000; i++) { /* in order, and then from the start again */
+        char name[16];
+        (void)snprintf(name, sizeof name, "p%u", i % 10000);
+        assert_int_equal(dr_yaml_line(d, json_object_get(policies, name), "table"),
+                         5 + 3 * (i % 10000));
+    }
     assert_int_equal(dr_yaml_line(d, json_object_get(last, "tuning"), "rate"), 1);
     assert_ptr_not_equal(json_object_get(last, "tuning"),
                          json_object_get(json_object_get(policies, "p0"), "tuning"));
