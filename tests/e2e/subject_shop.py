@@ -10,6 +10,7 @@ import tempfile
 import traceback
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from mongo_bson import Bin  # noqa: E402
 from redis_site import wait_until  # noqa: E402
 from s3_client import send  # noqa: E402
 from secrecy import spellings, unpacked  # noqa: E402
@@ -76,7 +77,8 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
     assert len(about(after, 14)) == len(about(before, 14))  # whom customer 4 had invited
     assert [line for line in before if "cust" not in line and line not in after] == []
     facts = certificate(shop)
-    assert [facts[key] for key in ("deleted", "masked", "kept", "references_cleared", "verified")] == [31, 6, 4, 1, True]
+    assert [facts[key] for key in ("deleted", "masked", "kept", "references_cleared")] == [31, 6, 4, 1]
+    assert facts["verified"]
     assert {row["store"]: row["deleted"] for row in facts["stores"]} == {
         "shop": 13, "docs": 4, "cache": 8, "s3://uploads": 3, "search": 3}
     assert {"place": "consents", "action": "keep", "reason": "proof of consent"} in facts["reasons"]
@@ -152,6 +154,11 @@ def a_collation_finds_nobody_else_and_a_stranger_gets_a_record(shop):
     assert [certificate(shop)[key] for key in ("people_found", "deleted", "verified")] == [0, 0, True]
     shop.run("subject", "erase", "id=jose", "--yes")
     assert [lead["name"] for lead in shop.documents.find("shop", "leads")] == ["José"]
+    shop.documents.insert("shop", "devices", [{"_id": Bin(4, bytes([n]) * 16), "name": "jose"} for n in (1, 2)])
+    write_map(shop, """
+      devices: {store: docs, database: shop, find: {_id: id}}
+      same: {store: docs, database: shop, collection: devices, find: {_id: devices._id}}""")
+    assert counts(shop.json("subject", "find", "id=01010101-0101-0101-0101-010101010101")) == {"devices": 1, "same": 1}
 
 
 @case

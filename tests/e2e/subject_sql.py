@@ -95,7 +95,8 @@ def invoices_stay_if_a_mask_lets_go_or_their_user_is_masked(s):
         INSERT INTO buyers VALUES (1, 'ann@x'), (2, 'bob@x'); INSERT INTO bills VALUES (1, 1, 'Ann'), (2, 2, 'Bob');
         INSERT INTO tokens VALUES (1, 1), (2, 2);""")
     buyers = "\n  buyers:\n    store: db\n    find: {email: email}\n    "
-    for children in ("bills: {action: keep, reason: tax}", "bills: {mask: {name: null}}", "tokens: {mask: {buyer: null}}"):
+    for children in ("bills: {action: keep, reason: tax}", "bills: {mask: {name: null}}",
+                     "tokens: {mask: {buyer: null}}"):
         s.write_map(f"{buyers}children:\n      {children}")
         assert ":8:" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
     s.write_map(f"{buyers}mask: {{email: hash}}\n    children: {{tokens: delete}}")
@@ -170,7 +171,8 @@ def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
         people.write_text(text)
         found = s.find("--people-from", str(people), *words)
         assert (found["people"], found["found"]) == (2, 2), text
-    for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", "id\n1.0\n", 'email\n"secret@x\n', "id,x\n,1\n"):
+    for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", "id\n1.0\n",
+                 'email\n"secret@x\n', "id,x\n,1\n"):
         people.write_text(text)
         assert "secret" not in s.subject("find", "--people-from", str(people), code=INPUT), text
     for words, code in (((), USAGE), (("secret@x",), USAGE), (("phone=secret",), INPUT), (("email=",), INPUT),

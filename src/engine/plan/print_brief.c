@@ -108,6 +108,9 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 bool dr_plan_has_brief(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
+    if (r->erasure != NULL) { /* its details are the places */
+        return p->step_count > 0;
+    }
     return p->part_count > 0 && p->step_count > 0 && !p->is_atomic && !r->has_hold &&
            r->source_op == 0 && p->print_details == NULL;
 }
@@ -116,7 +119,11 @@ enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struc
                                  struct dr_err *err)
 {
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
-    add_what(p, out);
+    if (p->request->erasure != NULL) {
+        dr_str_addf(out, "%s %s\n", p->request->kind->say.verb, p->target);
+    } else {
+        add_what(p, out);
+    }
     add_scope(p, out);
     if (p->request->note != NULL) {
         plan_print_line(out, "note: ", p->request->note);
@@ -124,7 +131,10 @@ enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struc
     if (p->about != NULL) {
         dr_str_add(out, p->about);
     }
-    if (p->part_count > 1) {
+    if (p->print_details != NULL) {
+        out->is_short |= !p->print_details(p, 0, out);
+        dr_str_addc(out, '\n');
+    } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
     } else if (p->part[0]->warning != NULL) {
         plan_print_line(out, "warning: ", p->part[0]->warning);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the ordinary jobs that read, delete or mask a site's items. Values go into lists of the
  * job, never into a text that a store would parse. Pure. */
-#include <sodium.h>
 #include <string.h>
 
 #include "jobs/redis_purge/kind.h"
@@ -9,7 +8,7 @@
 #include "jobs/subject_erase/search_private.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */
-enum { JOB_BYTES_MAX = 2 * 1024 * 1024, UUID_BYTES = 16, BASE64_BYTES = 1024 };
+enum { JOB_BYTES_MAX = 2 * 1024 * 1024 };
 
 /* Some tuples, and what they are compared with. */
 struct selection {
@@ -112,7 +111,7 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
                             "keys_columns", columns);
     if (is_family) {
         dr_json_put(&job, "relations", relations_json(w));
-    } else if (!is_masking(w) && t->key.count == 0) {
+    } else if (t->key.count == 0) {
         dr_json_put(&job, "allow_no_key", json_true());
     }
     return job;
@@ -136,16 +135,6 @@ static bool may_be_string(const struct dr_subject_term *t)
 {
     return t->piece_count > 1 || t->type == DR_SUBJECT_ANY || t->type == DR_SUBJECT_STRING ||
            t->type == DR_SUBJECT_HEX;
-}
-
-static json_t *uuid_json(const char *text)
-{
-    unsigned char bytes[UUID_BYTES] = {0};
-    char base64[sodium_base64_ENCODED_LEN(UUID_BYTES, sodium_base64_VARIANT_ORIGINAL)];
-    (void)sodium_hex2bin(bytes, sizeof bytes, text, strlen(text), "-", NULL, NULL);
-    (void)sodium_bin2base64(base64, sizeof base64, bytes, sizeof bytes,
-                            sodium_base64_VARIANT_ORIGINAL);
-    return json_pack("{s:{s:s, s:s}}", "$binary", "base64", base64, "subType", "04");
 }
 
 static json_t *any_case_json(const char *text, struct dr_str *pattern)
@@ -180,7 +169,7 @@ static json_t *mongodb_condition(const struct selection *sel, uint32_t term, siz
             dr_json_push(&list, json_pack("{s:s}", "$oid", text));
         }
         if (may_be(t, DR_SUBJECT_UUID, text, &form)) {
-            dr_json_push(&list, uuid_json(text));
+            dr_json_push(&list, json_pack("{s:s}", "$uuid", text));
         }
         if (t->type == DR_SUBJECT_BOOLEAN) {
             dr_json_push(&list, json_boolean(text[0] == 't'));

@@ -117,19 +117,19 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
         counts[site->action] += site->count > site->held ? site->count - site->held : 0;
         held += site->held;
     }
-    dr_plan_add_scope(p, "found", "%s items to delete, %s to mask and %s to keep",
+    dr_plan_add_scope(p, "found", "%s to delete, %s to mask and %s to keep",
                       dr_plan_count_text(p, counts[DR_SUBJECT_DELETE]),
                       dr_plan_count_text(p, counts[DR_SUBJECT_MASK]),
                       dr_plan_count_text(p, counts[DR_SUBJECT_KEEP]));
     if (e->cleared > 0) {
-        dr_plan_add_scope(p, "also", "%s other rows lose their reference to a deleted row",
+        dr_plan_add_scope(p, "also", "other rows that lose their reference to a deleted row: %s",
                           dr_plan_count_text(p, e->cleared));
     }
     dr_plan_add_scope(p, "note",
                       "there is no transaction across stores; after a crash or an outage, the rest "
                       "is finished");
     if (held > 0) {
-        dr_plan_add_scope(p, "warning", "%s items stay because of a legal hold",
+        dr_plan_add_scope(p, "warning", "items that stay because of a legal hold: %s",
                           dr_plan_count_text(p, held));
     }
     dr_subject_print_not_found(p->facts, &missing);

@@ -131,14 +131,14 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
 {
     if (site->near_misses > 0) {
         subject_push(s, s->warnings,
-                     json_sprintf("%s: %" PRIu64 " items differ from the value only in case, "
-                                  "accents or spaces, and do not count; see ignore_case",
+                     json_sprintf("%s: items that are left out, because they differ in case, "
+                                  "accents or spaces: %" PRIu64 "; see ignore_case",
                                   site->name, site->near_misses));
     }
     if (site->misfits > 0) {
         subject_push(s, s->warnings,
-                     json_sprintf("%s: %" PRIu64 " values do not have the type of the field, so "
-                                  "they find nothing",
+                     json_sprintf("%s: values that find nothing, because the field has another "
+                                  "type: %" PRIu64,
                                   site->name, site->misfits));
     }
     if (!site->is_searched && site->root == site) {

@@ -4,10 +4,10 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
-#include <sodium.h>
 #include <string.h>
 
 #include "base/json_write.h"
+#include "base/keyed_hash.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512, SEPARATOR = 0x1f };
@@ -64,15 +64,12 @@ bool subject_convert(enum dr_subject_type type, struct dr_str *text)
 
 static void add_binary(struct subject_search *s, const json_t *binary, json_t *texts)
 {
-    unsigned char bytes[BINARY_BYTES_MAX];
-    size_t len = 0;
+    uint8_t bytes[BINARY_BYTES_MAX];
     struct dr_str text = {0};
     const char *base64 = json_string_value(json_object_get(binary, "base64"));
     const char *subtype = json_string_value(json_object_get(binary, "subType"));
-    if (base64 != NULL && subtype != NULL &&
-        sodium_base642bin(bytes, sizeof bytes, base64, strlen(base64), NULL, &len, NULL,
-                          sodium_base64_VARIANT_ORIGINAL) == 0 &&
-        len > 0) {
+    const size_t len = base64 == NULL ? 0 : dr_base64_decode(base64, bytes, sizeof bytes);
+    if (len > 0 && subtype != NULL) {
         dr_str_add(&text, "\\x");
         dr_json_write_hex(&text, bytes, len);
         if (strcmp(subtype, "04") == 0 && len * 2 == UUID_DIGITS) {
