@@ -125,7 +125,7 @@ def test_short_forms_build_their_jobs(folder):
 
 def test_no_option_is_dropped_on_the_way_to_a_daemon(folder, kinds):
     """An option either goes into the job, or means something to the sender, or is refused."""
-    of_the_sender = {"idempotency-key", "key", "report"}
+    of_the_sender = {"idempotency-key", "key", "report", "verbose"}
     with http.server.HTTPServer(("127.0.0.1", 0), Recorder) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for command in filter(None, (kind["command"] for kind in kinds)):

@@ -12,7 +12,7 @@ static const struct dr_option options[] = {
     {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
      .is_required = true},
     DR_OPTION_MASK,
-    {"where", "EXPR", "which rows: one SQL expression, \"closed_at < '2020-01-01'\"", DR_OPT_TEXT,
+    {"where", "EXPR", "which rows: one SQL expression, \"expires < 1700000000\"", DR_OPT_TEXT,
      .key = "where"},
     {"where-timezone", "ZONE", "evaluate --where in this time zone (default: the server's)",
      DR_OPT_TEXT, .key = "where_timezone"},
