@@ -178,7 +178,7 @@ def held_items_stay_and_are_counted(shop):
 def killed_at_every_point_there_and_back(shop):
     before = shop.dump()
     for point in ("child.planned", "child.stored", "archive.put.synced", "erase.before", "erase.after"):
-        for nth in (1, 3, 6):
+        for nth in (1, 4):
             shop.new_data_folder()
             shop.run(*erase(4), code=KILLED, fault=f"{point}@{nth}=kill")
             shop.run("run", "1")

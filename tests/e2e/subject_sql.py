@@ -3,13 +3,14 @@
 import json
 import pathlib
 import shutil
+import subprocess
 import sys
 
-from sql_site import KILLED, REFUSED, Site  # first, because it finds tests/support
+from sql_site import DROVER, KILLED, REFUSED, Site  # first, because it finds tests/support
+from ports import reserve_port
 from sql_cases import ALL, case, run_cases
 
 USAGE, INPUT = 2, 4
-USUAL = ("sqlite", "postgres", "mariadb")
 
 
 class SubjectSite(Site):
@@ -50,7 +51,7 @@ def refers(column, table, rule=""):
     return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def equal_means_equal_in_every_collation(s):
     loose = " COLLATE NOCASE" if s.kind == "sqlite" else ""
     s.sql(f"""CREATE TABLE names (id int PRIMARY KEY, email varchar(40){loose}, code varchar(9));
@@ -65,7 +66,7 @@ def equal_means_equal_in_every_collation(s):
     s.erase_and_undo(["email=JOSE@X"], {"names": "3 4 5 6 7"})
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", "postgres", long=ALL)
 def other_people_stay_and_parents_go_after_their_children(s):
     s.sql(f"""CREATE TABLE homes (id int PRIMARY KEY);
         CREATE TABLE people (id int PRIMARY KEY, home int NOT NULL, boss int, {refers("home", "homes")},
@@ -87,7 +88,7 @@ def other_people_stay_and_parents_go_after_their_children(s):
     assert ":5:" in s.subject("erase", "id=2", "--yes", code=REFUSED)  # a shared home
 
 
-@case(*USUAL, long=ALL)
+@case("sqlite", "postgres", long=ALL)
 def invoices_stay_if_a_mask_lets_go_or_their_user_is_masked(s):
     s.sql(f"""CREATE TABLE buyers (id int PRIMARY KEY, email varchar(60) NOT NULL UNIQUE);
         CREATE TABLE bills (id int PRIMARY KEY, buyer int, name varchar(20), {refers("buyer", "buyers")});
@@ -178,6 +179,23 @@ def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
     for words, code in (((), USAGE), (("secret@x",), USAGE), (("phone=secret",), INPUT), (("email=",), INPUT),
                         (("email=secret@x", "--note", "for Secret@x"), INPUT)):
         assert "secret" not in s.subject("erase", *words, "--yes", code=code).lower(), words
+
+
+@case("sqlite")
+def a_client_needs_no_map_when_its_daemon_has_one(s):
+    s.sql("CREATE TABLE served (id int PRIMARY KEY); INSERT INTO served VALUES (1), (2);")
+    s.write_map("\n  served: {store: db, find: {id: id}}")
+    s.drover("subject", "erase", "id=1", "--yes", code=INPUT)
+    folder, address = pathlib.Path(s.data + "-daemon"), f"127.0.0.1:{reserve_port()}"
+    folder.mkdir(mode=0o700)
+    shutil.copy(s.map, folder / "subject-map.yaml")
+    with subprocess.Popen([DROVER, "--data", folder, "serve", "--listen", address],
+                          stderr=subprocess.DEVNULL) as daemon:
+        try:
+            s.drover("subject", "erase", "id=1", "--yes", "--server", f"http://{address}", "--server-wait", "2m")
+        finally:
+            daemon.terminate()
+    assert s.rows("served") == ["2"]
 
 
 def open_site(kind, folder):

@@ -109,18 +109,18 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     if (rc == DR_OK && (e->is_replay ? people != NULL || known != NULL : has_since)) {
         return dr_fail(err, DR_INPUT, "\"replay\" takes no people, and \"since\" needs \"replay\"");
     }
-    if (rc == DR_OK && e->is_replay && !is_stored) {
-        e->people = json_array();
-        e->known = json_object();
-        rc = read_map(map, name, &e->map, err);
-        return rc == DR_OK ? make_stored_job(jr->object, 0, r, err) : rc;
-    }
-    if (rc != DR_OK || (people == NULL && known == NULL)) {
+    if (rc != DR_OK || (is_stored && people == NULL && known == NULL)) {
         return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
     }
-    e->known = json_incref((json_t *)known);
+    e->known = e->is_replay ? json_object() : json_incref((json_t *)known);
     rc = read_map(map, name, &e->map, err);
-    if (rc == DR_OK && known != NULL &&
+    if (rc != DR_OK && map == NULL) { /* a client parses too, and only its daemon has the map */
+        e->no_map = *err;
+        dr_err_clear(err);
+        return make_stored_job(jr->object, json_is_array(people) ? json_array_size(people) : 1, r,
+                               err);
+    }
+    if (rc == DR_OK && e->known != NULL &&
         (people == NULL || (json_is_array(people) && json_array_size(people) == 0))) {
         e->people = json_array();
     } else if (rc == DR_OK) {
@@ -136,7 +136,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct subject_erasure *e = r->details;
-    if (e->map == NULL) {
+    if (e->map == NULL && e->no_map.code == DR_OK) {
         return dr_fail(err, DR_INPUT, "\"people_count\" belongs to a stored job; give \"people\"");
     }
     return e->received_ms > r->planned_at + DR_DAY_MS

@@ -27,6 +27,7 @@ struct subject_step {
 /* The request's details. A stored job has neither map nor people, so all of this is zero then. */
 struct subject_erasure {
     struct dr_subject_map *map;
+    struct dr_err no_map; /* why the default map could not be read; planning reports it */
     json_t *people, *known;
     int64_t received_ms; /* 0: now */
     bool is_replay;      /* replay.c fills `people` and `known` */

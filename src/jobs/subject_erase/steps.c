@@ -251,6 +251,9 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
     enum dr_code rc = DR_OK;
+    if (e->map == NULL) {
+        return dr_fail(err, e->no_map.code, "%s", e->no_map.msg);
+    }
     if (e->is_replay) {
         rc = subject_replay_prepare(r, context, err);
     } else if (context != NULL && context->queue != NULL && !r->is_dry_run &&
