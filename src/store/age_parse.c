@@ -378,6 +378,17 @@ static enum dr_code read_newest(const json_t *object, const char *path, struct d
     return dr_jr_finish(&jr);
 }
 
+static void refuse_separate(struct dr_jr *jr)
+{
+    const json_t *value = NULL;
+    if (dr_jr_any(jr, "field", false, &value) || dr_jr_any(jr, "field_type", false, &value)) {
+        jr->rc = dr_fail(jr->err, DR_INPUT,
+                         "%s: \"field\" and \"field_type\" go with an \"older_than\" that is only "
+                         "an age, such as \"30d\"",
+                         jr->path);
+    }
+}
+
 enum dr_code dr_age_parse(struct dr_jr *jr, unsigned abilities, struct dr_arena *a,
                           struct dr_age **out, struct dr_err *err)
 {
@@ -389,6 +400,9 @@ enum dr_code dr_age_parse(struct dr_jr *jr, unsigned abilities, struct dr_arena 
     age.has_limit = dr_jr_any(jr, "older_than", false, &limit);
     if (age.has_limit) {
         read_older_than(jr, limit, abilities, a, &age);
+    }
+    if ((abilities & DR_AGE_SEPARATE_KEYS) != 0 && (limit == NULL || json_is_object(limit))) {
+        refuse_separate(jr);
     }
     (void)snprintf(path, sizeof path, "%.460s.keep_newest", jr->path);
     if ((abilities & DR_AGE_NEWEST) != 0 && dr_jr_any(jr, "keep_newest", false, &newest)) {
