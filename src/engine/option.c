@@ -6,13 +6,13 @@
 
 /* A name has one meaning in all commands. */
 static const char *const common_names[] = {
-    "add",    "collection", "database",      "dry-run",      "field",
-    "filter", "from",       "hold",          "into",         "keys-from",
-    "listen", "map",        "mask",          "match",        "max-items",
-    "node",   "older-than", "oneshot",       "prefix",       "reason",
-    "remove", "rf",         "secret-file",   "service",      "shard-number",
-    "shards", "table",      "tenant-column", "tenant-field", "to",
-    "tokens", "url",        "where",         "with-children"};
+    "add",          "collection", "database",   "dry-run",       "field",
+    "filter",       "from",       "hold",       "into",          "keys-from",
+    "listen",       "map",        "mask",       "match",         "max-items",
+    "node",         "object",     "older-than", "oneshot",       "prefix",
+    "reason",       "remove",     "rf",         "secret-file",   "service",
+    "shard-number", "shards",     "table",      "tenant-column", "tenant-field",
+    "to",           "tokens",     "url",        "where",         "with-children"};
 
 enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
 {

@@ -20,7 +20,7 @@ from tcp_proxy import Rule, TcpProxy
 check = Checks()
 USAGE, REFUSED, INPUT, STORE, EARLY, NOT_FOUND = 2, 3, 4, 5, 8, 11
 ROLES = ("read", "operate", "admin", "read+rows")
-LOCAL = {"schema", "policy suggest", "subject map", "subject check",
+LOCAL = {"schema", "policy suggest", "subject map", "subject check", "subject backup", "subject import",
          "serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal",
          "help", "manual", "completion", "version", "policy check"}
 # What differs between two runs of one command.
@@ -96,7 +96,8 @@ def served(folder, *words):
 
 
 def commands_of(folder):
-    names = re.findall(r"^  ([a-z][a-z0-9-]*(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", folder.run("help", "all").stdout, re.MULTILINE)
+    listed = folder.run("help", "all").stdout
+    names = re.findall(r"^  ([a-z][a-z0-9-]*(?: [a-z-]+)?)(?: {2,}| [A-Z\[]| bash)", listed, re.MULTILINE)
     assert len(names) > 50, names
     return names
 

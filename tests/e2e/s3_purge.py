@@ -82,7 +82,7 @@ def objects_come_back_with_all_they_had(s):
     for name in ("users/42/photo", "users/4.txt", "avatar", "avatar2"):
         s.put(name, content_type="text/plain")
     before = s.objects()
-    chosen = ("--key", s.top + "avatar", "--key", s.top + "users", "--key", s.top + "users/4/a0")
+    chosen = ("--object", s.top + "avatar", "--object", s.top + "users", "--object", s.top + "users/4/a0")
     assert "a b+c%20d.txt" in s.purge("--dry-run", "--sample", "20", *chosen, prefix="users/4").stdout
     s.purge(*chosen, prefix="users/4")
     assert (set(s.objects()), s.erased()) == ({"users/42/photo", "users/4.txt", "avatar2"}, 12)
@@ -164,7 +164,7 @@ def a_hold_that_comes_in_mid_run_keeps_its_objects(s):
 @case
 def a_mistake_never_widens_the_selection(s):
     s.put("file")
-    for words in (("--prefix", ""), ("--prefix", "/"), ("--key", ""), ("--prefix", s.top + "a/.."),
+    for words in (("--prefix", ""), ("--prefix", "/"), ("--object", ""), ("--prefix", s.top + "a/.."),
                   ("--keys-from", os.devnull), ("--prefix", "s3://files/x")):
         s.purge(*words, prefix=None, code=INPUT)
     s.purge(prefix=None, code=REFUSED)

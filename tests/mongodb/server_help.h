@@ -291,7 +291,7 @@ static DR_UNUSED bool start_server(const char *what, const char *kind, const cha
     char line[512], *at = line;
     start_helper(kind, first, second);
     if (fgets(line, sizeof line, server.helper) == NULL) {
-        (void)fprintf(stderr, "MongoDB did not start\n");
+        (void)fprintf(stderr, "no answer from mongo_real.py\n");
         exit(1);
     }
     if (strncmp(line, "SKIP ", 5) == 0) {

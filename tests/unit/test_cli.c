@@ -421,7 +421,7 @@ static void the_help_of_a_command_has_usage_and_options(void **state)
 static int split_words(char *line, const char **word, int count_max)
 {
     int count = 0;
-    while (*line != '\0') {
+    while (*line != '\0' && *line != '>') {
         const bool is_quoted = *line == '"' || *line == '\'';
         char *end = is_quoted ? strchr(line + 1, *line) : line + strcspn(line, " ");
         assert_true(end != NULL && count < count_max);
@@ -463,7 +463,9 @@ static void every_command_has_two_examples_that_parse(void **state)
                 fail_msg("%s %s", e.sentence, err.msg);
             }
             assert_ptr_equal(dr_command_find(a.word, a.word_count, &used), &c[i]);
-            assert_in_range(a.word_count - used, c[i].words_min, c[i].words_max);
+            if (a.word_count - used < c[i].words_min || a.word_count - used > c[i].words_max) {
+                fail_msg("%s has %u arguments", e.sentence, a.word_count - used);
+            }
             found++;
         }
         if (found < 2) {

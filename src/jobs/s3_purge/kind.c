@@ -17,7 +17,7 @@ static const struct dr_option options[] = {
      DR_OPT_TEXT, .key = "prefixes", .is_many = true},
     {"prefixes-from", "FILE", "the folders in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
-    {"key", "KEY", "the object with this name; may be repeated", DR_OPT_TEXT, .key = "keys",
+    {"object", "NAME", "the object with this name; may be repeated", DR_OPT_TEXT, .key = "keys",
      .is_many = true},
     {"keys-from", "FILE", "the objects in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
