@@ -68,23 +68,28 @@ struct dr_cli {
     struct dr_served *served; /* this is a daemon that runs a client's command; else NULL */
 };
 
-/* cli.c: parses argv[1..] into *args, which is c->args, and finds the command. */
+/* command_table.c: parses argv[1..] into *args, which is c->args, and finds the command. */
 DR_MUST enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
                                          const struct dr_option *global, struct dr_args *args,
                                          struct dr_err *err);
 
-/* --- context.c -------------------------------------------------------------------------------- */
+#define DR_CLI_SERVICE_DIR "/var/lib/drover"
+
+/* --- setup.c --- */
 /* Reads options, environment and configuration; creates nothing. */
 DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
-/* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
-DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
+
 /* --- state.c --- */
 DR_MUST enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err);
 /* Before a plan: refuses local archives, and opens the state. A dry run does not create it. */
 DR_MUST enum dr_code dr_cli_check_state(struct dr_cli *c, bool is_dry_run, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err *err);
+
+/* --- context.c -------------------------------------------------------------------------------- */
+/* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
+DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
 /* Create the log with `level` unless the operator named one. */
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
 /* Prints a message on standard error, unless --quiet is given. */
@@ -97,6 +102,20 @@ DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
                                struct dr_err *err);
 /* Open the existing queue and read the operation that the first word names. */
 DR_MUST enum dr_code dr_cli_op(struct dr_cli *c, struct dr_op *op, struct dr_err *err);
+/* Whether --config names the file of this command's kind instead of drover's configuration. */
+bool dr_cli_has_kind_config(const struct dr_cli *c);
+/* The idempotency key on the command line, or NULL. */
+const char *dr_cli_idempotency_key(const struct dr_cli *c);
+/* Whether the command is `run OP`. */
+bool dr_cli_names_operation(const struct dr_cli *c);
+/* Says that nobody does the work, and how to start it: with drover `verb` OP. */
+void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id);
+const char *dr_cli_text_of(const json_t *object, const char *key); /* "" if there is none */
+struct dr_cli_reason {
+    char text[DR_ERR_BYTES];
+};
+/* --reason. Status, reports and notifications show it, so a URL in it loses its password. */
+struct dr_cli_reason dr_cli_reason(const struct dr_cli *c);
 
 /* --- catalog.c -------------------------------------------------------------------------------- */
 /* Opens and locks the data folder, and puts its catalog of tables in c->context. With `is_looking`
@@ -140,21 +159,7 @@ DR_MUST enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_o
 DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
 
-/* --- control.c -------------------------------------------------------------------------------- */
-struct dr_cli_reason {
-    char text[DR_ERR_BYTES];
-};
-/* --reason. Status, reports and notifications show it, so a URL in it loses its password. */
-struct dr_cli_reason dr_cli_reason(const struct dr_cli *c);
-
 /* --- run.c ------------------------------------------------------------------------------------ */
-/* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
-DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
-                                      struct dr_prepared *out, struct dr_err *err);
-/* Whether the command is `run OP`. */
-bool dr_cli_names_operation(const struct dr_cli *c);
-/* The idempotency key on the command line, or NULL. */
-const char *dr_cli_idempotency_key(const struct dr_cli *c);
 /* Plan, approve, store and work on a job; the command `run` and the short forms. Takes `job`. */
 DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
@@ -223,8 +228,6 @@ DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool
 
 DR_MUST enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
                                            struct dr_err *err);
-/* Says that nobody does the work, and how to start it: with drover `verb` OP. In ops.c. */
-void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id);
 
 /* --- the verbs -------------------------------------------------------------------------------- */
 #define DR_CLI_ACTION(name)                                                                        \
@@ -278,14 +281,15 @@ DR_CLI_ACTION(dr_cli_completion);
 DR_CLI_ACTION(dr_cli_version);
 #undef DR_CLI_ACTION
 
-/* --- short_form.c ----------------------------------------------------------------------------- */
+/* --- job_read.c --- */
 /* Sets the keys that the given options name. An option overrides what the job says. */
 DR_MUST enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err);
 /* The tuning options of the command line as a tuning object; *out NULL when none is given. */
 DR_MUST enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out,
                                            struct dr_err *err);
-/* Whether --config names the file of this command's kind instead of drover's configuration. */
-bool dr_cli_has_kind_config(const struct dr_cli *c);
+/* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
+DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
+                                      struct dr_prepared *out, struct dr_err *err);
 
 /* --- hide.c ----------------------------------------------------------------------------------- */
 /* Overwrite a word of the command line, so that the process list no longer shows it. */

@@ -28,7 +28,10 @@ struct dr_command {
 
 extern const struct dr_command dr_cli_tokenserver_command;
 
-/* The kinds must be registered before the first call of a function here. */
+/* Call it after registering the kinds, and before the other functions here. It may be repeated. */
+void dr_commands_register(void);
+void dr_command_add(struct dr_command command);
+bool dr_command_is(const struct dr_command *command, const char *name);
 const struct dr_command *dr_command_table(uint32_t *count_out);
 const struct dr_option *dr_global_options(void);
 /* The command that these words begin with; *used_out says how many words its name took. NULL when

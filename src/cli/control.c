@@ -9,14 +9,6 @@
 
 enum { HOLDER_BYTES = 256 };
 
-struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
-{
-    struct dr_cli_reason shown = {0};
-    const char *given = dr_args_text(c->args, "reason", "");
-    (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
-    return shown;
-}
-
 /* Say what will happen now, and who will do it. */
 static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what,
                                const char *verb_to_do_it, struct dr_err *err)

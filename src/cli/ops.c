@@ -8,12 +8,6 @@
 
 enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 256 };
 
-void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
-{
-    dr_cli_say(c, "no process is working on this %s; start: drover %s %lld",
-               dr_queue_is_shared(c->queue) ? "state" : "data folder", verb, (long long)op_id);
-}
-
 enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;

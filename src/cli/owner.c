@@ -141,14 +141,3 @@ void dr_cli_tend_archives(struct dr_cli *c)
         record_manifests(c);
     }
 }
-
-enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    (void)exit_out;
-    bool is_forever = dr_args_has(c->args, "forever");
-    enum dr_code rc = dr_cli_queue(c, !is_forever, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
-    }
-    return rc == DR_OK ? dr_cli_pool(c, 0, is_forever, err) : rc;
-}

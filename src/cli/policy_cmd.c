@@ -20,7 +20,7 @@ enum { RUNS_DEFAULT = 20, TEXT_BYTES = 64, NAME_WIDTH_MAX = 48 };
 enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_policy_set **out,
                                 struct dr_err *err)
 {
-    const bool is_named = c->command->action == dr_cli_policy_check && c->word_count > 0;
+    const bool is_named = dr_command_is(c->command, "policy check") && c->word_count > 0;
     const char *given = is_named ? c->word[0] : c->config.policies;
     char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
     *out = NULL;

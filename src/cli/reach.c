@@ -117,8 +117,8 @@ static const struct {
 
 const struct dr_reach *dr_reach_of(const struct dr_command *command)
 {
-    if (command->kind != NULL || command->action == dr_cli_plan || command->action == dr_cli_run ||
-        command->action == dr_cli_submit || command->action == dr_cli_subject_replay) {
+    if (command->kind != NULL || dr_command_is(command, "plan") || dr_command_is(command, "run") ||
+        dr_command_is(command, "submit") || dr_command_is(command, "subject replay")) {
         return &of_jobs;
     }
     for (size_t i = 0; i < sizeof reaches / sizeof reaches[0]; i++) {
@@ -136,9 +136,9 @@ static bool names_a_path(const struct dr_cli *c)
     if (c->word_count == 0) {
         return false;
     }
-    return c->command->action == dr_cli_archive_find ||
-           ((c->command->action == dr_cli_archive_show ||
-             c->command->action == dr_cli_archive_export) &&
+    return dr_command_is(c->command, "archive find") ||
+           ((dr_command_is(c->command, "archive show") ||
+             dr_command_is(c->command, "archive export")) &&
             c->word[0][strspn(c->word[0], "0123456789")] != '\0');
 }
 
@@ -150,8 +150,7 @@ const char *dr_reach_why_local(const struct dr_cli *c)
     }
     if (reach->way == DR_WAY_SENT &&
         (dr_args_has(c->args, "map") || dr_args_has(c->args, "people-from") ||
-         (c->command->action == dr_cli_subject_export_command.action &&
-          dr_args_has(c->args, "output")))) {
+         (dr_command_is(c->command, "subject export") && dr_args_has(c->args, "output")))) {
         return "with --map, --people-from or --output, it uses files of this machine";
     }
     return names_a_path(c) ? "with a path, it reads the archive from this machine" : NULL;

@@ -34,7 +34,6 @@ DR_MUST enum dr_code dr_cli_read_token(const char *option, const char *path, cha
                                        struct dr_err *err);
 
 /* --- forward.c -------------------------------------------------------------------------------- */
-const char *dr_cli_text_of(const json_t *object, const char *key); /* "" if there is none */
 /* Has the daemon run this command, to its end. *is_moving_out (may be NULL) is for watch. */
 DR_MUST enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
                                     struct dr_err *err);
@@ -48,6 +47,8 @@ DR_MUST enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const cha
                                        int64_t op_id, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output,
                                             struct dr_err *err);
+
+/* --- remote_op.c --- */
 /* Release *out in any case. */
 DR_MUST enum dr_code dr_cli_fetch_op(struct dr_cli *c, int64_t op_id, json_t **out,
                                      struct dr_err *err);

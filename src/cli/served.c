@@ -32,64 +32,6 @@ struct request {
     struct dr_cli cli;
 };
 
-enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *what,
-                         struct dr_err *err)
-{
-    if (c->served == NULL) {
-        return DR_OK;
-    }
-    enum dr_code rc = c->served->call->need(c->served->call->call, role, what, err);
-    if (rc != DR_OK) {
-        c->place = DR_AT_NOTHING;
-    }
-    return rc;
-}
-
-enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *err)
-{
-    char line[DR_REASON_BYTES];
-    const char *table = dr_args_text(c->args, "table", NULL);
-    if (c->served == NULL) {
-        return DR_OK;
-    }
-    (void)snprintf(line, sizeof line, "read %s rows with drover %s%s%s",
-                   dr_args_has(c->args, "sample") ? "a sample of" : "archived", c->command->name,
-                   table != NULL ? ", from table " : "", table != NULL ? table : "");
-    enum dr_code rc = c->served->call->audit(c->served->call->call, op_id, line, err);
-    if (rc != DR_OK) {
-        c->place = DR_AT_DATA;
-    }
-    return rc;
-}
-
-enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct dr_err *err)
-{
-    int64_t last = 0;
-    enum dr_code rc = dr_cli_audit_rows(c, 0, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
-        const int64_t op_id =
-            json_integer_value(json_object_get(json_array_get(found, i), "operation"));
-        if (op_id != last) {
-            rc = dr_cli_audit_rows(c, op_id, err);
-        }
-        last = op_id;
-    }
-    return rc;
-}
-
-enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,
-                               struct dr_err *err)
-{
-    if (s->confirmed != NULL && strcmp(s->confirmed, target) == 0) {
-        (void)fflush(stderr);
-        dr_str_clear(&s->messages); /* the client has shown them above the question */
-        return DR_OK;
-    }
-    s->question = json_pack("{s:o, s:o}", "text", dr_show_text_json(what), "target",
-                            dr_show_text_json(target));
-    return dr_fail(err, DR_REFUSED, "%s Pass --yes to confirm", what);
-}
-
 /* --- the request ------------------------------------------------------------------------------ */
 
 static enum dr_code read_body(const json_t *body, struct request *r, struct dr_err *err)
@@ -155,10 +97,10 @@ static void borrow_context(const struct dr_command_call *call, struct request *r
 
 static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
-    if (c->command->action == dr_cli_watch) {
+    if (dr_command_is(c->command, "watch")) {
         return dr_cli_conclude_watch(c, op_id, exit_out, err);
     }
-    if (c->command->action == dr_cli_policy_run) {
+    if (dr_command_is(c->command, "policy run")) {
         return dr_cli_policy_conclude(c, op_id, exit_out, err);
     }
     dr_cli_say_account(c, op_id);
@@ -184,10 +126,10 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
                        "--rehearse cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
     }
-    const bool may_follow = way == DR_WAY_JOB || c->command->action == dr_cli_watch ||
-                            c->command->action == dr_cli_rollback ||
-                            c->command->action == dr_cli_policy_run ||
-                            c->command->action == dr_cli_stop_op;
+    const bool may_follow = way == DR_WAY_JOB || dr_command_is(c->command, "watch") ||
+                            dr_command_is(c->command, "rollback") ||
+                            dr_command_is(c->command, "policy run") ||
+                            dr_command_is(c->command, "stop");
     if ((r->ended_id != 0 && !may_follow) || (r->stored_id != 0 && way != DR_WAY_JOB)) {
         return dr_fail(err, DR_INPUT, "body: drover %s follows no operation", c->command->name);
     }

@@ -27,6 +27,8 @@ struct dr_served {
 /* The dr_serve's run_command. */
 DR_MUST enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **out,
                                           struct dr_err *err);
+
+/* --- client_call.c --- */
 /* dr_cli_confirm for a client. DR_REFUSED until the client has sent the target. */
 DR_MUST enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,
                                        struct dr_err *err);
@@ -63,8 +65,7 @@ DR_MUST enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err);
 /* Sets c->server from --server or $DROVER_SERVER. */
 DR_MUST enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err);
 
-/* --- run.c and rollback_cmd.c -------------------------------------------------------------------
- */
+/* --- job_store.c and rollback_cmd.c --- */
 /* plan or a dry run; else the question before the job is submitted. Takes `job`. */
 DR_MUST enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *name,
                                             int *exit_out, struct dr_err *err);

@@ -5,58 +5,11 @@
 #include <string.h>
 
 #include "base/secret.h"
-#include "cli/names.h"
+#include "cli/job_private.h"
 #include "cli/remote_private.h"
 #include "engine/draft.h"
 
 enum { SECONDS_PER_HOUR = 3600, SECONDS_PER_MINUTE = 60, WHEN_BYTES = 40, URL_BYTES = 512 };
-
-static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
-                                json_t *values, struct dr_err *err)
-{
-    const struct dr_option *o = given->option;
-    if (o->type != DR_OPT_NAME || given->text != a->stdin_dash) {
-        return dr_draft_give(values, o, given->text, err);
-    }
-    enum dr_code rc = dr_cli_read_names(dr_draft_list(values, o), err);
-    if (rc != DR_OK) {
-        dr_wrap(err, "--%s", o->name);
-    }
-    return rc;
-}
-
-static enum dr_code fill_job(const struct dr_cli *c, json_t *values, json_t *job,
-                             struct dr_err *err)
-{
-    enum dr_code rc = values == NULL || job == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
-        rc = read_option(c->args, &c->args->given[i], values, err);
-    }
-    return rc == DR_OK ? dr_draft_set_keys(c->command->options, values, job, err) : rc;
-}
-
-enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err)
-{
-    json_t *values = json_object();
-    enum dr_code rc = fill_job(c, values, job, err);
-    json_decref(values);
-    return rc;
-}
-
-enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct dr_err *err)
-{
-    json_t *job = json_object();
-    enum dr_code rc = dr_cli_add_options(c, job, err);
-    *out = rc == DR_OK ? json_incref(json_object_get(job, "tuning")) : NULL;
-    json_decref(job);
-    return rc;
-}
-
-bool dr_cli_has_kind_config(const struct dr_cli *c)
-{
-    return c->command != NULL && c->command->kind != NULL && c->command->kind->form->reads_config &&
-           dr_args_has(c->args, "config");
-}
 
 static enum dr_code load_config(const char *path, json_t **out, struct dr_err *err)
 {
@@ -85,7 +38,7 @@ static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct
                           ? load_config(dr_args_text(c->args, "config", ""), &d->config, err)
                           : check_required(c, err);
     if (rc == DR_OK) {
-        rc = fill_job(c, d->given, d->job, err);
+        rc = dr_cli_fill_job(c, d->given, d->job, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -87,7 +87,7 @@ void dr_cli_print_unit_warnings(const struct dr_cli *c)
             (void)fprintf(stderr, "warning: %s\n", text);
         }
     }
-    if (c->command->action == dr_cli_serve || c->command->action == dr_cli_alerts_check) {
+    if (dr_command_is(c->command, "serve") || dr_command_is(c->command, "alerts check")) {
         print_config(c->config.json);
     }
 }

@@ -576,5 +576,6 @@ int main(void)
         cmocka_unit_test(result_codes_map_to_the_documented_exit_codes),
         cmocka_unit_test(endings_map_to_the_documented_exit_codes),
     };
+    dr_commands_register();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

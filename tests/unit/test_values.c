@@ -251,5 +251,6 @@ int main(void)
         cmocka_unit_test(messages_name_what_the_user_typed),
         cmocka_unit_test(an_option_has_one_meaning_in_all_jobs),
     };
+    dr_commands_register();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

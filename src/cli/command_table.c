@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the registered commands, and finds the one that a command line names. Knows no action.
+ * Filled by the main thread, and then read by any. */
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cli_private.h"
+
+enum { WORDS_SHOWN_BYTES = 256, COMMANDS_MAX = 160 };
+
+static const struct dr_option global_options[] = {
+    {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
+     .type = DR_OPT_TEXT},
+    {"config", "FILE", "configuration file (default drover.yaml or .json in the data folder)",
+     .type = DR_OPT_TEXT},
+    {"policies", "FILE", "policy file (default $DROVER_POLICIES or DATA/policies.yaml)",
+     .type = DR_OPT_TEXT},
+    {"key-file", "FILE", "secret keys of encrypted archives, or none (default $DROVER_KEY_FILE)",
+     .type = DR_OPT_TEXT},
+    {"archive", "URL", "s3://BUCKET/PREFIX (default $DROVER_ARCHIVE or the data folder)",
+     .type = DR_OPT_TEXT},
+    {"state", "URL", "shared state: postgres://HOST/DATABASE (default $DROVER_STATE or none)",
+     .type = DR_OPT_TEXT},
+    {"server", "URL", "send the command to this daemon (default $DROVER_SERVER)",
+     .type = DR_OPT_TEXT},
+    {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT},
+    {"server-wait", "DURATION", "wait so long for the daemon (default 5m once it has answered)",
+     .type = DR_OPT_DURATION},
+    {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
+    {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},
+    {"yes", NULL, "do not ask for confirmation", .type = DR_OPT_FLAG},
+    {"log-format", "human|json", "format of the log (default human)", .type = DR_OPT_TEXT},
+    {"log-level", "LEVEL", "error, warn, info or debug", .type = DR_OPT_TEXT},
+    {"help", NULL, "explain the command instead of running it", .type = DR_OPT_FLAG},
+    {0},
+};
+
+static struct dr_command commands[COMMANDS_MAX];
+static uint32_t command_count;
+
+/* Keeps commands with the same first word together, as help and completion expect. */
+void dr_command_add(struct dr_command command)
+{
+    uint32_t at = command_count;
+    assert(command_count < COMMANDS_MAX);
+    for (uint32_t i = 0; i < command_count; i++) {
+        if (strncmp(commands[i].name, command.name, strcspn(command.name, " ") + 1) == 0) {
+            at = i + 1;
+        }
+    }
+    memmove(&commands[at + 1], &commands[at], (command_count - at) * sizeof command);
+    commands[at] = command;
+    command_count++;
+}
+
+bool dr_command_is(const struct dr_command *command, const char *name)
+{
+    return strcmp(command->name, name) == 0;
+}
+
+const struct dr_command *dr_command_table(uint32_t *count_out)
+{
+    *count_out = command_count;
+    return commands;
+}
+
+const struct dr_option *dr_global_options(void)
+{
+    return global_options;
+}
+
+/* How many of the words the name takes when it matches them, else 0. */
+static uint32_t match_name(const char *name, const char *const *word, uint32_t word_count)
+{
+    const char *blank = strchr(name, ' ');
+    if (word_count == 0) {
+        return 0;
+    }
+    if (blank == NULL) {
+        return strcmp(name, word[0]) == 0 ? 1 : 0;
+    }
+    size_t first = (size_t)(blank - name);
+    bool is_first = strlen(word[0]) == first && strncmp(name, word[0], first) == 0;
+    if (!is_first || word_count < 2) {
+        return 0;
+    }
+    size_t second = strlen(word[1]);
+    if (strncmp(blank + 1, word[1], second) != 0) {
+        return 0;
+    }
+    const char *rest = blank + 1 + second;
+    if (rest[0] == '-') { /* "table node down" for "table node-down" */
+        return word_count > 2 && strcmp(rest + 1, word[2]) == 0 ? 3 : 0;
+    }
+    return rest[0] == '\0' ? 2 : 0;
+}
+
+const struct dr_command *dr_command_find(const char *const *word, uint32_t word_count,
+                                         uint32_t *used_out)
+{
+    for (uint32_t i = 0; i < command_count; i++) {
+        *used_out = match_name(commands[i].name, word, word_count);
+        if (*used_out > 0) {
+            return &commands[i];
+        }
+    }
+    return NULL;
+}
+
+/* Lists the subcommands of a group such as "archive". */
+static bool list_second_words(const char *first, char *buf, size_t buf_bytes)
+{
+    size_t used = 0;
+    size_t length = strlen(first);
+    buf[0] = '\0';
+    for (uint32_t i = 0; i < command_count && used < buf_bytes; i++) {
+        const char *name = commands[i].name;
+        if (strncmp(name, first, length) == 0 && name[length] == ' ') {
+            int wrote = snprintf(buf + used, buf_bytes - used, "%s%s", used == 0 ? "" : ", ",
+                                 name + length + 1);
+            used += wrote > 0 ? (size_t)wrote : 0;
+        }
+    }
+    return used > 0;
+}
+
+enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err)
+{
+    char seconds[WORDS_SHOWN_BYTES];
+    if (word_count == 0) {
+        return dr_fail(err, DR_USAGE, "no command given; drover help lists them");
+    }
+    if (list_second_words(word[0], seconds, sizeof seconds)) {
+        return dr_fail(err, DR_USAGE, "drover %s needs one of: %s", word[0], seconds);
+    }
+    const char *nearest = NULL;
+    unsigned best = UINT32_MAX;
+    for (uint32_t i = 0; i < command_count; i++) {
+        char first[WORDS_SHOWN_BYTES];
+        (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(commands[i].name, " "),
+                       commands[i].name);
+        unsigned score = dr_suggest_score(word[0], first);
+        if (score < best) {
+            best = score;
+            nearest = commands[i].name;
+        }
+    }
+    if (nearest != NULL) {
+        return dr_fail(err, DR_USAGE, "unknown command \"%.60s\" (did you mean \"%s\"?)", word[0],
+                       nearest);
+    }
+    return dr_fail(err, DR_USAGE, "unknown command \"%.60s\"; drover help all lists them", word[0]);
+}
+
+static const struct dr_option *options_of_words(void *arg, const char *const *word,
+                                                uint32_t word_count)
+{
+    uint32_t used = 0;
+    (void)arg;
+    const struct dr_command *command = dr_command_find(word, word_count, &used);
+    return command != NULL ? command->options : NULL;
+}
+
+/* Find the command; --help turns any of them into its own help. */
+static enum dr_code choose_command(struct dr_cli *c, struct dr_err *err)
+{
+    uint32_t used = 0;
+    const struct dr_args *a = c->args;
+    static const char *const help_word[] = {"help"};
+    if (dr_args_has(a, "help")) {
+        c->command = dr_command_find(help_word, 1, &used);
+        c->word = a->word;
+        c->word_count = a->word_count;
+        return DR_OK;
+    }
+    c->command = dr_command_find(a->word, a->word_count, &used);
+    if (c->command == NULL) {
+        return dr_command_unknown(a->word, a->word_count, err);
+    }
+    c->word = a->word + used;
+    c->word_count = a->word_count - used;
+    if (c->word_count < c->command->words_min) {
+        return dr_fail(err, DR_USAGE, "drover %s needs %s; see drover help %s", c->command->name,
+                       c->command->args, c->command->name);
+    }
+    if (c->word_count > c->command->words_max) {
+        return dr_fail(err, DR_USAGE,
+                       "drover %s: unexpected argument \"%.60s\"; see drover help %s",
+                       c->command->name, c->word[c->command->words_max], c->command->name);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
+                                 const struct dr_option *global, struct dr_args *args,
+                                 struct dr_err *err)
+{
+    enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, NULL, args, err);
+    return rc == DR_OK ? choose_command(c, err) : rc;
+}

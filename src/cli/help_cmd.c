@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands help, manual, completion and version. Main thread. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cli_private.h"
+#include "cli/help.h"
+
+/* The optional parts of a build, named like their CMake options. */
+static const char built_parts[] = ""
+#ifdef DROVER_API
+                                  " api"
+#endif
+#ifdef DROVER_RAFT
+                                  " raft"
+#endif
+#ifdef DROVER_GRPC
+                                  " grpc"
+#endif
+#ifdef DROVER_TOKENSERVER
+                                  " tokenserver"
+#endif
+    ;
+
+enum dr_code dr_cli_version(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    (void)exit_out;
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:s, s:s, s:s}", "version", DROVER_VERSION, "stores",
+                                         dr_store_schemes(), "parts",
+                                         built_parts[0] == '\0' ? "" : built_parts + 1),
+                               err);
+    }
+    (void)printf("drover %s\nstores: %s\nparts:%s\n", DROVER_VERSION, dr_store_schemes(),
+                 built_parts[0] == '\0' ? " none" : built_parts);
+    return DR_OK;
+}
+
+enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_str out;
+    uint32_t used = 0;
+    (void)exit_out;
+    const struct dr_command *command = dr_command_find(c->word, c->word_count, &used);
+    dr_str_init(&out);
+    if (command != NULL) {
+        dr_help_command(command, &out);
+    } else if (c->word_count == 0) {
+        dr_help_overview(&out);
+    } else if (c->word_count == 1 && strcmp(c->word[0], "all") == 0) {
+        dr_help_all(&out);
+    } else if (c->word_count > 1 || !dr_help_group(c->word[0], &out)) {
+        dr_str_fini(&out);
+        return dr_command_unknown(c->word, c->word_count, err);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_str out;
+    (void)exit_out;
+    dr_str_init(&out);
+    if (c->word_count == 0) {
+        dr_help_manual(&out);
+    } else if (!dr_help_group_manual(c->word[0], &out)) {
+        dr_str_fini(&out);
+        return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
+                       c->word[0]);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_str out;
+    (void)exit_out;
+    dr_str_init(&out);
+    enum dr_code rc = dr_help_completion(c->word[0], &out, err);
+    if (rc != DR_OK) {
+        dr_str_fini(&out);
+        return rc;
+    }
+    return dr_cli_put_text(&out, err);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The stages of a job on the command line. Each file calls only those above it. */
+#ifndef DR_CLI_JOB_PRIVATE_H
+#define DR_CLI_JOB_PRIVATE_H
+
+#include "cli/cli_private.h"
+
+/* --- job_read.c --- */
+DR_MUST enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job,
+                                     struct dr_err *err);
+/* A kind whose jobs name no store finds its nodes in the data folder's catalog. */
+bool dr_cli_needs_catalog(const json_t *job);
+/* Read a job file, "-" is standard input. */
+DR_MUST enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out,
+                                     struct dr_err *err);
+
+/* --- job_plan.c --- */
+/* Parses and plans with this call's configuration and place. Takes the reference to `job`. */
+DR_MUST enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
+                                    struct dr_prepared *out, struct dr_err *err);
+/* Somebody who asks for a sample does not expect a deletion. */
+DR_MUST enum dr_code dr_cli_check_sample(const struct dr_cli *c, bool is_plan_only,
+                                         struct dr_err *err);
+/* Store the plan in the open queue. */
+DR_MUST enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
+                                       enum dr_wish wish, int64_t *op_id_out, struct dr_err *err);
+/* Takes `job`. */
+DR_MUST enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name,
+                                      struct dr_err *err);
+/* --dry-run and --rehearse, which store no operation. Takes `job`. */
+DR_MUST enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+                                    struct dr_err *err);
+
+/* --- job_store.c --- */
+/* *op_id_out stays 0 when nothing is due. With `will_run`, nothing is stored unless the work can
+ * begin. */
+DR_MUST enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name,
+                                       bool will_run, int64_t *op_id_out, struct dr_err *err);
+
+#endif

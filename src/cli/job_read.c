@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a job from a file or from options, and parses it. Touches no store. Main thread, or that of
+ * a client's connection. */
+#include <string.h>
+
+#include "cli/job_private.h"
+#include "cli/names.h"
+#include "cli/reword.h"
+#include "engine/draft.h"
+#include "engine/schema/schema.h"
+
+enum { WARNING_BYTES = 1024 };
+
+static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
+                                json_t *values, struct dr_err *err)
+{
+    const struct dr_option *o = given->option;
+    if (o->type != DR_OPT_NAME || given->text != a->stdin_dash) {
+        return dr_draft_give(values, o, given->text, err);
+    }
+    enum dr_code rc = dr_cli_read_names(dr_draft_list(values, o), err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "--%s", o->name);
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job,
+                             struct dr_err *err)
+{
+    enum dr_code rc = values == NULL || job == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
+        rc = read_option(c->args, &c->args->given[i], values, err);
+    }
+    return rc == DR_OK ? dr_draft_set_keys(c->command->options, values, job, err) : rc;
+}
+
+enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err)
+{
+    json_t *values = json_object();
+    enum dr_code rc = dr_cli_fill_job(c, values, job, err);
+    json_decref(values);
+    return rc;
+}
+
+enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    json_t *job = json_object();
+    enum dr_code rc = dr_cli_add_options(c, job, err);
+    *out = rc == DR_OK ? json_incref(json_object_get(job, "tuning")) : NULL;
+    json_decref(job);
+    return rc;
+}
+
+bool dr_cli_needs_catalog(const json_t *job)
+{
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    return kind != NULL && kind->fixed_store != NULL;
+}
+
+enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
+{
+    *out = NULL;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_schema_load(DR_SCHEMA_JOB, path, &c->job_file, err);
+    if (rc == DR_OK) {
+        *out = json_incref(dr_yaml_root(c->job_file));
+    }
+    /* A missing or unreadable job file is an input error, not a missing operation or an unreachable
+     * store. */
+    if (rc == DR_NOT_FOUND) {
+        rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
+    } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
+        rc = DR_INPUT;
+    }
+    if (rc == DR_OK && json_is_object(*out)) {
+        rc = dr_args_u64(c->args, "max-items", 0) > INT64_MAX
+                 ? dr_fail(err, DR_USAGE, "--max-items is too large")
+                 : dr_cli_add_options(c, *out, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
+                              struct dr_prepared *out, struct dr_err *err)
+{
+    char text[WARNING_BYTES];
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(&c->config.rules, job, name, out, err);
+    if (rc == DR_INPUT) {
+        dr_yaml_locate(c->job_file, NULL, name, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct dr_request *r = out->request;
+    for (uint32_t i = 0; i < r->warning_count; i++) {
+        r->warning[i] =
+            dr_arena_strdup(r->arena, dr_cli_reword(c->command, r->warning[i], text, sizeof text));
+        if (r->warning[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return dr_cli_add_unit_warnings(c, r, err);
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes a job to a stored operation in this process. The order is part of the promise: idempotency
+ * key, guards and plan, the question, the data folder, ownership, storing. Main thread, or that of
+ * a client's connection. */
+#include "cli/job_private.h"
+#include "cli/served.h"
+
+static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,
+                                         struct dr_err *err)
+{
+    if (result == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err);
+    return rc == DR_OK ? dr_cli_say_nothing_due(c, result, err) : rc;
+}
+
+/* Leaves c->queue NULL when there is no data folder yet. */
+static enum dr_code open_existing_queue(struct dr_cli *c, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* Before the survey: a repeat must find its operation even after that has erased everything. */
+static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op_id_out,
+                                struct dr_err *err)
+{
+    const char *key = dr_cli_idempotency_key(c);
+    if (key == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = open_existing_queue(c, err);
+    if (rc == DR_OK && c->queue != NULL) {
+        rc = dr_job_find(c->queue, key, job, op_id_out, err);
+    }
+    if (rc == DR_OK && *op_id_out != 0) {
+        dr_cli_say(c, "this idempotency key belongs to operation %lld; nothing new is planned",
+                   (long long)*op_id_out);
+    }
+    return rc;
+}
+
+static void say_stored(const struct dr_cli *c, int64_t op_id)
+{
+    dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
+               (long long)op_id, (long long)op_id);
+}
+
+enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    json_t *summary = NULL;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_job_read_summary(c->queue, op_id, &summary, err);
+    if (rc == DR_OK && c->is_yes) {
+        rc = dr_cli_confirm_scope(c, json_object_get(summary, "scope"), "", "", err);
+    }
+    const bool is_detached = c->command->kind != NULL && c->command->kind->form->is_detached;
+    if (rc == DR_OK && !dr_command_is(c->command, "submit") && !is_detached) {
+        say_stored(c, op_id);
+    }
+    json_decref(summary);
+    return rc;
+}
+
+static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool will_run,
+                                   int64_t *op_id_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_approve(c, p, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, false, err);
+    }
+    if (rc == DR_OK && will_run) {
+        rc = dr_cli_own_or_join(c, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err);
+    }
+    if (rc == DR_OK && will_run) {
+        say_stored(c, *op_id_out);
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, bool will_run,
+                               int64_t *op_id_out, struct dr_err *err)
+{
+    struct dr_prepared p;
+    dr_mono_ms begin = dr_mono_now();
+    enum dr_code rc = find_repeat(c, job, op_id_out, err);
+    if (rc != DR_OK || *op_id_out != 0) {
+        return rc;
+    }
+    rc = dr_cli_prepare(c, json_incref(job), name, &p, err);
+    if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
+        json_t *result = dr_job_nothing_due_json(&p);
+        rc = end_with_nothing_due(c, result, begin, err);
+        json_decref(result);
+    } else if (rc == DR_OK) {
+        rc = store_approved(c, &p, will_run, op_id_out, err);
+    }
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+                                    struct dr_err *err)
+{
+    const bool is_plan = dr_command_is(c->command, "plan");
+    enum dr_code rc = dr_cli_check_sample(c, is_plan || c->is_dry_run, err);
+    if (rc == DR_OK && is_plan) {
+        return dr_cli_show_plan(c, job, name, err);
+    }
+    if (rc == DR_OK && c->is_dry_run) {
+        return dr_cli_try_job(c, job, name, exit_out, err);
+    }
+    /* It never passes the question: jobs are submitted with POST /operations, which checks more. */
+    c->is_yes = false;
+    c->served->confirmed = NULL;
+    if (rc == DR_OK) {
+        rc = dr_cli_store_here(c, job, name, false, &c->served->follow_id, err);
+    }
+    json_decref(job);
+    return rc;
+}
