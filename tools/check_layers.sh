@@ -49,6 +49,7 @@ check_own_header() {
     case "$include" in
     store/*/*)
         case "$path:$include" in
+        *:store/values/* | *:store/selection/* | *:store/sql_text/* | *:store/connection/* | *:store/sql_walk/*) ;; # no adapters
         store/adapters*.c:* | "${include%/*}"/*) ;;
         jobs/qdrant_*:store/qdrant/*) ;; # kinds that manage Qdrant itself; it needs no client library
         *) complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
@@ -77,7 +78,10 @@ check_library_header() {
         *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
     openssl/*) case "$path" in tokenserver/* | store/mongodb/* | store/s3/* | store/redis/tls.c | raft/transport*) ;;
         *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/, store/s3/, store/redis/tls.c and raft/transport*" ;; esac ;;
-    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*|expat.h) case "$path" in store/*/*) ;;
+    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*|expat.h) case "$path" in
+        store/values/* | store/selection/* | store/sql_text/* | store/connection/* | store/sql_walk/*)
+            complain "$file: <$include> belongs to an adapter" ;;
+        store/*/*) ;;
         *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
     esac
 }

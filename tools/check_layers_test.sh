@@ -28,6 +28,7 @@ expect 1 base/a.c obs/log.h
 expect 1 tables/a.c engine/queue/queue_private.h
 expect 1 tables/a.c store/sqlite/sqlite_store.h
 expect 0 store/adapters.c store/sqlite/sqlite_store.h
+expect 0 engine/plan.c store/values/value.h
 expect 1 tables/a.c a.h
 printf '#include <sqlite3.h>\n' >"$dir/src/tables/a.c"
 ! "$here/check_layers.sh" "$dir/src" >/dev/null 2>&1 || exit 1

@@ -10,7 +10,7 @@
 #include "engine/operation/job.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/show.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,

@@ -2,7 +2,7 @@
 /* The routes of legal holds. Runs in the connection's thread. */
 #include "api/api_private.h"
 #include "engine/legal/legal_hold.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 {

@@ -110,8 +110,8 @@ enum { DR_ROWS_KEYS_MAX = 100000 };
 struct dr_rows_query {
     /* NULL: all tables, or with a filter or keys the only root table. */
     const struct dr_archived_table *table;
-    /* The neutral filter (store/filter.h), or NULL. Values are read as their column's type. For
-     * documents a field is a dotted path, and values may be Extended JSON. */
+    /* The neutral filter (store/selection/filter.h), or NULL. Values are read as their column's
+     * type. For documents a field is a dotted path, and values may be Extended JSON. */
     const json_t *filter;
     /* Keys as people type them, of which one must match: 42, an ObjectId, a Redis key. A key of
      * several columns is a JSON array or object, or its values with commas between them. Frames

@@ -8,7 +8,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/paths.h"
 #include "engine/plan/columns.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 const struct dr_option dr_cli_legal_add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,

@@ -2,10 +2,10 @@
 /* The adapters and SQL drivers of the installed program, which are modules (base/module.h). A
  * missing module is replaced by a table whose `open` says what to install. Any thread. */
 #include "base/module.h"
+#include "store/connection/sqldb.h"
 #include "store/manticore/manticore_store.h"
 #include "store/mongodb/mongodb_store.h"
 #include "store/redis/redis_store.h"
-#include "store/sqldb.h"
 
 static struct dr_module redis = {.name = "redis", .package = "drover-redis"};
 static struct dr_module mongodb = {.name = "mongodb", .package = "drover-mongodb"};

@@ -14,7 +14,7 @@
 #ifndef DR_STORE_OUTLINE_H
 #define DR_STORE_OUTLINE_H
 
-#include "store/age.h"
+#include "store/selection/age.h"
 #include "store/store.h"
 
 enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100 };

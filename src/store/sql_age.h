@@ -4,9 +4,9 @@
 #ifndef DR_STORE_SQL_AGE_H
 #define DR_STORE_SQL_AGE_H
 
-#include "store/age.h"
+#include "store/connection/sqldb.h"
 #include "store/legal_hold.h"
-#include "store/sqldb.h"
+#include "store/selection/age.h"
 
 struct dr_sql_age {
     /* Given. */

@@ -5,8 +5,8 @@
 #ifndef DR_STORE_SQL_MASK_H
 #define DR_STORE_SQL_MASK_H
 
-#include "store/mask.h"
-#include "store/sql_batch.h"
+#include "store/sql_walk/sql_batch.h"
+#include "store/values/mask.h"
 
 struct dr_sql_mask_survey {
     const char *schema, *table;

@@ -5,8 +5,8 @@
 #define DR_STORE_SQL_SELECTION_H
 
 #include "base/spool.h"
-#include "store/age.h"
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
+#include "store/selection/age.h"
 
 /* ---- the client's form ---- */
 

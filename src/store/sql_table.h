@@ -4,7 +4,7 @@
 #ifndef DR_STORE_SQL_TABLE_H
 #define DR_STORE_SQL_TABLE_H
 
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
 
 /* clang-format off */
 #define DR_LOGICAL_MAP(X)                                                                          \

@@ -19,9 +19,9 @@
 #include "base/mem.h"
 #include "store/brake.h"
 #include "store/command.h"
-#include "store/filter.h"
 #include "store/restore.h"
-#include "store/value.h"
+#include "store/selection/filter.h"
+#include "store/values/value.h"
 
 /* What the planner may rely on. */
 enum dr_store_can {
@@ -138,10 +138,10 @@ struct dr_range {
     bool is_moved;
     bool allows_triggers; /* otherwise an erase that would run one is refused */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
-     * (store/partition.h); or NULL. */
+     * (store/sql_text/partition.h); or NULL. */
     const char *partition;
-    /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their values,
-     * and a restore takes the masks off. To a probe, a masked item is absent. */
+    /* JSON text (store/values/mask.h), or NULL. An erase then masks the items, which need their
+     * values, and a restore takes the masks off. To a probe, a masked item is absent. */
     const char *mask;
     const struct dr_mask_keys *mask_keys; /* set by the step */
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
@@ -279,7 +279,7 @@ struct dr_take {
     uint64_t count;         /* out: items of the transaction */
 };
 
-/* Reading of a node's health; it expires (DESIGN section 6: no reading means wait). */
+/* Reading of a node's health; it expires, and without one the work waits. */
 struct dr_health {
     bool is_ok;
     enum dr_brake brake;   /* when not ok */
@@ -289,7 +289,7 @@ struct dr_health {
 };
 
 struct dr_shard_ops;     /* store/shard.h */
-struct dr_partition_ops; /* store/partition.h */
+struct dr_partition_ops; /* store/sql_text/partition.h */
 struct dr_legal_ops;     /* store/legal_hold.h */
 
 struct dr_store; /* opaque handle */

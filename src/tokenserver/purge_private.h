@@ -10,8 +10,8 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "store/connection/sqldb.h"
 #include "store/http.h"
-#include "store/sqldb.h"
 #include "tokenserver/breaker.h"
 #include "tokenserver/purge.h"
 

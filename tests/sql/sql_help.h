@@ -19,7 +19,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
 
 enum { SQL_URL_BYTES = 256, SQL_COMMAND_BYTES = 1024 };
 

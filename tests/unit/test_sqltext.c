@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/sqltext.h: what may stand in parentheses in a statement. */
+/* The promises of store/sql_text/sqltext.h: what may stand in parentheses in a statement. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "store/sql_selection.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

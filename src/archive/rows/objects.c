@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "archive/rows/decoders_private.h"
-#include "store/filter.h"
 #include "store/objects.h"
+#include "store/selection/filter.h"
 
 enum { KEY, BYTES, CONTENT_TYPE, MODIFIED, VERSIONS, HEADERS, TAGS, COLUMNS, ARENA_BYTES = 4096 };
 

@@ -4,7 +4,7 @@
 #ifndef DR_ARCHIVE_ROWS_RDB_PRIVATE_H
 #define DR_ARCHIVE_ROWS_RDB_PRIVATE_H
 
-#include "store/element.h"
+#include "store/values/element.h"
 
 /* Of a decompressed string, and of the elements of one packed node. */
 enum { RDB_UNPACKED_BYTES_MAX = 64 * 1024 * 1024 };

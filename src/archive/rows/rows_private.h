@@ -5,7 +5,7 @@
 
 #include "archive/rows/decoder_private.h"
 #include "archive/rows/typed_private.h"
-#include "store/filter.h"
+#include "store/selection/filter.h"
 
 enum { ROWS_ARENA_BYTES = 64 * 1024, ROWS_BAD_ITEMS_MAX = 100000 };
 

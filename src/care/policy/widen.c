@@ -5,7 +5,7 @@
 #include "care/policy/policy_private.h"
 #include "engine/request/age.h"
 #include "store/sql_table.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 /* --- SQL expressions -------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #include "base/sql.h"
 #include "collections/catalog/catalog.h"
 #include "obs/log.h"
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
 
 /* The points of one shard: a table in the peer's store. A version is a hybrid clock: of two writes
  * of an id the one with the higher version stays, whatever order they come in; deletions are kept

@@ -10,7 +10,7 @@
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "obs/log.h"
-#include "store/mongosh.h"
+#include "store/selection/mongosh.h"
 
 enum {
     NAME_BYTES_MAX = 100,

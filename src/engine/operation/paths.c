@@ -10,7 +10,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "engine/option.h"
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
 
 static const char sqlite_scheme[] = "sqlite:";
 

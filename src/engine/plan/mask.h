@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the kinds that mask have in common (store/mask.h). Pure. */
+/* What the kinds that mask have in common (store/values/mask.h). Pure. */
 #ifndef DR_ENGINE_PLAN_MASK_H
 #define DR_ENGINE_PLAN_MASK_H
 
 #include "engine/option.h"
 #include "engine/plan/builder.h"
-#include "store/mask.h"
+#include "store/values/mask.h"
 
 /* clang-format off */
 #define DR_OPTION_MASK \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "older_than" and "keep_newest" for kinds and for policies. store/age.h has their meaning.
+/* "older_than" and "keep_newest" for kinds and for policies. store/selection/age.h has their
+ * meaning.
  *
  * A kind calls dr_age_read in `parse`, and dr_age_fix on r->age in `survey` or `resolve`. The plan
  * then shows the cutoff, and its summary has "cutoff" and "oldest_overdue". */
@@ -8,7 +9,7 @@
 
 #include "engine/option.h"
 #include "engine/request/request.h"
-#include "store/age.h"
+#include "store/selection/age.h"
 
 /* clang-format off */
 #define DR_OPTIONS_OLDER_THAN \

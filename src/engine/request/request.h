@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "engine/kind.h"
 #include "engine/request/tuning.h"
-#include "store/filter.h"
+#include "store/selection/filter.h"
 #include "store/store.h"
 
 struct dr_age;

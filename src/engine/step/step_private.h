@@ -5,8 +5,8 @@
 
 #include "archive/remote.h"
 #include "engine/step/step.h"
-#include "store/partition.h"
 #include "store/parts.h"
+#include "store/sql_text/partition.h"
 
 struct key_set {
     uint64_t *hash;

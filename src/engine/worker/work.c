@@ -11,7 +11,7 @@
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
 #include "engine/worker/worker_private.h"
-#include "store/sqldb_fence.h"
+#include "store/connection/sqldb_fence.h"
 
 enum {
     IDLE_WAIT_MS = 50,

@@ -10,7 +10,7 @@
 #include "engine/queue/archives.h"
 #include "engine/undo/address.h"
 #include "store/sharded.h"
-#include "store/sql_create.h"
+#include "store/sql_text/sql_create.h"
 
 static bool is_engine(const char *url, const char *name)
 {

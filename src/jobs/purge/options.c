@@ -3,7 +3,7 @@
 #include "engine/option_shared.h"
 #include "engine/request/age.h"
 #include "jobs/purge/kind.h"
-#include "store/mongosh.h"
+#include "store/selection/mongosh.h"
 
 static const struct dr_option options[] = {
     DR_OPTION_STORE,

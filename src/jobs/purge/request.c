@@ -6,7 +6,7 @@
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
-#include "store/mongosh.h"
+#include "store/selection/mongosh.h"
 
 bool dr_purge_is_on_mongodb(const char *url)
 {

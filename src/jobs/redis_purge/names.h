@@ -5,7 +5,7 @@
 #define DR_JOBS_REDIS_PURGE_NAMES_H
 
 #include "base/str.h"
-#include "store/key_selection.h"
+#include "store/selection/key_selection.h"
 
 struct dr_redis_name {
     const char *data; /* terminated, but it may hold NUL too */

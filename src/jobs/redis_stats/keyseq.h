@@ -33,7 +33,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
-#include "store/key_selection.h"
+#include "store/selection/key_selection.h"
 
 enum dr_period { DR_P_ETERNITY, DR_P_YEAR, DR_P_MONTH, DR_P_WEEK, DR_P_DAY, DR_P_HOUR };
 

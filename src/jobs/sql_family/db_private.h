@@ -7,8 +7,8 @@
 #define DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
 
 #include "base/clock.h"
+#include "store/connection/sqldb.h"
 #include "store/legal_hold.h"
-#include "store/sqldb.h"
 
 struct fam_dialect {
     enum dr_dialect engine;

@@ -8,7 +8,7 @@
 #include "jobs/sql_family/run_private.h"
 
 #include "base/json_build.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum {
     ROOTS_FIRST = 16,

@@ -11,7 +11,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "jobs/sql_purge/kind.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
 

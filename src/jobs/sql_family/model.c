@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "jobs/sql_family/kind.h"
-#include "store/purge_spec.h"
-#include "store/sqltext.h"
+#include "store/sql_text/purge_spec.h"
+#include "store/sql_text/sqltext.h"
 
 enum { BLOCK_BYTES = 64 * 1024 };
 

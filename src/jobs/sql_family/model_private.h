@@ -5,8 +5,8 @@
 
 #include "jobs/sql_family/db_private.h"
 #include "store/sql_legal.h"
-#include "store/sql_promise.h"
 #include "store/sql_rows.h"
+#include "store/sql_walk/sql_promise.h"
 
 struct dr_collection;
 struct dr_request;

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "jobs/sql_purge/kind.h"
-#include "store/purge_spec.h"
 #include "store/sharded.h"
+#include "store/sql_text/purge_spec.h"
 
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {

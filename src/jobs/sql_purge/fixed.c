@@ -11,9 +11,9 @@
 #include "engine/request/slices.h"
 #include "jobs/sql_purge/kind.h"
 #include "store/legal_hold.h"
-#include "store/purge_spec.h"
 #include "store/sql_guard.h"
-#include "store/sqlclock.h"
+#include "store/sql_text/purge_spec.h"
+#include "store/sql_text/sqlclock.h"
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 

@@ -13,7 +13,7 @@
 #include "engine/plan/walk.h"
 #include "jobs/sql_purge/kind.h"
 #include "obs/log.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { DATE_BYTES = 40, URL_BYTES = 512, TREE_LEVELS_MANY = 100 };
 

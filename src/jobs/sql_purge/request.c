@@ -13,9 +13,9 @@
 #include "base/clock.h"
 #include "base/url.h"
 #include "store/command.h"
+#include "store/connection/sqldb_url.h"
 #include "store/sharded.h"
-#include "store/sqldb_url.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
 

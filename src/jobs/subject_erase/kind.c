@@ -7,7 +7,7 @@
 #include "base/secret.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 enum { TELLING_DIGITS_MIN = 6 };
 

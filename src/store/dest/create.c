@@ -3,7 +3,7 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "store/dest/dest_private.h"
-#include "store/sql_create.h"
+#include "store/sql_text/sql_create.h"
 #include <stdio.h>
 
 const char *dest_file_of(const char *url, char path[PATH_MAX])

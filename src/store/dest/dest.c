@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "obs/log.h"
 #include "store/dest/dest_private.h"
-#include "store/sql_batch.h"
+#include "store/sql_walk/sql_batch.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
 

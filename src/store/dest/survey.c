@@ -8,7 +8,7 @@
 #include "base/url.h"
 #include "obs/log.h"
 #include "store/dest/dest_private.h"
-#include "store/sql_promise.h"
+#include "store/sql_walk/sql_promise.h"
 
 enum { SHOWN_BYTES = 256 };
 

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 enum {
     MD_STATEMENTS_MAX = 16, /* kept prepared per connection */

@@ -3,8 +3,8 @@
  * mg_query_from_filter makes of it, with the simple collation. Pure. */
 #include <string.h>
 
-#include "store/filter.h"
 #include "store/mongodb/document_private.h"
+#include "store/selection/filter.h"
 
 /* MongoDB's own names are accepted where they mean the same. */
 static const struct {

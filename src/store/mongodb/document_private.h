@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files behind store/document.h share. */
+/* What the files behind store/values/document.h share. */
 #ifndef DR_STORE_MONGODB_DOCUMENT_PRIVATE_H
 #define DR_STORE_MONGODB_DOCUMENT_PRIVATE_H
 

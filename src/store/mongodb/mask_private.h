@@ -3,8 +3,8 @@
 #ifndef DR_STORE_MONGODB_MASK_PRIVATE_H
 #define DR_STORE_MONGODB_MASK_PRIVATE_H
 
-#include "store/mask.h"
 #include "store/mongodb/restore_private.h"
+#include "store/values/mask.h"
 
 /* ---- mask_values.c: one document; pure ---- */
 

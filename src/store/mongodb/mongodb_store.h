@@ -10,8 +10,8 @@
 #ifndef DR_STORE_MONGODB_MONGODB_STORE_H
 #define DR_STORE_MONGODB_MONGODB_STORE_H
 
-#include "store/document.h"
 #include "store/store.h"
+#include "store/values/document.h"
 
 const struct dr_store_ops *dr_store_mongodb_ops(void);
 const struct dr_store_ops *dr_store_mongodb_srv_ops(void); /* mongodb+srv:// */

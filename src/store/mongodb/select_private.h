@@ -3,8 +3,8 @@
 #ifndef DR_STORE_MONGODB_SELECT_PRIVATE_H
 #define DR_STORE_MONGODB_SELECT_PRIVATE_H
 
-#include "store/age.h"
 #include "store/mongodb/survey_private.h"
+#include "store/selection/age.h"
 
 /* What a sampled value can mean. Numbers are seconds or milliseconds if they lie in this century.
  */

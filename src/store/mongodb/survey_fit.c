@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "base/instant.h"
-#include "store/filter_fit.h"
 #include "store/mongodb/survey_private.h"
+#include "store/selection/filter_fit.h"
 
 static struct dr_field_type type_of(bson_type_t type)
 {

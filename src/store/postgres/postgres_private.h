@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "store/sqldb_url.h"
+#include "store/connection/sqldb_url.h"
 
 enum { PG_SHOWN_BYTES = 256 };
 

@@ -7,9 +7,9 @@
 #ifndef DR_STORE_REDIS_BIG_PRIVATE_H
 #define DR_STORE_REDIS_BIG_PRIVATE_H
 
-#include "store/element.h"
 #include "store/parts.h"
 #include "store/redis/redis_private.h"
+#include "store/values/element.h"
 
 enum {
     RD_PIECE_BYTES = 128 * 1024, /* a bigger element is a piece of its own */

@@ -7,10 +7,10 @@
 #include <hiredis/hiredis.h>
 
 #include "base/str.h"
-#include "store/age.h"
-#include "store/key_selection.h"
 #include "store/legal_hold.h"
 #include "store/redis/redis_store.h"
+#include "store/selection/age.h"
+#include "store/selection/key_selection.h"
 
 enum {
     RD_NODES_MAX = 1000,

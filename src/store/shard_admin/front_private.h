@@ -4,9 +4,9 @@
 #define DR_STORE_SHARD_ADMIN_FRONT_PRIVATE_H
 
 #include "base/url.h"
+#include "store/connection/sqldb_url.h"
 #include "store/shard_script.h"
-#include "store/sqldb_url.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 #define ADM_PARTITION "drover_part_" /* and the shard's name: a partition on PostgreSQL */
 

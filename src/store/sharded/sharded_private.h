@@ -3,9 +3,9 @@
 #ifndef DR_STORE_SHARDED_PRIVATE_H
 #define DR_STORE_SHARDED_PRIVATE_H
 
+#include "store/connection/sqldb.h"
 #include "store/legal_hold.h"
 #include "store/sharded.h"
-#include "store/sqldb.h"
 
 struct sharded_node {
     struct sharded_node *next;

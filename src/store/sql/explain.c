@@ -6,7 +6,7 @@
 
 #include "base/json.h"
 #include "store/sql/sql_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
 

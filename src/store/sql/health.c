@@ -7,8 +7,8 @@
 #include <text/store/sql/standby_lag.sql.h>
 
 #include "obs/log.h"
+#include "store/connection/sqldb_url.h"
 #include "store/sql/sql_private.h"
-#include "store/sqldb_url.h"
 
 /* A name and a number. */
 struct reading {

@@ -7,7 +7,7 @@
 #include "base/json_build.h"
 #include "store/sql/sql_private.h"
 #include "store/sql_selection.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 struct asking {
     struct sa_store *store;

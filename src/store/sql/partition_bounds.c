@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the partitions that a purge covers whole: turns their bounds into values of the column, and
- * lets store/sqlcover.h prove the expression for them. Runs on the planning thread. */
+ * lets store/sql_text/sqlcover.h prove the expression for them. Runs on the planning thread. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -8,8 +8,8 @@
 
 #include "base/json_build.h"
 #include "store/sql/partition_private.h"
-#include "store/sqlcover.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqlcover.h"
+#include "store/sql_text/sqltext.h"
 
 enum { LEVELS_MAX = 8 };
 

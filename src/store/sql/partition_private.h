@@ -3,8 +3,8 @@
 #ifndef DR_STORE_SQL_PARTITION_PRIVATE_H
 #define DR_STORE_SQL_PARTITION_PRIVATE_H
 
-#include "store/partition.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_text/partition.h"
 
 struct partition_twin {
     uint64_t hash;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Statements whose first failure sticks, and the functions of store/partition.h. Runs on the
- * store's thread. */
+/* Statements whose first failure sticks, and the functions of store/sql_text/partition.h. Runs on
+ * the store's thread. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 
 #include "base/array.h"
 #include "store/sql/partition_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -224,7 +224,7 @@ void partition_load_table(struct dr_partition *p)
     }
 }
 
-/* ---- store/partition.h ---- */
+/* ---- store/sql_text/partition.h ---- */
 
 static void begin_call(struct dr_partition *p, struct dr_err *err)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "store/sql/sql_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 /* An expression that reads the table may select more after each pass ("has no replies"), so it
  * must not be repeated level by level. */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Formats and runs statements. store/sqldb.h treats question marks as parameters, so a user's text
- * must go through sh_sql. */
+/* Formats and runs statements. store/connection/sqldb.h treats question marks as parameters, so a
+ * user's text must go through sh_sql. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "store/connection/sqldb_enclose.h"
 #include "store/sql/shard_private.h"
-#include "store/sqldb_enclose.h"
 
 static char *print_statement(const char *fmt, va_list ap)
 {

@@ -5,14 +5,14 @@
 
 #include "base/clock.h"
 #include "base/str.h"
-#include "store/key_list.h"
-#include "store/purge_spec.h"
-#include "store/sql_batch.h"
+#include "store/connection/sqldb.h"
 #include "store/sql_guard.h"
 #include "store/sql_legal.h"
-#include "store/sql_promise.h"
-#include "store/sqlclock.h"
-#include "store/sqldb.h"
+#include "store/sql_text/purge_spec.h"
+#include "store/sql_text/sqlclock.h"
+#include "store/sql_walk/key_list.h"
+#include "store/sql_walk/sql_batch.h"
+#include "store/sql_walk/sql_promise.h"
 #include "store/store.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The store adapters for MariaDB/MySQL and PostgreSQL: one adapter over store/sqldb.h, told apart
- * by its dialect.
+/* The store adapters for MariaDB/MySQL and PostgreSQL: one adapter over store/connection/sqldb.h,
+ * told apart by its dialect.
  *
  * URL: see dr_sqldb_open; drover's own options in its query: drover.replica (percent-encoded URL of
  * a replica whose lag is watched, may be repeated), drover.maxLag (seconds, default 10),

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "store/filter_fit.h"
+#include "store/selection/filter_fit.h"
 #include "store/sql/sql_private.h"
 
 enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };

@@ -6,8 +6,8 @@
 
 #include "base/json.h"
 #include "store/sql/sql_private.h"
-#include "store/sql_tree.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
+#include "store/sql_walk/sql_tree.h"
 
 enum { PARTITIONS_MAX = 200 };
 

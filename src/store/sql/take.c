@@ -8,7 +8,7 @@
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum {
     FIRST_WINDOW = 32, /* without an archive, so that few keys are returned */

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "store/sql/sql_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum {
     SCAN_BLOCK_BYTES = 16 * 1024,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "store/sql_rows/mask_private.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 struct surveying {
     struct dr_sqldb *db;

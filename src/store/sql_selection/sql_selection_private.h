@@ -5,7 +5,7 @@
 
 #include "store/sql_rows.h"
 #include "store/sql_selection.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 /* ---- tokens.c ---- */
 

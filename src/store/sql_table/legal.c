@@ -11,7 +11,7 @@
 #include "base/json_build.h"
 #include "store/sharded.h"
 #include "store/sql_legal.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 
 enum { BLOCK_BYTES = 4096 };
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "store/sql_promise.h"
 #include "store/sql_table/sql_table_private.h"
+#include "store/sql_walk/sql_promise.h"
 
 enum { MARIADB_SHOWS_TRIGGERS = 101119 }; /* without the privilege TRIGGER */
 

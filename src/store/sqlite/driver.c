@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the driver of store/sqldb.h on a node. One thread at a time. */
+/* Implements the driver of store/connection/sqldb.h on a node. One thread at a time. */
 #include <string.h>
 
 #include "store/sqlite/sqlite_private.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the types of the columns that a filter compares. SQLite does not enforce declared types
  * (a DATETIME column may hold text or numbers), so the stored values decide. Reads only. */
-#include "store/filter_fit.h"
+#include "store/selection/filter_fit.h"
 #include "store/sqlite/fit_private.h"
 
 enum { SAMPLE_ROWS = 100, ALL_ROWS = -1 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The moment and the time zone of an expression. SQLite knows only the zone of its process, so
- * 'localtime' and 'utc' are done by functions that name the zone of the plan (store/sqlclock.c). */
+ * 'localtime' and 'utc' are done by functions that name the zone of the plan
+ * (store/sql_text/sqlclock.c). */
 #include <math.h>
 #include <string.h>
 
@@ -8,9 +9,9 @@
 #include "base/hash.h"
 #include "base/zone.h"
 #include "store/sql_selection.h"
-#include "store/sqlclock.h"
+#include "store/sql_text/sqlclock.h"
+#include "store/sql_text/sqltext.h"
 #include "store/sqlite/moment.h"
-#include "store/sqltext.h"
 
 enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
 

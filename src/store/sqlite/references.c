@@ -3,8 +3,8 @@
  * store/sql/references.c. drover's connection does not enforce the keys, so nothing else would. */
 #include <string.h>
 
+#include "store/sql_text/sqltext.h"
 #include "store/sqlite/sqlite_private.h"
-#include "store/sqltext.h"
 
 static bool append(const char **list, const char *separator, const char *text, struct dr_arena *a)
 {

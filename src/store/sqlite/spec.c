@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies a selection (store/purge_spec.h) to a plain file: the expression, which stands in
- * parentheses in every statement, the key to walk by and its last value at planning. */
+/* Applies a selection (store/sql_text/purge_spec.h) to a plain file: the expression, which stands
+ * in parentheses in every statement, the key to walk by and its last value at planning. */
 #include <string.h>
 #include <strings.h>
 

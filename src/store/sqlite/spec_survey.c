@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "store/sql_tree.h"
+#include "store/sql_text/sqltext.h"
+#include "store/sql_walk/sql_tree.h"
 #include "store/sqlite/moment.h"
 #include "store/sqlite/sqlite_private.h"
-#include "store/sqltext.h"
 
 enum { SPEC_PLAN_BYTES = 240 };
 

@@ -5,11 +5,11 @@
 
 #include "base/sql.h"
 #include "base/str.h"
-#include "store/key_list.h"
-#include "store/purge_spec.h"
-#include "store/sql_batch.h"
 #include "store/sql_guard.h"
 #include "store/sql_legal.h"
+#include "store/sql_text/purge_spec.h"
+#include "store/sql_walk/key_list.h"
+#include "store/sql_walk/sql_batch.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "store/sql_text/sqltext.h"
 #include "store/sqlite/sqlite_private.h"
-#include "store/sqltext.h"
 
 enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
 

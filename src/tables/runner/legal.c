@@ -5,7 +5,7 @@
 
 #include "engine/legal/legal_hold.h"
 #include "store/sharded.h"
-#include "store/sqltext.h"
+#include "store/sql_text/sqltext.h"
 #include "tables/runner/fleet_private.h"
 
 static bool keeps_rows(const char *statement)

@@ -4,7 +4,7 @@
 #define DR_QUEUE_DB_LINK_PRIVATE_H
 
 #include "engine/queue/db/queue_private.h"
-#include "store/sqldb.h"
+#include "store/connection/sqldb.h"
 
 enum { LINK_PENDING_MAX = 256 };
 

@@ -10,7 +10,7 @@
 
 #include "base/sql.h"
 #include "base/str.h"
-#include "store/value.h"
+#include "store/values/value.h"
 
 enum { QUEUE_STATEMENT_SLOTS = 512, QUEUE_PARAMS_MAX = 32 };
 
