@@ -53,7 +53,7 @@ static int64_t hash_value(const struct dr_value *v)
     bson_iter_t it;
     append_value(&doc, "v", v);
     assert_true(bson_iter_init_find(&it, &doc, "v"));
-    int64_t hash = mg_hash(&it);
+    int64_t hash = mongodb_hash(&it);
     bson_destroy(&doc);
     return hash;
 }

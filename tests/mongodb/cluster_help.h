@@ -124,7 +124,7 @@ static DR_UNUSED int32_t value_hashed_from(int64_t hash)
     for (int32_t value = 0; value < 20000; value++) {
         bson_t *doc = BCON_NEW("v", BCON_INT32(value));
         bson_iter_t it = field_at(doc, "v");
-        int64_t own = mg_hash(&it);
+        int64_t own = mongodb_hash(&it);
         if (own >= hash && own < best_hash) {
             best = value;
             best_hash = own;

@@ -8,7 +8,7 @@
 #include "store/store.h"
 
 static struct dr_store *store;
-static struct mg_store *impl; /* a second handle, to look behind the table of functions */
+static struct mongodb_store *impl; /* a second handle, to look behind the table of functions */
 static struct dr_survey *survey;
 static json_t *extra;
 static struct dr_err err;

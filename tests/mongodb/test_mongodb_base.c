@@ -62,8 +62,8 @@ static void hashes_are_those_of_a_real_server(void **state)
         bson_t *doc = parse(text);
         assert_true(dr_parse_i64(json_string_value(json_object_get(one, "hash")), &expected));
         assert_true(bson_iter_init_find(&it, doc, "k"));
-        if (mg_hash(&it) != expected) {
-            fail_msg("%s: %" PRId64, text, mg_hash(&it));
+        if (mongodb_hash(&it) != expected) {
+            fail_msg("%s: %" PRId64, text, mongodb_hash(&it));
         }
         bson_destroy(doc);
         free(text);
@@ -77,7 +77,7 @@ static void hash_of_42_is_the_published_one(void **state)
     (void)state;
     bson_t *doc = parse("{\"k\": 42}");
     assert_true(bson_iter_init_find(&it, doc, "k"));
-    assert_true(mg_hash(&it) == INT64_C(-944302157085130861));
+    assert_true(mongodb_hash(&it) == INT64_C(-944302157085130861));
     bson_destroy(doc);
 }
 
@@ -87,7 +87,7 @@ static void a_missing_field_hashes_as_null(void **state)
     (void)state;
     bson_t *doc = parse("{\"k\": null}");
     assert_true(bson_iter_init_find(&it, doc, "k"));
-    assert_true(mg_hash(NULL) == mg_hash(&it));
+    assert_true(mongodb_hash(NULL) == mongodb_hash(&it));
     bson_destroy(doc);
 }
 
@@ -104,8 +104,8 @@ static void numbers_of_one_value_hash_alike(void **state)
         bson_iter_t it;
         bson_t *doc = parse(same[i]);
         assert_true(bson_iter_init_find(&it, doc, "k"));
-        first = i == 0 ? mg_hash(&it) : first;
-        assert_true(mg_hash(&it) == first);
+        first = i == 0 ? mongodb_hash(&it) : first;
+        assert_true(mongodb_hash(&it) == first);
         bson_destroy(doc);
     }
 }
@@ -190,7 +190,7 @@ static void values_sort_as_servers_sort_them(void **state)
             bson_iter_t x;
             bson_iter_t y;
             assert_true(bson_iter_init_find(&x, a, "k") && bson_iter_init_find(&y, b, "k"));
-            int order = mg_compare(&x, &y);
+            int order = mongodb_compare(&x, &y);
             if ((order < 0) != (i < k) || (order > 0) != (i > k)) {
                 fail_msg("%s against %s: %d", ordered[i], ordered[k], order);
             }
@@ -214,7 +214,7 @@ static void numbers_of_all_widths_are_equal(void **state)
             bson_iter_t x;
             bson_iter_t y;
             assert_true(bson_iter_init_find(&x, a, "k") && bson_iter_init_find(&y, b, "k"));
-            assert_int_equal(mg_compare(&x, &y), 0);
+            assert_int_equal(mongodb_compare(&x, &y), 0);
             bson_destroy(b);
         }
         bson_destroy(a);
@@ -224,7 +224,7 @@ static void numbers_of_all_widths_are_equal(void **state)
 /* The value, through drover's own type and through the JSON in which plans are stored, and back. */
 static void bounds_of_every_type_come_back_as_they_were(void **state)
 {
-    struct mg_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"k"}, (char[]){"x.y"}}};
+    struct mongodb_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"k"}, (char[]){"x.y"}}};
     (void)state;
     for (size_t i = 0; i < ORDERED; i++) {
         char text[256];
@@ -235,17 +235,17 @@ static void bounds_of_every_type_come_back_as_they_were(void **state)
         bson_iter_t y;
         (void)snprintf(text, sizeof text, "{\"x.y\": 5, \"k\": %s}", ordered[i]);
         bson_t *doc = parse(text);
-        must(mg_bound_from(doc, &c, arena, &bound, &err));
+        must(mongodb_bound_from(doc, &c, arena, &bound, &err));
         json_t *j = dr_bound_to_json(&bound);
         must(dr_bound_from_json(j, arena, &stored, &err));
         assert_int_equal(stored.parts, 2);
-        assert_true(mg_bound_to(&stored, &c, &back));
+        assert_true(mongodb_bound_to(&stored, &c, &back));
         assert_true(bson_iter_init_find(&x, doc, "k") && bson_iter_init_find(&y, &back, "k"));
         bool is_integer = BSON_ITER_HOLDS_INT32(&x) && BSON_ITER_HOLDS_INT64(&y);
         if (!is_integer && bson_iter_type(&x) != bson_iter_type(&y)) {
             fail_msg("%s came back as type %d", ordered[i], (int)bson_iter_type(&y));
         }
-        assert_int_equal(mg_compare(&x, &y), 0);
+        assert_int_equal(mongodb_compare(&x, &y), 0);
         assert_string_equal(bson_iter_key(&y), "k");
         assert_true(bson_iter_next(&y)); /* in the key's order, with the name as one word */
         assert_string_equal(bson_iter_key(&y), "x.y");
@@ -257,23 +257,23 @@ static void bounds_of_every_type_come_back_as_they_were(void **state)
 
 static void parts_a_bound_does_not_have_are_min_key(void **state)
 {
-    struct mg_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"a"}, (char[]){"b"}}};
+    struct mongodb_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"a"}, (char[]){"b"}}};
     const struct dr_bound bound = {.parts = 1, .part = {{.type = DR_V_INT, .i = 3}}};
     bson_t out = BSON_INITIALIZER;
     bson_iter_t it;
     (void)state;
-    assert_true(mg_bound_to(&bound, &c, &out));
+    assert_true(mongodb_bound_to(&bound, &c, &out));
     assert_true(bson_iter_init_find(&it, &out, "b") && BSON_ITER_HOLDS_MINKEY(&it));
     bson_destroy(&out);
 }
 
 static void a_bound_without_a_key_field_is_not_guessed(void **state)
 {
-    struct mg_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"a"}, (char[]){"b"}}};
+    struct mongodb_coll c = {.ns = "d.c", .key_count = 2, .key = {(char[]){"a"}, (char[]){"b"}}};
     struct dr_bound bound;
     (void)state;
     bson_t *doc = parse("{\"a\": 1}");
-    assert_int_equal(mg_bound_from(doc, &c, arena, &bound, &err), DR_STALE);
+    assert_int_equal(mongodb_bound_from(doc, &c, arena, &bound, &err), DR_STALE);
     assert_has(err.msg, "b");
     bson_destroy(doc);
 }
@@ -311,7 +311,7 @@ static void damaged_tagged_values_are_refused(void **state)
         const struct dr_value v = {
             .type = DR_V_TAGGED, .data = damaged[i].bytes, .len = damaged[i].len};
         bson_t out = BSON_INITIALIZER;
-        if (mg_value_append(&out, "k", &v)) {
+        if (mongodb_value_append(&out, "k", &v)) {
             fail_msg("damaged value %zu was taken", i);
         }
         bson_destroy(&out);
@@ -323,13 +323,13 @@ static void paths_go_through_documents_only(void **state)
     bson_iter_t it;
     (void)state;
     bson_t *doc = parse("{\"a\": {\"b\": {\"c\": 7}}, \"l\": [{\"b\": 1}], \"n\": null}");
-    assert_true(mg_find_path(doc, "a.b.c", &it));
+    assert_true(mongodb_find_path(doc, "a.b.c", &it));
     assert_int_equal(bson_iter_as_int64(&it), 7);
-    assert_true(mg_find_path(doc, "n", &it));
-    assert_false(mg_find_path(doc, "a.b.x", &it));
-    assert_false(mg_find_path(doc, "l.0", &it));
-    assert_false(mg_find_path(doc, "l.b", &it));
-    assert_false(mg_find_path(doc, "a.b.c.d", &it));
+    assert_true(mongodb_find_path(doc, "n", &it));
+    assert_false(mongodb_find_path(doc, "a.b.x", &it));
+    assert_false(mongodb_find_path(doc, "l.0", &it));
+    assert_false(mongodb_find_path(doc, "l.b", &it));
+    assert_false(mongodb_find_path(doc, "a.b.c.d", &it));
     bson_destroy(doc);
 }
 
@@ -337,27 +337,27 @@ static void paths_go_through_documents_only(void **state)
 
 static void options_of_drover_are_taken_out_of_the_url(void **state)
 {
-    struct mg_url u;
+    struct mongodb_url u;
     (void)state;
-    must(
-        mg_url_parse("mongodb://u:p%40s@h1:27017,h2/db?w=majority&drover.configUri=mongodb%3A%2F%2F"
-                     "cu%3Apw%40c1%2F%3Ftls%3Dtrue&drover.configDb=cfg&retryWrites=true&"
-                     "drover.rebalanceCheck=2m",
-                     &u, &err));
+    must(mongodb_url_parse(
+        "mongodb://u:p%40s@h1:27017,h2/db?w=majority&drover.configUri=mongodb%3A%2F%2F"
+        "cu%3Apw%40c1%2F%3Ftls%3Dtrue&drover.configDb=cfg&retryWrites=true&"
+        "drover.rebalanceCheck=2m",
+        &u, &err));
     assert_string_equal(u.uri, "mongodb://u:p%40s@h1:27017,h2/db?w=majority&retryWrites=true");
     assert_string_equal(u.config_uri, "mongodb://cu:pw@c1/?tls=true");
     assert_string_equal(u.config_db, "cfg");
     assert_true(u.rebalance_ms == 120000);
-    mg_url_fini(&u);
-    must(mg_url_parse("mongodb+srv://h/?drover.configDb=c", &u, &err));
+    mongodb_url_fini(&u);
+    must(mongodb_url_parse("mongodb+srv://h/?drover.configDb=c", &u, &err));
     assert_string_equal(u.uri, "mongodb+srv://h/");
     assert_null(u.config_uri);
     assert_true(u.rebalance_ms == 2000);
-    mg_url_fini(&u);
-    must(mg_url_parse("mongodb://h", &u, &err));
+    mongodb_url_fini(&u);
+    must(mongodb_url_parse("mongodb://h", &u, &err));
     assert_string_equal(u.uri, "mongodb://h");
     assert_string_equal(u.config_db, "config");
-    mg_url_fini(&u);
+    mongodb_url_fini(&u);
 }
 
 static void a_password_comes_from_the_variable_that_the_url_names(void **state)
@@ -371,14 +371,14 @@ static void a_password_comes_from_the_variable_that_the_url_names(void **state)
     (void)state;
     assert_int_equal(setenv("DROVER_TEST_PW", "a@/?", 1), 0);
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-        must(mg_url_add_password(pairs[i][0], &uri, &err));
+        must(mongodb_url_add_password(pairs[i][0], &uri, &err));
         assert_string_equal(uri, pairs[i][1]);
         dr_free(uri);
     }
-    assert_int_equal(mg_url_add_password("mongodb://h/?password_env=DROVER_TEST_PW", &uri, &err),
-                     DR_INPUT);
+    assert_int_equal(
+        mongodb_url_add_password("mongodb://h/?password_env=DROVER_TEST_PW", &uri, &err), DR_INPUT);
     assert_int_equal(unsetenv("DROVER_TEST_PW"), 0);
-    assert_int_equal(mg_url_add_password(pairs[0][0], &uri, &err), DR_INPUT);
+    assert_int_equal(mongodb_url_add_password(pairs[0][0], &uri, &err), DR_INPUT);
 }
 
 static void wrong_options_are_refused_without_showing_the_url(void **state)
@@ -396,8 +396,8 @@ static void wrong_options_are_refused_without_showing_the_url(void **state)
         "http://u:geheim@h/"};
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        struct mg_url u;
-        assert_int_equal(mg_url_parse(wrong[i], &u, &err), DR_INPUT);
+        struct mongodb_url u;
+        assert_int_equal(mongodb_url_parse(wrong[i], &u, &err), DR_INPUT);
         assert_null(strstr(err.msg, "geheim"));
         assert_null(u.uri);
     }
@@ -480,8 +480,8 @@ static void errors_of_servers_say_what_may_be_done(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         bson_t *reply = parse(cases[i].reply);
-        enum dr_code read = mg_fail(NULL, NULL, reply, false, "do", &err);
-        enum dr_code written = mg_fail(NULL, NULL, reply, true, "do", &err);
+        enum dr_code read = mongodb_fail(NULL, NULL, reply, false, "do", &err);
+        enum dr_code written = mongodb_fail(NULL, NULL, reply, true, "do", &err);
         if (read != cases[i].read || written != cases[i].written) {
             fail_msg("%s: %s, %s", cases[i].reply, dr_code_name(read), dr_code_name(written));
         }
@@ -514,8 +514,8 @@ static void errors_of_the_driver_say_whether_a_write_may_have_happened(void **st
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         bson_error_t e = {.domain = cases[i].domain, .code = cases[i].code, .message = "said"};
         bson_t empty = BSON_INITIALIZER;
-        assert_int_equal(mg_fail(NULL, &e, NULL, false, "do", &err), cases[i].read);
-        assert_int_equal(mg_fail(NULL, &e, &empty, true, "do", &err), cases[i].written);
+        assert_int_equal(mongodb_fail(NULL, &e, NULL, false, "do", &err), cases[i].read);
+        assert_int_equal(mongodb_fail(NULL, &e, &empty, true, "do", &err), cases[i].written);
         assert_has(err.msg, "said");
         bson_destroy(&empty);
     }
@@ -528,8 +528,8 @@ static void a_duplicate_key_is_told_without_the_key(void **state)
         parse("{\"ok\": 1, \"writeErrors\": [{\"index\": 0, \"code\": 11000, \"errmsg\": "
               "\"E11000 duplicate key error collection: d.c index: _id_ dup key: { "
               "_id: \\\"person@example.org\\\" }\"}]}");
-    assert_int_equal(mg_reply_code(reply), 11000);
-    assert_int_equal(mg_fail(NULL, NULL, reply, true, "insert", &err), DR_EXISTS);
+    assert_int_equal(mongodb_reply_code(reply), 11000);
+    assert_int_equal(mongodb_fail(NULL, NULL, reply, true, "insert", &err), DR_EXISTS);
     assert_has(err.msg, "E11000");
     assert_null(strstr(err.msg, "person"));
     bson_destroy(reply);
@@ -544,7 +544,7 @@ static void expect_query(const char *filter, const char *expected)
     bson_t *query = NULL;
     assert_non_null(j);
     must(dr_filter_parse(j, arena, &f, &err));
-    must(mg_query_from_filter(f, &query, &err));
+    must(mongodb_query_from_filter(f, &query, &err));
     bson_t *wanted = parse(expected);
     char *is = bson_as_relaxed_extended_json(query, NULL);
     char *should = bson_as_relaxed_extended_json(wanted, NULL);
@@ -582,34 +582,34 @@ static void a_filter_cannot_smuggle_an_operator_in(void **state)
         .term = {{.field = "a", .op = DR_F_IN, .value_count = 1, .value = &nothing}}};
     bson_t *query = NULL;
     (void)state;
-    assert_int_equal(mg_query_from_filter(&where, &query, &err), DR_INPUT);
+    assert_int_equal(mongodb_query_from_filter(&where, &query, &err), DR_INPUT);
     assert_null(query);
-    assert_int_equal(mg_query_from_filter(&null, &query, &err), DR_INPUT);
-    assert_int_equal(mg_query_from_filter(&(struct dr_filter){0}, &query, &err), DR_REFUSED);
+    assert_int_equal(mongodb_query_from_filter(&null, &query, &err), DR_INPUT);
+    assert_int_equal(mongodb_query_from_filter(&(struct dr_filter){0}, &query, &err), DR_REFUSED);
 }
 
 static void a_spec_gives_its_filter_in_the_order_it_was_written(void **state)
 {
-    struct mg_store s = {0};
+    struct mongodb_store s = {0};
     const bson_t *query = NULL;
     const bson_t *again = NULL;
     struct dr_range r = {.spec =
                              "{\"filter\": {\"d\": {\"z\": 1, \"a\": {\"$numberLong\": \"2\"}}}}"};
     (void)state;
-    must(mg_filter_use(&s, &r, &query, &err));
+    must(mongodb_filter_use(&s, &r, &query, &err));
     char *text = bson_as_canonical_extended_json(query, NULL);
     assert_string_equal(text, "{ \"d\" : { \"z\" : { \"$numberInt\" : \"1\" }, \"a\" : { "
                               "\"$numberLong\" : \"2\" } } }");
     bson_free(text);
-    must(mg_filter_use(&s, &r, &again, &err));
+    must(mongodb_filter_use(&s, &r, &again, &err));
     assert_ptr_equal(query, again);
     r.spec = "{\"database\": \"d\"}";
-    must(mg_filter_use(&s, &r, &query, &err));
+    must(mongodb_filter_use(&s, &r, &query, &err));
     assert_null(query);
     r.spec = "{\"filter\": {}}";
-    assert_int_equal(mg_filter_use(&s, &r, &query, &err), DR_REFUSED);
+    assert_int_equal(mongodb_filter_use(&s, &r, &query, &err), DR_REFUSED);
     r.spec = "{\"filter\": {\"d\": {\"$oid\": \"short\"}}}";
-    assert_int_equal(mg_filter_use(&s, &r, &query, &err), DR_INPUT);
+    assert_int_equal(mongodb_filter_use(&s, &r, &query, &err), DR_INPUT);
     dr_free(s.filter.text);
     bson_destroy(s.filter.query);
 }
@@ -618,17 +618,17 @@ static void memory_that_runs_short_is_reported_everywhere(void **state)
 {
     static const char url[] =
         "mongodb://h/?w=1&drover.configDb=c&drover.configUri=mongodb%3A%2F%2Fh";
-    struct mg_url u;
+    struct mongodb_url u;
     (void)state;
     enum dr_code rc = DR_NOMEM;
     for (uint64_t n = 1; n < 100 && rc != DR_OK; n++) {
         (void)dr_mem_fail_at(n);
-        rc = mg_url_parse(url, &u, &err);
+        rc = mongodb_url_parse(url, &u, &err);
         (void)dr_mem_fail_at(0);
         assert_true(rc == DR_OK || rc == DR_NOMEM);
     }
     assert_int_equal(rc, DR_OK);
-    mg_url_fini(&u);
+    mongodb_url_fini(&u);
 }
 
 static void assert_converted(bson_t *doc, const char *expected)
@@ -652,20 +652,20 @@ static void type_and_regex_are_operators_unless_they_spell_a_value(void **state)
     bson_t *doc = NULL;
     for (size_t i = 0; i < sizeof unchanged / sizeof unchanged[0]; i++) {
         json_t *filter = json_loads(unchanged[i], 0, NULL);
-        assert_int_equal(mg_filter_from_json(filter, &doc, &err), DR_OK);
+        assert_int_equal(mongodb_filter_from_json(filter, &doc, &err), DR_OK);
         assert_converted(doc, unchanged[i]);
-        assert_int_equal(mg_command_from_text(unchanged[i], &doc, &err), DR_OK);
+        assert_int_equal(mongodb_command_from_text(unchanged[i], &doc, &err), DR_OK);
         assert_converted(doc, unchanged[i]);
         json_decref(filter);
     }
     json_t *values = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "$in", "$regex", "x", "$options",
                                "i", "$binary", "AQ==", "$type", "00");
-    assert_int_equal(mg_filter_from_json(values, &doc, &err), DR_OK);
+    assert_int_equal(mongodb_filter_from_json(values, &doc, &err), DR_OK);
     assert_converted(doc, "{ \"$in\" : [ { \"$regularExpression\" : { \"pattern\" : \"x\", "
                           "\"options\" : \"i\" } }, { \"$binary\" : { \"base64\" : \"AQ==\", "
                           "\"subType\" : \"00\" } } ] }");
     json_decref(values);
-    assert_int_equal(mg_command_from_text("{\"a\": {\"$oid\": 1}}", &doc, &err), DR_INPUT);
+    assert_int_equal(mongodb_command_from_text("{\"a\": {\"$oid\": 1}}", &doc, &err), DR_INPUT);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, make_arena, drop_arena)

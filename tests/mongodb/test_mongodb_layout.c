@@ -41,7 +41,7 @@ static void chunks_are_found_by_the_name_of_their_collection_up_to_4x(void **sta
     assert_true(json_is_true(json_object_get(extra, "is_router")));
     assert_int_equal(survey->node_count, 2);
     assert_string_equal(survey->node[0], "a");
-    must(mg_coll_use(impl, "t.r", &err));
+    must(mongodb_coll_use(impl, "t.r", &err));
     assert_false(impl->coll.has_uuid);
 }
 
@@ -51,7 +51,7 @@ static void chunks_are_found_by_uuid_from_5_on(void **state)
     start();
     make_spread();
     expect_chunks_of_ranged();
-    must(mg_coll_use(impl, "t.r", &err));
+    must(mongodb_coll_use(impl, "t.r", &err));
     assert_true(impl->coll.has_uuid);
 }
 
@@ -181,7 +181,7 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
     (void)state;
     start();
     make_spread();
-    must(mg_coll_use(impl, "t.r", &err));
+    must(mongodb_coll_use(impl, "t.r", &err));
     struct dr_range r = {.collection = "t.r",
                          .access = DR_BY_SHARD_RANGE,
                          .key_count = 1,
@@ -189,20 +189,20 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
                          .from = {.parts = 1, .part = {{.type = DR_V_INT, .i = 0}}},
                          .upto = {.parts = 1, .part = {{.type = DR_V_INT, .i = 60}}}};
     uint32_t count = 0;
-    must(mg_shards_of_range(impl, &r, &count, &err));
+    must(mongodb_shards_of_range(impl, &r, &count, &err));
     assert_int_equal(count, 1); /* the chunk that begins at 60 is not touched */
     r.upto.part[0].i = 61;
-    must(mg_shards_of_range(impl, &r, &count, &err));
+    must(mongodb_shards_of_range(impl, &r, &count, &err));
     assert_int_equal(count, 2);
     r.from.part[0].i = 60;
-    must(mg_shards_of_range(impl, &r, &count, &err));
+    must(mongodb_shards_of_range(impl, &r, &count, &err));
     assert_int_equal(count, 1);
-    must(mg_check_key(&impl->coll, &r, &err));
+    must(mongodb_check_key(&impl->coll, &r, &err));
     r.key[0] = "other";
-    assert_int_equal(mg_check_key(&impl->coll, &r, &err), DR_CONFLICT);
+    assert_int_equal(mongodb_check_key(&impl->coll, &r, &err), DR_CONFLICT);
     r.key[0] = "k";
     r.access = DR_BY_SHARD_HASHED;
-    assert_int_equal(mg_check_key(&impl->coll, &r, &err), DR_CONFLICT);
+    assert_int_equal(mongodb_check_key(&impl->coll, &r, &err), DR_CONFLICT);
     assert_has(err.msg, "t.r");
 }
 
@@ -211,7 +211,7 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
 static bool is_moving(const char *ns, char *what, size_t what_bytes)
 {
     bool is = false;
-    must(mg_is_moving(impl, ns, &is, what, what_bytes, &err));
+    must(mongodb_is_moving(impl, ns, &is, what, what_bytes, &err));
     return is;
 }
 
@@ -288,16 +288,16 @@ static void missing_rights_are_reported_and_do_not_hide_a_move(void **state)
     start_with_proxy();
     reopen_as("4.4.1", 9); /* it reads config.locks too */
     deny_reading("config.migrations");
-    assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
     assert_has(err.msg, "migrations");
     struct dr_health health;
     assert_int_equal(dr_store_health(store, "a", &health, &err), DR_DENIED);
     assert_false(health.is_ok);
     deny_reading("config.locks");
-    assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
     tell("admin", "{'configureFailPoint': 'failCommand', 'mode': 'alwaysOn', 'data': "
                   "{'failCommands': ['currentOp', 'balancerStatus'], 'errorCode': 13}}");
-    must(mg_is_moving(impl, NULL, &is, what, sizeof what, &err));
+    must(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err));
     assert_false(is);
     assert_has(what, "currentOp");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");

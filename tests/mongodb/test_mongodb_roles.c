@@ -23,13 +23,13 @@ static void a_replica_set_is_one_node_with_its_own_name(void **state)
     (void)state;
     struct world *w = begin();
     must(w, dr_store_mongodb_ops()->open(server.uri, &opened, &w->err));
-    struct mg_store *impl = opened;
+    struct mongodb_store *impl = opened;
     assert_false(impl->is_router);
     assert_int_equal(impl->shard_count, 1);
     assert_string_equal(impl->shard[0].name, "a");
-    must(w, mg_is_moving(impl, NULL, &is_moving, what, sizeof what, &w->err));
+    must(w, mongodb_is_moving(impl, NULL, &is_moving, what, sizeof what, &w->err));
     assert_false(is_moving);
-    must(w, mg_health(impl, "a", &health, &w->err));
+    must(w, mongodb_health(impl, "a", &health, &w->err));
     assert_true(health.is_ok);
     assert_string_equal(impl->shard[0].why_unreadable, "");
     dr_store_mongodb_ops()->close(impl);

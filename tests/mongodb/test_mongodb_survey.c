@@ -143,8 +143,8 @@ static void creating_commands_make_the_collection_again(void **state)
     assert_int_equal(dr_store_epoch(store, "t.c", &epoch, &err), DR_NOT_FOUND);
     must(dr_store_command(store, "a", c->create_text, &err));
     must(dr_store_command(store, "a", c->create_text, &err)); /* and once more changes nothing */
-    must(mg_coll_use(impl, "t.c", &err));
-    assert_int_equal(impl->coll.kind, MG_SHARDED);
+    must(mongodb_coll_use(impl, "t.c", &err));
+    assert_int_equal(impl->coll.kind, MONGODB_SHARDED);
     assert_string_equal(impl->coll.key[0], "b");
     assert_string_equal(impl->coll.key[1], "a");
     look("{'database': 't'}");

@@ -55,7 +55,7 @@ static enum dr_code tag_raw(const bson_iter_t *it, struct dr_arena *a, enum dr_t
                             struct dr_value *out, struct dr_err *err)
 {
     size_t bytes = 0;
-    const uint8_t *raw = mg_value_bytes(it, &bytes);
+    const uint8_t *raw = mongodb_value_bytes(it, &bytes);
     return make_tagged(a, tag, NULL, 0, raw, bytes, out, err);
 }
 
@@ -64,7 +64,7 @@ static enum dr_code tag_other(const bson_iter_t *it, struct dr_arena *a, struct 
 {
     size_t bytes = 0;
     uint8_t type = (uint8_t)bson_iter_type(it);
-    const uint8_t *raw = mg_value_bytes(it, &bytes);
+    const uint8_t *raw = mongodb_value_bytes(it, &bytes);
     return make_tagged(a, DR_TAG_OTHER, &type, 1, raw, bytes, out, err);
 }
 
@@ -112,8 +112,8 @@ static enum dr_code copy_text(const bson_iter_t *it, struct dr_arena *a, struct 
     return DR_OK;
 }
 
-enum dr_code mg_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                           struct dr_err *err)
+enum dr_code mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
+                                struct dr_err *err)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
     switch (bson_iter_type(it)) {
@@ -230,7 +230,7 @@ static bool append_tagged(bson_t *to, const char *field, const uint8_t *data, si
     }
 }
 
-bool mg_value_append(bson_t *to, const char *field, const struct dr_value *v)
+bool mongodb_value_append(bson_t *to, const char *field, const struct dr_value *v)
 {
     switch (v->type) {
     case DR_V_MIN:
@@ -256,8 +256,8 @@ bool mg_value_append(bson_t *to, const char *field, const struct dr_value *v)
     return false;
 }
 
-enum dr_code mg_bound_from(const bson_t *doc, const struct mg_coll *c, struct dr_arena *a,
-                           struct dr_bound *out, struct dr_err *err)
+enum dr_code mongodb_bound_from(const bson_t *doc, const struct mongodb_coll *c, struct dr_arena *a,
+                                struct dr_bound *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     *out = (struct dr_bound){.parts = c->key_count};
@@ -268,23 +268,23 @@ enum dr_code mg_bound_from(const bson_t *doc, const struct mg_coll *c, struct dr
                            "%s: a chunk's bound has no field %s: the shard key is changing", c->ns,
                            c->key[i]);
         }
-        rc = mg_value_from(&it, a, &out->part[i], err);
+        rc = mongodb_value_from(&it, a, &out->part[i], err);
     }
     return rc;
 }
 
-bool mg_bound_to(const struct dr_bound *b, const struct mg_coll *c, bson_t *out)
+bool mongodb_bound_to(const struct dr_bound *b, const struct mongodb_coll *c, bson_t *out)
 {
     bool is_ok = true;
     for (uint32_t i = 0; is_ok && i < c->key_count; i++) {
-        is_ok = i < b->parts ? mg_value_append(out, c->key[i], &b->part[i])
+        is_ok = i < b->parts ? mongodb_value_append(out, c->key[i], &b->part[i])
                              : bson_append_minkey(out, c->key[i], -1);
     }
     return is_ok;
 }
 
 /* Descends through documents only, because a shard key cannot contain arrays. */
-bool mg_find_path(const bson_t *doc, const char *path, bson_iter_t *out)
+bool mongodb_find_path(const bson_t *doc, const char *path, bson_iter_t *out)
 {
     bson_iter_t it;
     if (!bson_iter_init(&it, doc)) {
@@ -317,7 +317,7 @@ static bool append_list(bson_t *to, const char *field, const struct dr_term *t, 
     const char *key = NULL;
     for (uint32_t i = 0; is_ok && i < t->value_count; i++) {
         (void)bson_uint32_to_string(i, &key, number, sizeof number);
-        is_ok = mg_value_append(&list, key, &t->value[i]);
+        is_ok = mongodb_value_append(&list, key, &t->value[i]);
     }
     (void)bson_uint32_to_string(t->value_count, &key, number, sizeof number);
     is_ok = is_ok && (!with_null || bson_append_null(&list, key, -1));
@@ -329,17 +329,17 @@ static bool append_term(bson_t *to, const struct dr_term *t)
 {
     switch (t->op) {
     case DR_F_EQ:
-        return mg_value_append(to, "$eq", &t->value[0]);
+        return mongodb_value_append(to, "$eq", &t->value[0]);
     case DR_F_NE:
         return append_list(to, "$nin", t, true);
     case DR_F_LT:
-        return mg_value_append(to, "$lt", &t->value[0]);
+        return mongodb_value_append(to, "$lt", &t->value[0]);
     case DR_F_LE:
-        return mg_value_append(to, "$lte", &t->value[0]);
+        return mongodb_value_append(to, "$lte", &t->value[0]);
     case DR_F_GT:
-        return mg_value_append(to, "$gt", &t->value[0]);
+        return mongodb_value_append(to, "$gt", &t->value[0]);
     case DR_F_GE:
-        return mg_value_append(to, "$gte", &t->value[0]);
+        return mongodb_value_append(to, "$gte", &t->value[0]);
     case DR_F_IN:
         return append_list(to, "$in", t, false);
     case DR_F_IS_NULL:
@@ -380,7 +380,7 @@ static enum dr_code check_term(const struct dr_term *t, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code mg_query_from_filter(const struct dr_filter *f, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, struct dr_err *err)
 {
     bson_t *query = bson_new();
     enum dr_code rc = DR_OK;
@@ -415,14 +415,14 @@ enum dr_code mg_query_from_filter(const struct dr_filter *f, bson_t **out, struc
 }
 
 /* "filter" of a request's text; *out NULL when it has none. */
-static enum dr_code query_from_spec(struct mg_store *s, const struct dr_range *r, bson_t **out,
+static enum dr_code query_from_spec(struct mongodb_store *s, const struct dr_range *r, bson_t **out,
                                     struct dr_err *err)
 {
     json_t *job = NULL;
     *out = NULL;
     enum dr_code rc = dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
-    if (rc == DR_OK && mg_is_purge(job)) {
-        rc = mg_selected_query(s, job, r->collection, out, err);
+    if (rc == DR_OK && mongodb_is_purge(job)) {
+        rc = mongodb_selected_query(s, job, r->collection, out, err);
         json_decref(job);
         return rc;
     }
@@ -435,13 +435,13 @@ static enum dr_code query_from_spec(struct mg_store *s, const struct dr_range *r
         json_decref(job);
         return dr_fail(err, DR_REFUSED, "filter: an empty filter matches all");
     }
-    rc = mg_filter_from_json(filter, out, err);
+    rc = mongodb_filter_from_json(filter, out, err);
     json_decref(job);
     return rc;
 }
 
 /* What the query depends on. */
-static char *filter_text(const struct mg_store *s, const struct dr_range *r)
+static char *filter_text(const struct mongodb_store *s, const struct dr_range *r)
 {
     json_t *j = r->filter == NULL ? NULL : dr_filter_to_json(r->filter);
     char *json = j == NULL ? NULL : dr_json_text(j);
@@ -455,10 +455,10 @@ static char *filter_text(const struct mg_store *s, const struct dr_range *r)
     return text;
 }
 
-enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const bson_t **query_out,
-                           struct dr_err *err)
+enum dr_code mongodb_filter_use(struct mongodb_store *s, const struct dr_range *r,
+                                const bson_t **query_out, struct dr_err *err)
 {
-    struct mg_filter *f = &s->filter;
+    struct mongodb_filter *f = &s->filter;
     *query_out = NULL;
     if (r->filter == NULL && r->spec == NULL && !dr_legal_has_holds(s->holds)) {
         return DR_OK;
@@ -473,11 +473,11 @@ enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const b
         return DR_OK;
     }
     bson_t *query = NULL;
-    enum dr_code rc = r->filter != NULL ? mg_query_from_filter(r->filter, &query, err)
+    enum dr_code rc = r->filter != NULL ? mongodb_query_from_filter(r->filter, &query, err)
                       : r->spec != NULL ? query_from_spec(s, r, &query, err)
                                         : DR_OK;
     if (rc == DR_OK && r->collection != NULL) {
-        rc = mg_legal_narrow(s, r->collection, &query, err);
+        rc = mongodb_legal_narrow(s, r->collection, &query, err);
     }
     if (rc != DR_OK) {
         bson_destroy(query);
@@ -486,7 +486,7 @@ enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const b
     }
     dr_free(f->text);
     bson_destroy(f->query);
-    *f = (struct mg_filter){.text = text, .query = query};
+    *f = (struct mongodb_filter){.text = text, .query = query};
     *query_out = query;
     return DR_OK;
 }

@@ -41,7 +41,7 @@ static enum dr_code parse(const char *text, bson_t **out, struct dr_err *err)
                         : DR_OK;
 }
 
-enum dr_code mg_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
+enum dr_code mongodb_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
 {
     bson_t *doc = NULL;
     bson_iter_t it;
@@ -64,7 +64,7 @@ static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, 
                                  struct dr_err *err)
 {
     if (!has_operator(j, name, is_filter)) {
-        return mg_append_json(to, name, j, err);
+        return mongodb_append_json(to, name, j, err);
     }
     bson_t members = BSON_INITIALIZER;
     enum dr_code rc = append_members(&members, j, is_filter, err);
@@ -107,12 +107,12 @@ static enum dr_code convert(const json_t *j, bool is_filter, bson_t **out, struc
     return rc;
 }
 
-enum dr_code mg_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err)
 {
     return convert(filter, true, out, err);
 }
 
-enum dr_code mg_command_from_text(const char *text, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_command_from_text(const char *text, bson_t **out, struct dr_err *err)
 {
     json_t *j = json_loads(text, JSON_ALLOW_NUL, NULL);
     enum dr_code rc = json_is_object(j) ? convert(j, false, out, err) : parse(text, out, err);

@@ -14,7 +14,7 @@
 enum { NUMBER_BYTES = 64 };
 
 /* The class under which the server sorts a type. */
-int mg_canonical(bson_type_t type)
+int mongodb_canonical(bson_type_t type)
 {
     switch (type) {
     case BSON_TYPE_MINKEY:
@@ -60,7 +60,7 @@ int mg_canonical(bson_type_t type)
     return 127;
 }
 
-const uint8_t *mg_value_bytes(const bson_iter_t *it, size_t *bytes_out)
+const uint8_t *mongodb_value_bytes(const bson_iter_t *it, size_t *bytes_out)
 {
     size_t from = it->key + strlen(bson_iter_key(it)) + 1;
     *bytes_out = it->next_off - from;
@@ -84,52 +84,52 @@ static int compare_bytes(const void *a, size_t a_bytes, const void *b, size_t b_
     return order != 0 ? order : compare_u64(a_bytes, b_bytes);
 }
 
-bool mg_is_nan(const bson_iter_t *it)
+bool mongodb_is_nan(const bson_iter_t *it)
 {
     bson_decimal128_t bits;
     if (bson_iter_type(it) == BSON_TYPE_DOUBLE) {
         return isnan(bson_iter_double(it));
     }
     return bson_iter_type(it) == BSON_TYPE_DECIMAL128 && bson_iter_decimal128(it, &bits) &&
-           mg_decimal_from(&bits).is == MG_DECIMAL_NAN;
+           mongodb_decimal_from(&bits).is == MONGODB_DECIMAL_NAN;
 }
 
 /* Doubles are compared with decimals at 34 digits, as the server does it. */
-static struct mg_decimal decimal_of_double(double r)
+static struct mongodb_decimal decimal_of_double(double r)
 {
-    struct mg_decimal d = {.is = MG_DECIMAL_FINITE, .is_negative = r < 0};
+    struct mongodb_decimal d = {.is = MONGODB_DECIMAL_FINITE, .is_negative = r < 0};
     char text[NUMBER_BYTES];
     if (!isfinite(r)) {
-        d.is = isinf(r) ? MG_DECIMAL_INFINITE : MG_DECIMAL_NAN;
+        d.is = isinf(r) ? MONGODB_DECIMAL_INFINITE : MONGODB_DECIMAL_NAN;
         return d;
     }
-    (void)snprintf(text, sizeof text, "%.*e", MG_DECIMAL_DIGITS - 1, fabs(r));
+    (void)snprintf(text, sizeof text, "%.*e", MONGODB_DECIMAL_DIGITS - 1, fabs(r));
     const char *at = text;
     for (; *at != 'e' && *at != '\0'; at++) {
         if (*at >= '0' && *at <= '9') {
             d.coefficient = d.coefficient * 10 + (unsigned)(*at - '0');
         }
     }
-    d.exponent = (int)strtol(*at == 'e' ? at + 1 : "0", NULL, 10) - (MG_DECIMAL_DIGITS - 1);
+    d.exponent = (int)strtol(*at == 'e' ? at + 1 : "0", NULL, 10) - (MONGODB_DECIMAL_DIGITS - 1);
     return d;
 }
 
 /* With all 34 digits used, so that exponents can be compared before digits. */
-static struct mg_decimal widen(struct mg_decimal d)
+static struct mongodb_decimal widen(struct mongodb_decimal d)
 {
-    while (d.coefficient != 0 && d.coefficient < mg_decimal_limit() / 10) {
+    while (d.coefficient != 0 && d.coefficient < mongodb_decimal_limit() / 10) {
         d.coefficient *= 10;
         d.exponent--;
     }
     return d;
 }
 
-struct mg_decimal mg_decimal_of(const bson_iter_t *it)
+struct mongodb_decimal mongodb_decimal_of(const bson_iter_t *it)
 {
-    struct mg_decimal d = {.is = MG_DECIMAL_FINITE};
+    struct mongodb_decimal d = {.is = MONGODB_DECIMAL_FINITE};
     bson_decimal128_t bits;
     if (bson_iter_type(it) == BSON_TYPE_DECIMAL128 && bson_iter_decimal128(it, &bits)) {
-        d = mg_decimal_from(&bits);
+        d = mongodb_decimal_from(&bits);
     } else if (bson_iter_type(it) == BSON_TYPE_DOUBLE) {
         d = decimal_of_double(bson_iter_double(it));
     } else {
@@ -140,22 +140,22 @@ struct mg_decimal mg_decimal_of(const bson_iter_t *it)
     return d;
 }
 
-static int sign_of(const struct mg_decimal *d)
+static int sign_of(const struct mongodb_decimal *d)
 {
-    int magnitude = d->is == MG_DECIMAL_INFINITE || d->coefficient != 0;
+    int magnitude = d->is == MONGODB_DECIMAL_INFINITE || d->coefficient != 0;
     return d->is_negative ? -magnitude : magnitude;
 }
 
-static int compare_decimals(const struct mg_decimal *a, const struct mg_decimal *b)
+static int compare_decimals(const struct mongodb_decimal *a, const struct mongodb_decimal *b)
 {
     int sign = sign_of(a);
     if (sign != sign_of(b) || sign == 0) {
         return sign - sign_of(b);
     }
     if (a->is != b->is) {
-        return a->is == MG_DECIMAL_INFINITE ? sign : -sign;
+        return a->is == MONGODB_DECIMAL_INFINITE ? sign : -sign;
     }
-    if (a->is == MG_DECIMAL_INFINITE) {
+    if (a->is == MONGODB_DECIMAL_INFINITE) {
         return 0;
     }
     if (a->exponent != b->exponent) {
@@ -185,12 +185,12 @@ static int compare_numbers(const bson_iter_t *a, const bson_iter_t *b)
 {
     bson_type_t at = bson_iter_type(a);
     bson_type_t bt = bson_iter_type(b);
-    if (mg_is_nan(a) || mg_is_nan(b)) { /* below all numbers, equal to each other */
-        return (int)mg_is_nan(b) - (int)mg_is_nan(a);
+    if (mongodb_is_nan(a) || mongodb_is_nan(b)) { /* below all numbers, equal to each other */
+        return (int)mongodb_is_nan(b) - (int)mongodb_is_nan(a);
     }
     if (at == BSON_TYPE_DECIMAL128 || bt == BSON_TYPE_DECIMAL128) {
-        struct mg_decimal x = widen(mg_decimal_of(a));
-        struct mg_decimal y = widen(mg_decimal_of(b));
+        struct mongodb_decimal x = widen(mongodb_decimal_of(a));
+        struct mongodb_decimal y = widen(mongodb_decimal_of(b));
         return compare_decimals(&x, &y);
     }
     if (at == BSON_TYPE_DOUBLE && bt == BSON_TYPE_DOUBLE) {
@@ -212,8 +212,8 @@ static int compare_texts(const bson_iter_t *a, const bson_iter_t *b)
 {
     size_t a_bytes = 0;
     size_t b_bytes = 0;
-    const uint8_t *x = mg_value_bytes(a, &a_bytes);
-    const uint8_t *y = mg_value_bytes(b, &b_bytes);
+    const uint8_t *x = mongodb_value_bytes(a, &a_bytes);
+    const uint8_t *y = mongodb_value_bytes(b, &b_bytes);
     return a_bytes < 5 || b_bytes < 5 ? compare_u64(a_bytes, b_bytes)
                                       : compare_bytes(x + 4, a_bytes - 5, y + 4, b_bytes - 5);
 }
@@ -226,9 +226,9 @@ static int compare_children(bson_iter_t *a, bson_iter_t *b)
         if (!has_a || !has_b) {
             return (int)has_a - (int)has_b;
         }
-        int order = mg_canonical(bson_iter_type(a)) - mg_canonical(bson_iter_type(b));
+        int order = mongodb_canonical(bson_iter_type(a)) - mongodb_canonical(bson_iter_type(b));
         order = order != 0 ? order : strcmp(bson_iter_key(a), bson_iter_key(b));
-        order = order != 0 ? order : mg_compare(a, b);
+        order = order != 0 ? order : mongodb_compare(a, b);
         if (order != 0) {
             return order;
         }
@@ -303,16 +303,16 @@ static int compare_raw(const bson_iter_t *a, const bson_iter_t *b)
 {
     size_t a_bytes = 0;
     size_t b_bytes = 0;
-    const uint8_t *x = mg_value_bytes(a, &a_bytes);
-    const uint8_t *y = mg_value_bytes(b, &b_bytes);
+    const uint8_t *x = mongodb_value_bytes(a, &a_bytes);
+    const uint8_t *y = mongodb_value_bytes(b, &b_bytes);
     int order = compare_u64(a_bytes, b_bytes);
     return order != 0 || a_bytes == 0 ? order : memcmp(x, y, a_bytes);
 }
 
-int mg_compare(const bson_iter_t *a, const bson_iter_t *b)
+int mongodb_compare(const bson_iter_t *a, const bson_iter_t *b)
 {
-    int class = mg_canonical(bson_iter_type(a));
-    int order = class - mg_canonical(bson_iter_type(b));
+    int class = mongodb_canonical(bson_iter_type(a));
+    int order = class - mongodb_canonical(bson_iter_type(b));
     if (order != 0) {
         return order;
     }
@@ -352,7 +352,7 @@ int mg_compare(const bson_iter_t *a, const bson_iter_t *b)
     return compare_raw(a, b);
 }
 
-bool mg_has_plain_order(const bson_iter_t *value)
+bool mongodb_has_plain_order(const bson_iter_t *value)
 {
     return BSON_ITER_HOLDS_NUMBER(value) || BSON_ITER_HOLDS_UTF8(value) ||
            BSON_ITER_HOLDS_OID(value) || BSON_ITER_HOLDS_DATE_TIME(value) ||

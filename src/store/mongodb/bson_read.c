@@ -13,19 +13,19 @@ static bool find(const bson_t *doc, const char *path, bson_iter_t *out)
     return bson_iter_init(&it, doc) && bson_iter_find_descendant(&it, path, out);
 }
 
-const char *mg_text(const bson_t *doc, const char *path)
+const char *mongodb_text(const bson_t *doc, const char *path)
 {
     bson_iter_t it;
     return find(doc, path, &it) && BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, NULL) : "";
 }
 
-bool mg_is_true(const bson_t *doc, const char *path)
+bool mongodb_is_true(const bson_t *doc, const char *path)
 {
     bson_iter_t it;
     return find(doc, path, &it) && bson_iter_as_bool(&it);
 }
 
-bool mg_number(const bson_t *doc, const char *path, double *out)
+bool mongodb_number(const bson_t *doc, const char *path, double *out)
 {
     bson_iter_t it;
     if (!find(doc, path, &it) || !(BSON_ITER_HOLDS_NUMBER(&it) || BSON_ITER_HOLDS_BOOL(&it))) {
@@ -35,7 +35,7 @@ bool mg_number(const bson_t *doc, const char *path, double *out)
     return true;
 }
 
-bool mg_document(const bson_t *doc, const char *path, bson_t *out)
+bool mongodb_document(const bson_t *doc, const char *path, bson_t *out)
 {
     bson_iter_t it;
     uint32_t bytes = 0;
@@ -51,13 +51,13 @@ bool mg_document(const bson_t *doc, const char *path, bson_t *out)
     return data != NULL && bson_init_static(out, data, bytes);
 }
 
-bool mg_list(const bson_t *doc, const char *path, bson_iter_t *out)
+bool mongodb_list(const bson_t *doc, const char *path, bson_iter_t *out)
 {
     bson_iter_t it;
     return find(doc, path, &it) && bson_iter_recurse(&it, out);
 }
 
-bool mg_next_document(bson_iter_t *it, bson_t *out)
+bool mongodb_next_document(bson_iter_t *it, bson_t *out)
 {
     while (bson_iter_next(it)) {
         uint32_t bytes = 0;
@@ -70,7 +70,7 @@ bool mg_next_document(bson_iter_t *it, bson_t *out)
     return false;
 }
 
-size_t mg_array_prefix(const bson_t *doc, const char *path)
+size_t mongodb_array_prefix(const bson_t *doc, const char *path)
 {
     bson_iter_t it, inner;
     size_t at = 0;
@@ -90,13 +90,13 @@ size_t mg_array_prefix(const bson_t *doc, const char *path)
     return 0;
 }
 
-const char *mg_uuid_text(const bson_value_t *value, char to[MG_UUID_TEXT_BYTES])
+const char *mongodb_uuid_text(const bson_value_t *value, char to[MONGODB_UUID_TEXT_BYTES])
 {
     if (value->value_type != BSON_TYPE_BINARY ||
-        value->value.v_binary.data_len != MG_UUID_TEXT_BYTES / 2) {
+        value->value.v_binary.data_len != MONGODB_UUID_TEXT_BYTES / 2) {
         return NULL;
     }
-    for (size_t i = 0; i < MG_UUID_TEXT_BYTES / 2; i++) {
+    for (size_t i = 0; i < MONGODB_UUID_TEXT_BYTES / 2; i++) {
         (void)snprintf(to + 2 * i, 3, "%02x", value->value.v_binary.data[i]);
     }
     return to;

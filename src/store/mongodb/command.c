@@ -26,8 +26,8 @@ static bool is_done_already(const char *name, const bson_t *reply)
                                         "enableSharding", NULL};
     static const char *const removes[] = {"drop", "dropIndexes", "deleteIndexes", "dropDatabase",
                                           NULL};
-    int32_t code = mg_reply_code(reply);
-    const char *said = mg_text(reply, "errmsg");
+    int32_t code = mongodb_reply_code(reply);
+    const char *said = mongodb_text(reply, "errmsg");
     if (bson_has_field(reply, "writeConcernError")) {
         return false;
     }
@@ -42,7 +42,7 @@ static bool is_done_already(const char *name, const bson_t *reply)
 /* A primary shard that is no longer available must not keep documents from coming back. */
 static bool is_place_gone(const bson_t *command, const bson_t *reply)
 {
-    int32_t code = mg_reply_code(reply);
+    int32_t code = mongodb_reply_code(reply);
     return bson_has_field(command, "primaryShard") &&
            (code == SHARD_NOT_FOUND || code == UNAUTHORIZED);
 }
@@ -55,70 +55,72 @@ static bool takes_write_concern(const char *name)
     return is_one_of(name, list);
 }
 
-const char *mg_command_name(const bson_t *command)
+const char *mongodb_command_name(const bson_t *command)
 {
     bson_iter_t it;
     return bson_iter_init(&it, command) && bson_iter_next(&it) ? bson_iter_key(&it) : "";
 }
 
-enum dr_code mg_run_command(struct mg_store *s, const char *database, const bson_t *given,
-                            struct dr_err *err)
+enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, const bson_t *given,
+                                 struct dr_err *err)
 {
     char what[WHAT_BYTES];
     bson_t reply;
     bson_t *command = bson_copy(given);
-    const char *name = mg_command_name(given);
+    const char *name = mongodb_command_name(given);
     if (takes_write_concern(name) && !bson_has_field(given, "writeConcern")) {
-        mg_append_write_concern(s, command);
+        mongodb_append_write_concern(s, command);
     }
     (void)snprintf(what, sizeof what, "%.64s on %.64s", name, database);
-    enum dr_code rc = mg_run(s, database, command, true, true, &reply, what, err);
-    if (rc == DR_OK && (!mg_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
+    enum dr_code rc = mongodb_run(s, database, command, true, true, &reply, what, err);
+    if (rc == DR_OK && (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
                         bson_has_field(&reply, "writeConcernError"))) {
         rc = is_done_already(name, &reply) || is_place_gone(given, &reply)
                  ? DR_OK
-                 : mg_fail(s, NULL, &reply, true, what, err);
+                 : mongodb_fail(s, NULL, &reply, true, what, err);
     }
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }
 
-enum dr_code mg_dispatch(struct mg_store *s, const char *database, const bson_t *command,
-                         struct dr_err *err)
+enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *database, const bson_t *command,
+                              struct dr_err *err)
 {
-    const char *name = mg_command_name(command);
+    const char *name = mongodb_command_name(command);
     bool is_move = strcmp(name, "moveRange") == 0;
     if (strcmp(name, "cleanupOrphaned") == 0) {
-        return mg_remove_orphans(s, mg_text(command, name), err);
+        return mongodb_remove_orphans(s, mongodb_text(command, name), err);
     }
     if (is_move || strcmp(name, "updateZoneKeyRange") == 0) {
-        enum dr_code rc = mg_coll_use(s, mg_text(command, name), err);
-        if (rc != DR_OK || !mg_is_bound_of(&s->coll, command)) {
+        enum dr_code rc = mongodb_coll_use(s, mongodb_text(command, name), err);
+        if (rc != DR_OK || !mongodb_is_bound_of(&s->coll, command)) {
             return rc; /* somebody has created the collection again, with another shard key */
         }
     }
-    return is_move ? mg_place_range(s, command, err) : mg_run_command(s, database, command, err);
+    return is_move ? mongodb_place_range(s, command, err)
+                   : mongodb_run_command(s, database, command, err);
 }
 
-static enum dr_code run_document(struct mg_store *s, const char *database, const char *text,
+static enum dr_code run_document(struct mongodb_store *s, const char *database, const char *text,
                                  struct dr_err *err)
 {
     bson_t *command = NULL;
-    enum dr_code rc = mg_command_from_text(text, &command, err);
+    enum dr_code rc = mongodb_command_from_text(text, &command, err);
     if (rc == DR_OK) {
-        rc = mg_dispatch(s, database, command, err);
+        rc = mongodb_dispatch(s, database, command, err);
     }
     bson_destroy(command);
     return rc;
 }
 
-enum dr_code mg_is_empty(struct mg_store *s, bool *is_empty_out, struct dr_err *err)
+enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
     bson_t *found = NULL;
     bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
-    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
+    enum dr_code rc =
+        mongodb_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
     *is_empty_out = found == NULL;
     bson_destroy(opts);
     bson_destroy(found);
@@ -126,13 +128,14 @@ enum dr_code mg_is_empty(struct mg_store *s, bool *is_empty_out, struct dr_err *
 }
 
 /* The rollback creates what the plan has seen, so nothing else may be dropped. */
-static enum dr_code check_fingerprints(struct mg_store *s, const char *planned, struct dr_err *err)
+static enum dr_code check_fingerprints(struct mongodb_store *s, const char *planned,
+                                       struct dr_err *err)
 {
     bson_t *listed = NULL, *indexes = NULL;
     struct dr_str now = {0};
-    enum dr_code rc = mg_read_definition(s, &listed, &indexes, err);
+    enum dr_code rc = mongodb_read_definition(s, &listed, &indexes, err);
     if (rc == DR_OK) {
-        mg_print_fingerprints(&s->coll, listed, indexes, &now);
+        mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
         rc = now.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     for (const char *word = dr_str_text(&now); rc == DR_OK && *word != '\0';) {
@@ -152,21 +155,21 @@ static enum dr_code check_fingerprints(struct mg_store *s, const char *planned, 
 }
 
 /* A document written between the check and the drop is lost. `fingerprints` may be NULL. */
-static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, const char *fingerprints,
+static enum dr_code drop_if_empty(struct mongodb_store *s, const char *ns, const char *fingerprints,
                                   struct dr_err *err)
 {
     bool is_empty = false;
-    enum dr_code rc = mg_coll_use(s, ns, err);
+    enum dr_code rc = mongodb_coll_use(s, ns, err);
     if (rc != DR_OK || !s->coll.is_there) {
         return rc;
     }
-    if (s->coll.kind == MG_SYSTEM || s->coll.kind == MG_VIEW) {
+    if (s->coll.kind == MONGODB_SYSTEM || s->coll.kind == MONGODB_VIEW) {
         return dr_fail(err, DR_REFUSED, "mongodb: %s is a %s and is not dropped", ns,
-                       s->coll.kind == MG_VIEW ? "view" : "system collection");
+                       s->coll.kind == MONGODB_VIEW ? "view" : "system collection");
     }
     rc = fingerprints == NULL ? DR_OK : check_fingerprints(s, fingerprints, err);
     if (rc == DR_OK) {
-        rc = mg_is_empty(s, &is_empty, err);
+        rc = mongodb_is_empty(s, &is_empty, err);
     }
     if (rc == DR_OK && !is_empty) {
         rc = dr_fail(err, DR_REFUSED,
@@ -176,13 +179,13 @@ static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, const char
     }
     if (rc == DR_OK) {
         bson_t *command = BCON_NEW("drop", BCON_UTF8(s->coll.name));
-        rc = mg_run_command(s, s->coll.database, command, err);
+        rc = mongodb_run_command(s, s->coll.database, command, err);
         bson_destroy(command);
     }
     return rc;
 }
 
-static enum dr_code drop_database_if_empty(struct mg_store *s, const char *database,
+static enum dr_code drop_database_if_empty(struct mongodb_store *s, const char *database,
                                            struct dr_err *err)
 {
     static const char *const built_in[] = {"admin", "config", "local", NULL};
@@ -193,27 +196,29 @@ static enum dr_code drop_database_if_empty(struct mg_store *s, const char *datab
         return dr_fail(err, DR_REFUSED, "mongodb: the database %s is never dropped", database);
     }
     bson_t *command = BCON_NEW("listCollections", BCON_INT32(1), "nameOnly", BCON_BOOL(true));
-    enum dr_code rc = mg_run(s, database, command, false, false, &reply, "list collections", err);
+    enum dr_code rc =
+        mongodb_run(s, database, command, false, false, &reply, "list collections", err);
     bson_destroy(command);
-    if (rc == DR_OK && mg_document(&reply, "cursor.firstBatch", &list) &&
+    if (rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch", &list) &&
         bson_iter_init(&it, &list) && bson_iter_next(&it)) {
         bson_t first;
         char key[32];
         (void)snprintf(key, sizeof key, "%s", bson_iter_key(&it));
         rc = dr_fail(err, DR_REFUSED, "mongodb: the database %s still has collections (%.128s)",
-                     database, mg_document(&list, key, &first) ? mg_text(&first, "name") : "");
+                     database,
+                     mongodb_document(&list, key, &first) ? mongodb_text(&first, "name") : "");
     }
     bson_destroy(&reply);
     if (rc == DR_OK) {
         command = BCON_NEW("dropDatabase", BCON_INT32(1));
-        rc = mg_run_command(s, database, command, err);
+        rc = mongodb_run_command(s, database, command, err);
         bson_destroy(command);
     }
     return rc;
 }
 
-enum dr_code mg_command(void *impl, const char *node, const struct dr_store_command *first,
-                        struct dr_err *err)
+enum dr_code mongodb_command(void *impl, const char *node, const struct dr_store_command *first,
+                             struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     (void)node; /* the router knows where; commands concern the whole collection */

@@ -22,12 +22,12 @@ static atomic_uint_fast64_t failed_writes;
 
 static const char comment[] = "drover: confirm earlier writes";
 
-static const mongoc_write_concern_t *given_concern(const struct mg_store *s)
+static const mongoc_write_concern_t *given_concern(const struct mongodb_store *s)
 {
     return mongoc_uri_get_write_concern(mongoc_client_get_uri(s->client));
 }
 
-void mg_append_write_concern(const struct mg_store *s, bson_t *command)
+void mongodb_append_write_concern(const struct mongodb_store *s, bson_t *command)
 {
     mongoc_write_concern_t *own = mongoc_write_concern_copy(given_concern(s));
     if (mongoc_write_concern_get_w(own) == MONGOC_WRITE_CONCERN_W_DEFAULT) {
@@ -47,14 +47,14 @@ static int32_t count_data_members(const bson_t *config)
     bson_iter_t it;
     bson_t member;
     int32_t count = 0;
-    bool has_members = mg_list(config, "config.members", &it);
-    while (has_members && mg_next_document(&it, &member)) {
-        count += mg_is_true(&member, "arbiterOnly") ? 0 : 1;
+    bool has_members = mongodb_list(config, "config.members", &it);
+    while (has_members && mongodb_next_document(&it, &member)) {
+        count += mongodb_is_true(&member, "arbiterOnly") ? 0 : 1;
     }
     return count;
 }
 
-static enum dr_code check_config(const struct mg_shard *shard, const bson_t *config, int32_t w,
+static enum dr_code check_config(const struct mongodb_shard *shard, const bson_t *config, int32_t w,
                                  const char *mode, struct dr_err *err)
 {
     bson_t modes;
@@ -65,7 +65,7 @@ static enum dr_code check_config(const struct mg_shard *shard, const bson_t *con
                        "data; use \"majority\" or a smaller number",
                        w, shard->name, members, members == 1 ? "" : "s");
     }
-    if (mode != NULL && !(mg_document(config, "config.settings.getLastErrorModes", &modes) &&
+    if (mode != NULL && !(mongodb_document(config, "config.settings.getLastErrorModes", &modes) &&
                           bson_has_field(&modes, mode))) {
         return dr_fail(err, DR_REFUSED,
                        "mongodb: the write concern \"%.64s\" can never be met: %s does not define "
@@ -75,7 +75,8 @@ static enum dr_code check_config(const struct mg_shard *shard, const bson_t *con
     return DR_OK;
 }
 
-enum dr_code mg_check_concern(struct mg_store *s, struct mg_shard *shard, struct dr_err *err)
+enum dr_code mongodb_check_concern(struct mongodb_store *s, struct mongodb_shard *shard,
+                                   struct dr_err *err)
 {
     struct dr_err unreadable;
     bson_t config;
@@ -91,7 +92,7 @@ enum dr_code mg_check_concern(struct mg_store *s, struct mg_shard *shard, struct
     }
     enum dr_code rc = DR_OK;
     bson_t *command = BCON_NEW("replSetGetConfig", BCON_INT32(1));
-    if (mg_run_on_shard(s, shard, "admin", command, &config, &unreadable) == DR_OK) {
+    if (mongodb_run_on_shard(s, shard, "admin", command, &config, &unreadable) == DR_OK) {
         rc = check_config(shard, &config, w, mode, err);
     }
     bson_destroy(&config);
@@ -101,13 +102,13 @@ enum dr_code mg_check_concern(struct mg_store *s, struct mg_shard *shard, struct
 
 /* ---- before a read is trusted ---- */
 
-void mg_doubt_writes(void)
+void mongodb_doubt_writes(void)
 {
     atomic_fetch_add(&failed_writes, 1);
 }
 
 /* `on_id` only routes the delete. No _id differs from itself, so nothing matches. */
-static enum dr_code delete_nothing(struct mg_store *s, const bson_t *on_id, struct dr_err *err)
+static enum dr_code delete_nothing(struct mongodb_store *s, const bson_t *on_id, struct dr_err *err)
 {
     bson_t reply;
     double code = 0;
@@ -116,11 +117,11 @@ static enum dr_code delete_nothing(struct mg_store *s, const bson_t *on_id, stru
                 "$_id", "]", "}", "$comment", BCON_UTF8(comment), "}", "limit", BCON_INT32(0));
     bson_t *command =
         BCON_NEW("delete", BCON_UTF8(s->coll.name), "deletes", "[", BCON_DOCUMENT(&statement), "]");
-    mg_append_write_concern(s, command);
-    enum dr_code rc =
-        mg_run(s, s->coll.database, command, true, false, &reply, "confirm earlier writes", err);
-    if (mg_number(&reply, "writeConcernError.code", &code)) {
-        const char *said = mg_text(&reply, "writeConcernError.errmsg");
+    mongodb_append_write_concern(s, command);
+    enum dr_code rc = mongodb_run(s, s->coll.database, command, true, false, &reply,
+                                  "confirm earlier writes", err);
+    if (mongodb_number(&reply, "writeConcernError.code", &code)) {
+        const char *said = mongodb_text(&reply, "writeConcernError.errmsg");
         rc = (int)code == UNKNOWN_CONCERN || (int)code == UNSATISFIABLE_CONCERN
                  ? dr_fail(err, DR_REFUSED, "%s: the write concern can never be met: %.200s",
                            s->coll.ns, said)
@@ -140,20 +141,20 @@ static enum dr_code note_first_id(void *arg, const bson_t *chunk, struct dr_err 
 {
     bson_t *ids = arg;
     bson_iter_t it;
-    const char *shard = mg_text(chunk, "shard");
-    if (bson_iter_init_find(&it, ids, shard) || !mg_find_path(chunk, "min._id", &it)) {
+    const char *shard = mongodb_text(chunk, "shard");
+    if (bson_iter_init_find(&it, ids, shard) || !mongodb_find_path(chunk, "min._id", &it)) {
         return DR_OK;
     }
     return bson_append_iter(ids, shard, -1, &it) ? DR_OK : dr_fail_nomem(err);
 }
 
 /* Where ranges of _id decide the shard, each shard is addressed by an _id that it owns. */
-static enum dr_code confirm_by_chunks(struct mg_store *s, struct dr_err *err)
+static enum dr_code confirm_by_chunks(struct mongodb_store *s, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
     bson_t ids = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mg_chunks(s, &open, &open, note_first_id, &ids, err);
+    enum dr_code rc = mongodb_chunks(s, &open, &open, note_first_id, &ids, err);
     (void)bson_iter_init(&it, &ids);
     while (rc == DR_OK && bson_iter_next(&it)) {
         bson_t *on_id = BCON_NEW("$eq", BCON_ITER(&it));
@@ -165,7 +166,7 @@ static enum dr_code confirm_by_chunks(struct mg_store *s, struct dr_err *err)
 }
 
 /* Elsewhere a range of _id goes to all shards, and costs each one index lookup. */
-static enum dr_code confirm_by_broadcast(struct mg_store *s, struct dr_err *err)
+static enum dr_code confirm_by_broadcast(struct mongodb_store *s, struct dr_err *err)
 {
     bson_oid_t low = {{0}};
     bson_oid_t high = {{[11] = 1}};
@@ -175,9 +176,9 @@ static enum dr_code confirm_by_broadcast(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_confirm_writes(struct mg_store *s, struct dr_err *err)
+enum dr_code mongodb_confirm_writes(struct mongodb_store *s, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     uint64_t failed = atomic_load(&failed_writes);
     if (s->confirmed_failures == failed && strcmp(s->confirmed_ns, c->ns) == 0) {
         return DR_OK;

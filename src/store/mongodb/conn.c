@@ -40,7 +40,7 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     enum dr_code rc = dr_named_resolve(text, &resolved, err);
     const bool is_unclear = has_unclear_password(resolved != NULL ? resolved : text);
     if (rc == DR_OK) {
-        rc = mg_url_add_password(resolved != NULL ? resolved : text, &whole, err);
+        rc = mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err);
     }
     dr_text_wipe(resolved);
     if (rc != DR_OK) {
@@ -71,8 +71,8 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     return DR_OK;
 }
 
-enum dr_code mg_connect(const char *text, const char *what, mongoc_client_t **out,
-                        struct dr_err *err)
+enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t **out,
+                             struct dr_err *err)
 {
     bson_error_t e;
     mongoc_uri_t *uri = NULL;
@@ -98,7 +98,8 @@ enum dr_code mg_connect(const char *text, const char *what, mongoc_client_t **ou
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     mongoc_client_set_read_prefs(*out, primary);
     mongoc_read_prefs_destroy(primary);
-    /* mg_append_write_concern adds the concern to each command, so the client must not add it too.
+    /* mongodb_append_write_concern adds the concern to each command, so the client must not add it
+     * too.
      */
     mongoc_write_concern_t *none = mongoc_write_concern_new();
     mongoc_client_set_write_concern(*out, none);
@@ -106,12 +107,12 @@ enum dr_code mg_connect(const char *text, const char *what, mongoc_client_t **ou
     return DR_OK;
 }
 
-static bool is_config(const struct mg_store *s, const char *database)
+static bool is_config(const struct mongodb_store *s, const char *database)
 {
     return strcmp(database, "config") == 0 || strcmp(database, s->config_db) == 0;
 }
 
-static mongoc_client_t *client_for(const struct mg_store *s, const char *database,
+static mongoc_client_t *client_for(const struct mongodb_store *s, const char *database,
                                    const char **name_out)
 {
     bool is_metadata = is_config(s, database);
@@ -126,8 +127,9 @@ static bool is_reply_ok(const bson_t *reply)
            !bson_has_field(reply, "writeErrors") && !bson_has_field(reply, "writeConcernError");
 }
 
-enum dr_code mg_run(struct mg_store *s, const char *database, const bson_t *command, bool is_write,
-                    bool accepts_errors, bson_t *reply, const char *what, struct dr_err *err)
+enum dr_code mongodb_run(struct mongodb_store *s, const char *database, const bson_t *command,
+                         bool is_write, bool accepts_errors, bson_t *reply, const char *what,
+                         struct dr_err *err)
 {
     bson_error_t e = {0};
     const char *name = NULL;
@@ -139,26 +141,28 @@ enum dr_code mg_run(struct mg_store *s, const char *database, const bson_t *comm
     if (bson_has_field(reply, "ok") && (accepts_errors || (is_ok && is_reply_ok(reply)))) {
         return DR_OK;
     }
-    return mg_fail(s, &e, reply, is_write, what, err);
+    return mongodb_fail(s, &e, reply, is_write, what, err);
 }
 
-enum dr_code mg_ask(struct mg_store *s, const char *name, bson_t *reply, struct dr_err *err)
+enum dr_code mongodb_ask(struct mongodb_store *s, const char *name, bson_t *reply,
+                         struct dr_err *err)
 {
     bson_t *command = BCON_NEW(name, BCON_INT32(1));
-    enum dr_code rc = mg_run(s, "admin", command, false, false, reply, name, err);
+    enum dr_code rc = mongodb_run(s, "admin", command, false, false, reply, name, err);
     bson_destroy(command);
     return rc;
 }
 
-enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *collection,
-                         const bson_t *query, const bson_t *opts, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, const char *collection,
+                              const bson_t *query, const bson_t *opts, bson_t **out,
+                              struct dr_err *err)
 {
     bson_error_t e;
     bson_t limited = BSON_INITIALIZER;
     const bson_t *reply = NULL;
     const bson_t *doc = NULL;
     const char *name = NULL;
-    char what[MG_NS_BYTES + 32];
+    char what[MONGODB_NS_BYTES + 32];
     enum dr_code rc = DR_OK;
     *out = NULL;
     mongoc_client_t *client = client_for(s, database, &name);
@@ -172,7 +176,7 @@ enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *c
         *out = bson_copy(doc);
     } else if (mongoc_cursor_error_document(cursor, &e, &reply)) {
         (void)snprintf(what, sizeof what, "read %s.%s", name, collection);
-        rc = mg_fail(s, &e, reply, false, what, err);
+        rc = mongodb_fail(s, &e, reply, false, what, err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
@@ -180,7 +184,7 @@ enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *c
     return rc;
 }
 
-static void fini_shards(struct mg_store *s)
+static void fini_shards(struct mongodb_store *s)
 {
     for (uint32_t i = 0; i < s->shard_count; i++) {
         dr_free(s->shard[i].host);
@@ -194,24 +198,24 @@ static void fini_shards(struct mg_store *s)
 }
 
 /* A shard that is known already keeps its connection, unless it has moved to other hosts. */
-static enum dr_code add_shard(struct mg_store *s, struct mg_shard *fresh, uint32_t *count,
+static enum dr_code add_shard(struct mongodb_store *s, struct mongodb_shard *fresh, uint32_t *count,
                               const char *name, const char *host, struct dr_err *err)
 {
-    if (*count == MG_SHARDS_MAX) {
-        return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MG_SHARDS_MAX);
+    if (*count == MONGODB_SHARDS_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MONGODB_SHARDS_MAX);
     }
-    if (name[0] == '\0' || strlen(name) >= MG_NAME_BYTES) {
+    if (name[0] == '\0' || strlen(name) >= MONGODB_NAME_BYTES) {
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: a shard's name is empty or longer than %d",
-                       MG_NAME_BYTES - 1);
+                       MONGODB_NAME_BYTES - 1);
     }
-    struct mg_shard *to = &fresh[*count];
+    struct mongodb_shard *to = &fresh[*count];
     dr_copy_text(to->name, sizeof to->name, name);
     to->host = dr_strdup(host);
     if (to->host == NULL) {
         return dr_fail_nomem(err);
     }
     (*count)++;
-    struct mg_shard *old = mg_shard_find(s, name);
+    struct mongodb_shard *old = mongodb_shard_find(s, name);
     if (old != NULL && strcmp(old->host, host) == 0) {
         to->direct = old->direct;
         to->is_direct_tried = old->is_direct_tried;
@@ -225,8 +229,8 @@ static enum dr_code add_shard(struct mg_store *s, struct mg_shard *fresh, uint32
     return DR_OK;
 }
 
-static enum dr_code read_shards(struct mg_store *s, struct mg_shard *fresh, uint32_t *count,
-                                struct dr_err *err)
+static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *fresh,
+                                uint32_t *count, struct dr_err *err)
 {
     bson_error_t e;
     bson_t query = BSON_INITIALIZER;
@@ -237,10 +241,10 @@ static enum dr_code read_shards(struct mg_store *s, struct mg_shard *fresh, uint
     mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, "shards");
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, &query, opts, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
-        rc = add_shard(s, fresh, count, mg_text(doc, "_id"), mg_text(doc, "host"), err);
+        rc = add_shard(s, fresh, count, mongodb_text(doc, "_id"), mongodb_text(doc, "host"), err);
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "read the list of shards (config.shards)", err);
+        rc = mongodb_fail(s, &e, reply, false, "read the list of shards (config.shards)", err);
     } else if (rc == DR_OK && *count == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,
                      "mongodb: %s.shards names no shard; check drover.configUri and "
@@ -254,13 +258,13 @@ static enum dr_code read_shards(struct mg_store *s, struct mg_shard *fresh, uint
     return rc;
 }
 
-enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err)
+enum dr_code mongodb_learn_shards(struct mongodb_store *s, struct dr_err *err)
 {
     if (!s->is_router || s->is_config_hidden) {
         return DR_OK; /* one shard, learned when the store was opened */
     }
     uint32_t count = 0;
-    struct mg_shard *fresh = dr_calloc(MG_SHARDS_MAX, sizeof *fresh);
+    struct mongodb_shard *fresh = dr_calloc(MONGODB_SHARDS_MAX, sizeof *fresh);
     if (fresh == NULL) {
         return dr_fail_nomem(err);
     }
@@ -276,7 +280,7 @@ enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-struct mg_shard *mg_shard_find(struct mg_store *s, const char *name)
+struct mongodb_shard *mongodb_shard_find(struct mongodb_store *s, const char *name)
 {
     for (uint32_t i = 0; i < s->shard_count; i++) {
         if (strcmp(s->shard[i].name, name) == 0) {
@@ -287,7 +291,7 @@ struct mg_shard *mg_shard_find(struct mg_store *s, const char *name)
 }
 
 /* Credentials and TLS as the store's URL has them; hosts, set and short limits of its own. */
-static mongoc_uri_t *direct_uri(const struct mg_store *s, const struct mg_shard *shard)
+static mongoc_uri_t *direct_uri(const struct mongodb_store *s, const struct mongodb_shard *shard)
 {
     static const char *const kept[] = {"tls", "ssl", "authsource", "authmechanism", "compressors"};
     const mongoc_uri_t *main_uri = mongoc_client_get_uri(s->client);
@@ -332,7 +336,7 @@ static mongoc_uri_t *direct_uri(const struct mg_store *s, const struct mg_shard 
     return uri;
 }
 
-mongoc_client_t *mg_shard_direct(struct mg_store *s, struct mg_shard *shard)
+mongoc_client_t *mongodb_shard_direct(struct mongodb_store *s, struct mongodb_shard *shard)
 {
     if (shard->is_direct_tried) {
         return shard->direct;
@@ -351,47 +355,48 @@ mongoc_client_t *mg_shard_direct(struct mg_store *s, struct mg_shard *shard)
     return shard->direct;
 }
 
-enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard, const char *database,
-                             const bson_t *command, bson_t *reply, struct dr_err *err)
+enum dr_code mongodb_run_on_shard(struct mongodb_store *s, struct mongodb_shard *shard,
+                                  const char *database, const bson_t *command, bson_t *reply,
+                                  struct dr_err *err)
 {
     bson_error_t e = {0};
-    char what[MG_NAME_BYTES + 16];
-    if (mg_shard_direct(s, shard) == NULL) {
+    char what[MONGODB_NAME_BYTES + 16];
+    if (mongodb_shard_direct(s, shard) == NULL) {
         bson_init(reply);
         return dr_fail(err, DR_UNREACHABLE, "mongodb: %s", shard->why_unreadable);
     }
-    if (mg_is_login_rejected(s, shard)) {
+    if (mongodb_is_login_rejected(s, shard)) {
         bson_init(reply);
         return dr_fail(err, DR_DENIED, "mongodb: shard %s does not accept the login", shard->name);
     }
     if (mongoc_client_command_simple(shard->direct, database, command, NULL, reply, &e)) {
         return DR_OK;
     }
-    mg_note_login_error(s, shard, &e);
+    mongodb_note_login_error(s, shard, &e);
     (void)snprintf(what, sizeof what, "shard %s", shard->name);
-    return mg_fail(s, &e, reply, false, what, err);
+    return mongodb_fail(s, &e, reply, false, what, err);
 }
 
 /* ---- opening ---- */
 
-static enum dr_code learn_version(struct mg_store *s, struct dr_err *err)
+static enum dr_code learn_version(struct mongodb_store *s, struct dr_err *err)
 {
     bson_t reply;
-    enum dr_code rc = mg_ask(s, "buildInfo", &reply, err);
+    enum dr_code rc = mongodb_ask(s, "buildInfo", &reply, err);
     if (rc == DR_OK) {
-        dr_copy_text(s->version, sizeof s->version, mg_text(&reply, "version"));
+        dr_copy_text(s->version, sizeof s->version, mongodb_text(&reply, "version"));
     }
     bson_destroy(&reply);
     return rc;
 }
 
 /* A shard's own server shows documents that have moved away and checks no versions. */
-static enum dr_code refuse_shard(struct mg_store *s, struct dr_err *err)
+static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
 {
     struct dr_err own;
     bson_t *found = NULL;
     bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
-    enum dr_code rc = mg_find_one(s, "admin", "system.version", query, NULL, &found, &own);
+    enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, NULL, &found, &own);
     bson_destroy(query);
     if (rc != DR_OK && rc != DR_DENIED) {
         dr_fail(err, rc, "%s", own.msg);
@@ -406,7 +411,7 @@ static enum dr_code refuse_shard(struct mg_store *s, struct dr_err *err)
                    "give the address of a router (mongos)");
 }
 
-static enum dr_code set_only_shard(struct mg_store *s, const char *name, const char *host,
+static enum dr_code set_only_shard(struct mongodb_store *s, const char *name, const char *host,
                                    struct dr_err *err)
 {
     s->shard = dr_calloc(1, sizeof *s->shard);
@@ -423,12 +428,13 @@ static enum dr_code set_only_shard(struct mg_store *s, const char *name, const c
     return DR_OK;
 }
 
-static enum dr_code learn_replica_set(struct mg_store *s, const bson_t *hello, struct dr_err *err)
+static enum dr_code learn_replica_set(struct mongodb_store *s, const bson_t *hello,
+                                      struct dr_err *err)
 {
-    const char *set = mg_text(hello, "setName");
+    const char *set = mongodb_text(hello, "setName");
     s->is_standalone = set[0] == '\0';
     enum dr_code rc =
-        set_only_shard(s, s->is_standalone ? "standalone" : set, mg_text(hello, "me"), err);
+        set_only_shard(s, s->is_standalone ? "standalone" : set, mongodb_text(hello, "me"), err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -438,16 +444,16 @@ static enum dr_code learn_replica_set(struct mg_store *s, const bson_t *hello, s
 
 /* Hosted clusters hand out logins that may not read the metadata. That stays an error if the URL
  * says where the metadata is. */
-static enum dr_code learn_cluster(struct mg_store *s, struct dr_err *err)
+static enum dr_code learn_cluster(struct mongodb_store *s, struct dr_err *err)
 {
-    enum dr_code rc = mg_learn_shards(s, err);
+    enum dr_code rc = mongodb_learn_shards(s, err);
     if (rc != DR_DENIED || s->config != s->client || strcmp(s->config_db, "config") != 0) {
         return rc;
     }
     dr_err_clear(err);
     fini_shards(s);
     s->is_config_hidden = true;
-    rc = set_only_shard(s, MG_WHOLE_CLUSTER, "", err);
+    rc = set_only_shard(s, MONGODB_WHOLE_CLUSTER, "", err);
     if (rc == DR_OK) {
         dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
                      "the login may not read the config database, so the cluster counts as one "
@@ -456,14 +462,14 @@ static enum dr_code learn_cluster(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code learn_kind(struct mg_store *s, struct dr_err *err)
+static enum dr_code learn_kind(struct mongodb_store *s, struct dr_err *err)
 {
     bson_t hello;
     bson_iter_t it;
     bson_t *command = BCON_NEW("isMaster", BCON_INT32(1)); /* 4.0 does not have hello */
-    enum dr_code rc = mg_run(s, "admin", command, false, false, &hello, "connect", err);
+    enum dr_code rc = mongodb_run(s, "admin", command, false, false, &hello, "connect", err);
     if (rc == DR_OK) {
-        s->is_router = strcmp(mg_text(&hello, "msg"), "isdbgrid") == 0;
+        s->is_router = strcmp(mongodb_text(&hello, "msg"), "isdbgrid") == 0;
         s->wire =
             bson_iter_init_find(&it, &hello, "maxWireVersion") ? (int)bson_iter_as_int64(&it) : 0;
         rc = learn_version(s, err);
@@ -481,17 +487,17 @@ static enum dr_code learn_kind(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_open(const char *url, void **impl_out, struct dr_err *err)
+enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 {
-    struct mg_url parts;
+    struct mongodb_url parts;
     *impl_out = NULL;
-    enum dr_code rc = mg_url_parse(url, &parts, err);
+    enum dr_code rc = mongodb_url_parse(url, &parts, err);
     if (rc != DR_OK) {
         return rc;
     }
-    struct mg_store *s = dr_calloc(1, sizeof *s);
+    struct mongodb_store *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
-        mg_url_fini(&parts);
+        mongodb_url_fini(&parts);
         return dr_fail_nomem(err);
     }
     s->config_db = parts.config_db;
@@ -500,36 +506,36 @@ enum dr_code mg_open(const char *url, void **impl_out, struct dr_err *err)
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
     rc = s->scratch == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
-        rc = mg_connect(parts.uri, "the store's URL", &s->client, err);
+        rc = mongodb_connect(parts.uri, "the store's URL", &s->client, err);
         s->config = s->client;
     }
     if (rc == DR_OK) {
-        rc = mg_connect(parts.uri, "the store's URL", &s->walker, err);
+        rc = mongodb_connect(parts.uri, "the store's URL", &s->walker, err);
     }
     if (rc == DR_OK && parts.config_uri != NULL) {
         s->config = NULL;
-        rc = mg_connect(parts.config_uri, "drover.configUri", &s->config, err);
+        rc = mongodb_connect(parts.config_uri, "drover.configUri", &s->config, err);
     }
     if (rc == DR_OK) {
         rc = learn_kind(s, err);
     }
-    mg_url_fini(&parts);
+    mongodb_url_fini(&parts);
     if (rc != DR_OK) {
-        mg_close(s);
+        mongodb_close(s);
         return rc;
     }
     *impl_out = s;
     return DR_OK;
 }
 
-void mg_close(void *impl)
+void mongodb_close(void *impl)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     if (s == NULL) {
         return;
     }
-    mg_live_close(s);
-    mg_coll_fini(&s->coll);
+    mongodb_live_close(s);
+    mongodb_coll_fini(&s->coll);
     bson_destroy(s->key_hint);
     bson_destroy(s->key_padding);
     dr_free(s->filter.text);

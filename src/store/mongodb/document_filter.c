@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Matches archived documents against a neutral filter, as the server would match the query that
- * mg_query_from_filter makes of it, with the simple collation. Pure. */
+ * mongodb_query_from_filter makes of it, with the simple collation. Pure. */
 #include <string.h>
 
 #include "store/mongodb/document_private.h"
@@ -20,7 +20,7 @@ static const struct {
 struct term {
     const char *path;
     enum dr_filter_op op;
-    bson_t *meanings;  /* of all its values; see mg_append_meanings */
+    bson_t *meanings;  /* of all its values; see mongodb_append_meanings */
     bool has_field;    /* some document had a value there, */
     bool has_own_type; /* and one that can be compared */
     bson_type_t other_type;
@@ -64,7 +64,7 @@ static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err
     bson_t meanings = BSON_INITIALIZER;
     bson_iter_t it;
     const char *name = first_name(value);
-    enum dr_code rc = mg_append_meanings(&meanings, value, err);
+    enum dr_code rc = mongodb_append_meanings(&meanings, value, err);
     if (rc == DR_OK && bson_iter_init_find(&it, &meanings, "")) {
         if (BSON_ITER_HOLDS_NULL(&it)) {
             rc = dr_fail(err, DR_INPUT, "null cannot be compared; use {\"is_null\": true}");
@@ -162,7 +162,7 @@ static enum dr_code read_filter(struct dr_document_filter *f, const json_t *json
     for (const struct term *t = f->term; t < f->term + f->term_count; t++) {
         if (strcmp(t->path, "_id") == 0 && (t->op == DR_F_EQ || t->op == DR_F_IN)) {
             f->names_ids = true;
-            return mg_give_keys(t->meanings, ids, err);
+            return mongodb_give_keys(t->meanings, ids, err);
         }
     }
     return DR_OK;
@@ -185,11 +185,11 @@ static enum dr_code filter_create(const json_t *json, const struct dr_document_k
 /* NaN is only equal to itself. */
 static bool holds(enum dr_filter_op op, const bson_iter_t *value, const bson_iter_t *wanted)
 {
-    const int order = mg_compare(value, wanted);
+    const int order = mongodb_compare(value, wanted);
     if (order == 0) {
         return op != DR_F_LT && op != DR_F_GT;
     }
-    if (mg_is_nan(value) || mg_is_nan(wanted)) {
+    if (mongodb_is_nan(value) || mongodb_is_nan(wanted)) {
         return false;
     }
     return order < 0 ? op == DR_F_LT || op == DR_F_LE : op == DR_F_GT || op == DR_F_GE;
@@ -197,8 +197,9 @@ static bool holds(enum dr_filter_op op, const bson_iter_t *value, const bson_ite
 
 static bool applies_to(const bson_iter_t *wanted, const bson_iter_t *value)
 {
-    const char *other = BSON_ITER_HOLDS_DECIMAL128(value) ? MG_FOR_NON_DECIMALS : MG_FOR_DECIMALS;
-    return mg_canonical(bson_iter_type(wanted)) == mg_canonical(bson_iter_type(value)) &&
+    const char *other =
+        BSON_ITER_HOLDS_DECIMAL128(value) ? MONGODB_FOR_NON_DECIMALS : MONGODB_FOR_DECIMALS;
+    return mongodb_canonical(bson_iter_type(wanted)) == mongodb_canonical(bson_iter_type(value)) &&
            strcmp(bson_iter_key(wanted), other) != 0;
 }
 
@@ -322,10 +323,10 @@ static enum dr_code filter_check(const struct dr_document_filter *f, struct dr_e
 const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
 {
     static const struct dr_document_ops ops = {
-        .add_json = mg_document_add_json,
-        .add_id_json = mg_document_add_id_json,
-        .add_key = mg_document_add_key,
-        .parse_key = mg_document_parse_key,
+        .add_json = mongodb_document_add_json,
+        .add_id_json = mongodb_document_add_id_json,
+        .add_key = mongodb_document_add_key,
+        .parse_key = mongodb_document_parse_key,
         .filter_create = filter_create,
         .filter_destroy = filter_destroy,
         .filter_match = filter_match,

@@ -165,7 +165,7 @@ static enum outcome write_value(const bson_iter_t *it, unsigned depth, struct dr
 static enum outcome write_members(bson_iter_t *it, bool is_array, unsigned depth,
                                   struct dr_str *out)
 {
-    enum outcome outcome = depth > MG_DOCUMENT_DEPTH_MAX ? NOT_EXPRESSIBLE : WRITTEN;
+    enum outcome outcome = depth > MONGODB_DOCUMENT_DEPTH_MAX ? NOT_EXPRESSIBLE : WRITTEN;
     dr_str_addc(out, is_array ? '[' : '{');
     for (bool is_first = true; outcome == WRITTEN && bson_iter_next(it); is_first = false) {
         if (!is_first) {
@@ -196,13 +196,13 @@ static bool settle(enum outcome outcome, const void *document, size_t bytes, siz
     return outcome != MALFORMED;
 }
 
-bool mg_document_add_json(const void *document, size_t bytes, struct dr_str *out)
+bool mongodb_document_add_json(const void *document, size_t bytes, struct dr_str *out)
 {
     const size_t from = out->len;
     return settle(write_document(document, bytes, 0, out), document, bytes, from, out);
 }
 
-bool mg_document_add_id_json(const void *document, size_t bytes, struct dr_str *out)
+bool mongodb_document_add_id_json(const void *document, size_t bytes, struct dr_str *out)
 {
     const size_t from = out->len;
     bson_t doc;

@@ -14,9 +14,9 @@ enum { UUID_BYTES = 16, UUID_TEXT_BYTES = 36, CALL_BYTES = 128 };
 
 static void add_number(const bson_iter_t *it, struct dr_str *out)
 {
-    struct mg_decimal d = mg_decimal_of(it);
+    struct mongodb_decimal d = mongodb_decimal_of(it);
     uint8_t bytes[20] = {(uint8_t)d.is};
-    if (d.is == MG_DECIMAL_INFINITE || d.coefficient != 0) {
+    if (d.is == MONGODB_DECIMAL_INFINITE || d.coefficient != 0) {
         while (d.coefficient != 0 && d.coefficient % 10 == 0) {
             d.coefficient /= 10;
             d.exponent++;
@@ -33,18 +33,18 @@ static bool add_canonical(const bson_iter_t *it, unsigned depth, struct dr_str *
 {
     bson_iter_t child;
     size_t bytes = 0;
-    const int class = mg_canonical(bson_iter_type(it));
+    const int class = mongodb_canonical(bson_iter_type(it));
     dr_str_addc(out, (char)class);
-    if (class == mg_canonical(BSON_TYPE_INT32)) {
+    if (class == mongodb_canonical(BSON_TYPE_INT32)) {
         add_number(it, out);
         return true;
     }
     if (!BSON_ITER_HOLDS_DOCUMENT(it) && !BSON_ITER_HOLDS_ARRAY(it)) {
-        const uint8_t *raw = mg_value_bytes(it, &bytes);
+        const uint8_t *raw = mongodb_value_bytes(it, &bytes);
         dr_str_addn(out, raw, bytes);
         return true;
     }
-    bool is_whole = depth < MG_DOCUMENT_DEPTH_MAX && bson_iter_recurse(it, &child);
+    bool is_whole = depth < MONGODB_DOCUMENT_DEPTH_MAX && bson_iter_recurse(it, &child);
     while (is_whole && bson_iter_next(&child)) {
         dr_str_addc(out, 1);
         dr_str_addn(out, bson_iter_key(&child), bson_iter_key_len(&child) + 1);
@@ -54,7 +54,7 @@ static bool add_canonical(const bson_iter_t *it, unsigned depth, struct dr_str *
     return is_whole;
 }
 
-bool mg_document_add_key(const void *document, size_t bytes, struct dr_str *out)
+bool mongodb_document_add_key(const void *document, size_t bytes, struct dr_str *out)
 {
     bson_t doc;
     bson_iter_t id;
@@ -62,8 +62,8 @@ bool mg_document_add_key(const void *document, size_t bytes, struct dr_str *out)
            bson_iter_init_find(&id, &doc, "_id") && add_canonical(&id, 0, out);
 }
 
-enum dr_code mg_give_keys(const bson_t *list, const struct dr_document_keys *keys,
-                          struct dr_err *err)
+enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,
+                               struct dr_err *err)
 {
     struct dr_str key = {0};
     bson_iter_t it;
@@ -121,13 +121,13 @@ static bool append_decimal(bson_t *to, const char *text)
 {
     bson_decimal128_t number;
     return bson_decimal128_from_string(text, &number) &&
-           BSON_APPEND_DECIMAL128(to, MG_FOR_DECIMALS, &number);
+           BSON_APPEND_DECIMAL128(to, MONGODB_FOR_DECIMALS, &number);
 }
 
-enum dr_code mg_append_meanings(bson_t *to, const json_t *value, struct dr_err *err)
+enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_err *err)
 {
     enum dr_code rc =
-        mg_append_json(to, json_is_real(value) ? MG_FOR_NON_DECIMALS : "", value, err);
+        mongodb_append_json(to, json_is_real(value) ? MONGODB_FOR_NON_DECIMALS : "", value, err);
     if (json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value)) {
         append_spelled(to, json_string_value(value));
     } else if (json_is_real(value)) {
@@ -145,7 +145,7 @@ enum dr_code mg_append_meanings(bson_t *to, const json_t *value, struct dr_err *
 static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_err *err)
 {
     json_t *json = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    enum dr_code rc = json == NULL ? DR_OK : mg_append_json(to, "", json, err);
+    enum dr_code rc = json == NULL ? DR_OK : mongodb_append_json(to, "", json, err);
     if (!json_is_string(json) && !json_is_object(json)) {
         BSON_APPEND_UTF8(to, "", text);
         append_spelled(to, text);
@@ -158,13 +158,13 @@ static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_
     return rc;
 }
 
-enum dr_code mg_document_parse_key(const char *text, const struct dr_document_keys *keys,
-                                   struct dr_err *err)
+enum dr_code mongodb_document_parse_key(const char *text, const struct dr_document_keys *keys,
+                                        struct dr_err *err)
 {
     bson_t meanings = BSON_INITIALIZER;
     enum dr_code rc = append_key_meanings(&meanings, text, err);
     if (rc == DR_OK) {
-        rc = mg_give_keys(&meanings, keys, err);
+        rc = mongodb_give_keys(&meanings, keys, err);
     } else {
         dr_wrap(err, "key %.100s", text);
     }

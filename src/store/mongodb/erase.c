@@ -24,13 +24,13 @@ enum {
 };
 
 struct eraser {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const struct dr_range *range;
     const struct dr_batch *batch;
     const bson_t *query; /* NULL: everything */
     bool with_values;
     bool is_spread;  /* the range lies on several shards */
-    uint32_t *owner; /* then see mg_find_owners; or NULL */
+    uint32_t *owner; /* then see mongodb_find_owners; or NULL */
     bool is_retry;
     uint64_t erased;
 };
@@ -40,14 +40,14 @@ struct eraser {
 /* Checks that the item's key lies in the range, recomputing any hash. */
 static enum dr_code check_place(const struct eraser *e, const bson_t *key, struct dr_err *err)
 {
-    const struct mg_coll *c = &e->s->coll;
+    const struct mongodb_coll *c = &e->s->coll;
     bson_t index_key;
     bool is_in = true;
     if (e->range->access != DR_BY_SHARD_RANGE && e->range->access != DR_BY_SHARD_HASHED) {
         return DR_OK;
     }
-    (void)mg_index_key(c->pattern, key, true, &index_key);
-    enum dr_code rc = mg_key_in_range(c, e->range, &index_key, &is_in, err);
+    (void)mongodb_index_key(c->pattern, key, true, &index_key);
+    enum dr_code rc = mongodb_key_in_range(c, e->range, &index_key, &is_in, err);
     bson_destroy(&index_key);
     if (rc == DR_OK && !is_in) {
         rc = dr_fail(err, DR_CORRUPT,
@@ -61,11 +61,11 @@ static enum dr_code check_place(const struct eraser *e, const bson_t *key, struc
 static enum dr_code check_item(const struct eraser *e, const struct dr_item *item,
                                struct dr_err *err)
 {
-    const struct mg_coll *c = &e->s->coll;
+    const struct mongodb_coll *c = &e->s->coll;
     bson_t key, value;
     bson_iter_t it;
-    enum dr_code rc = mg_item_key(c, item, &key, err);
-    for (uint32_t i = 0; rc == DR_OK && c->kind == MG_SHARDED && i < c->key_count; i++) {
+    enum dr_code rc = mongodb_item_key(c, item, &key, err);
+    for (uint32_t i = 0; rc == DR_OK && c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
         if (!bson_iter_init_find(&it, &key, c->key[i])) {
             rc = dr_fail(err, DR_CORRUPT, "%s: the key of an item lacks the shard key field %s",
                          c->ns, c->key[i]);
@@ -75,19 +75,19 @@ static enum dr_code check_item(const struct eraser *e, const struct dr_item *ite
         rc = check_place(e, &key, err);
     }
     if (rc == DR_OK && e->with_values) {
-        rc = mg_item_value(c, item, &value, err);
+        rc = mongodb_item_value(c, item, &value, err);
     }
     return rc;
 }
 
 static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
 {
-    struct mg_store *s = e->s;
+    struct mongodb_store *s = e->s;
     const struct dr_range *r = e->range;
     uint32_t shards = 1;
-    enum dr_code rc = mg_node_use(s, r->node, err);
+    enum dr_code rc = mongodb_node_use(s, r->node, err);
     if (rc == DR_OK) {
-        rc = mg_coll_use(s, r->collection, err);
+        rc = mongodb_coll_use(s, r->collection, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -96,22 +96,22 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
         return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was erased",
                        r->collection);
     }
-    rc = mg_check_kind(s, &s->coll, err);
+    rc = mongodb_check_kind(s, &s->coll, err);
     if (rc == DR_OK && (r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED)) {
-        rc = mg_check_key(&s->coll, r, err);
+        rc = mongodb_check_key(&s->coll, r, err);
     }
-    if (rc == DR_OK && s->coll.kind == MG_SHARDED && s->shard_count > 1) {
-        rc = mg_shards_of_range(s, r, &shards, err);
+    if (rc == DR_OK && s->coll.kind == MONGODB_SHARDED && s->shard_count > 1) {
+        rc = mongodb_shards_of_range(s, r, &shards, err);
     }
     e->is_spread = shards != 1;
-    return rc == DR_OK ? mg_key_hint_use(s, err) : rc;
+    return rc == DR_OK ? mongodb_key_hint_use(s, err) : rc;
 }
 
 static enum dr_code prepare(struct eraser *e, struct dr_err *err)
 {
     enum dr_code rc = check_layout(e, err);
     if (rc == DR_OK) {
-        rc = mg_filter_use(e->s, e->range, &e->query, err);
+        rc = mongodb_filter_use(e->s, e->range, &e->query, err);
     }
     for (uint64_t i = 0; rc == DR_OK && i < e->batch->count; i++) {
         rc = check_item(e, &e->batch->item[i], err);
@@ -119,7 +119,7 @@ static enum dr_code prepare(struct eraser *e, struct dr_err *err)
     /* The lists of a compound key also name combinations that other shards own. */
     if (rc == DR_OK && e->is_spread && e->range->access == DR_BY_INDEX &&
         e->s->coll.key_count == 1) {
-        rc = mg_find_owners(e->s, e->range, e->batch, &e->owner, err);
+        rc = mongodb_find_owners(e->s, e->range, e->batch, &e->owner, err);
     }
     return rc;
 }
@@ -198,7 +198,7 @@ static void append_in(const struct eraser *e, const uint32_t *pick, uint32_t cou
         (void)bson_iter_init_find(&it, &key, field);
         if (i > 0) {
             item_docs(e, pick[i - 1], &before, &value);
-            if (bson_iter_init_find(&last, &before, field) && mg_compare(&it, &last) == 0) {
+            if (bson_iter_init_find(&last, &before, field) && mongodb_compare(&it, &last) == 0) {
                 continue;
             }
         }
@@ -212,16 +212,16 @@ static void append_in(const struct eraser *e, const uint32_t *pick, uint32_t cou
 /* Appends $in lists for _id and for each field of the shard key. */
 static void append_many(const struct eraser *e, const uint32_t *pick, uint32_t count, bson_t *query)
 {
-    const struct mg_coll *c = &e->s->coll;
+    const struct mongodb_coll *c = &e->s->coll;
     append_in(e, pick, count, "_id", query);
-    for (uint32_t i = 0; c->kind == MG_SHARDED && i < c->key_count; i++) {
+    for (uint32_t i = 0; c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
         if (strcmp(c->key[i], "_id") != 0) {
             append_in(e, pick, count, c->key[i], query);
         }
     }
 }
 
-void mg_append_key_match(const bson_t *key, bson_t *query)
+void mongodb_append_key_match(const bson_t *key, bson_t *query)
 {
     bson_t equal;
     bson_iter_t it;
@@ -245,13 +245,13 @@ static bool find_field(const struct eraser *e, uint32_t at, const char *field, b
 
 static bool has_distinct_keys(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
-    const struct mg_coll *c = &e->s->coll;
+    const struct mongodb_coll *c = &e->s->coll;
     bson_iter_t it, last;
     bool has = e->range->access == DR_BY_SHARD_RANGE || e->range->access == DR_BY_SHARD_HASHED;
     for (uint32_t i = 1; has && i < count; i++) {
         has = find_field(e, pick[i], c->key[c->key_count - 1], &it) &&
               find_field(e, pick[i - 1], c->key[c->key_count - 1], &last) &&
-              mg_compare(&it, &last) != 0;
+              mongodb_compare(&it, &last) != 0;
     }
     return has;
 }
@@ -260,7 +260,7 @@ static bool has_distinct_keys(const struct eraser *e, const uint32_t *pick, uint
  * the right one unless keys repeat. */
 static bool wants_hint(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
-    return mg_dialect(e->s)->has_delete_hint && count >= COMPARED_MAX &&
+    return mongodb_dialect(e->s)->has_delete_hint && count >= COMPARED_MAX &&
            has_distinct_keys(e, pick, count);
 }
 
@@ -273,8 +273,8 @@ static bool append_span(const struct eraser *e, const uint32_t *pick, uint32_t c
     if (!e->with_values || e->query != NULL || e->is_retry || count < 2 ||
         e->range->access != DR_BY_SHARD_RANGE || e->s->coll.key_count != 1 ||
         !find_field(e, pick[0], field, &first) || !find_field(e, pick[count - 1], field, &last) ||
-        !mg_has_plain_order(&first) ||
-        mg_canonical(bson_iter_type(&first)) != mg_canonical(bson_iter_type(&last)) ||
+        !mongodb_has_plain_order(&first) ||
+        mongodb_canonical(bson_iter_type(&first)) != mongodb_canonical(bson_iter_type(&last)) ||
         !has_distinct_keys(e, pick, count)) {
         return false;
     }
@@ -293,7 +293,7 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
     (void)bson_append_document_begin(&statement, "q", -1, &query);
     if (is_single) {
         item_docs(e, pick[0], &key, &value);
-        mg_append_key_match(&key, &query);
+        mongodb_append_key_match(&key, &query);
     } else if (!append_span(e, pick, count, &query)) {
         append_many(e, pick, count, &query);
     }
@@ -301,9 +301,9 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
     (void)bson_append_document_end(&statement, &query);
     (void)bson_append_int32(&statement, "limit", -1, is_single ? 1 : 0);
     if (wants_hint(e, pick, count)) {
-        mg_append_key_hint(e->s, &statement);
+        mongodb_append_key_hint(e->s, &statement);
     }
-    mg_append_collation(&e->s->coll, &statement);
+    mongodb_append_collation(&e->s->coll, &statement);
     (void)bson_append_document_end(statements, &statement);
 }
 
@@ -311,24 +311,24 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
  * compound key's $in lists name, so their product has a limit. */
 static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
-    const struct mg_coll *c = &e->s->coll;
+    const struct mongodb_coll *c = &e->s->coll;
     uint64_t values[DR_KEY_PARTS_MAX];
     bson_t key, before, value;
     bson_iter_t it, last;
     uint32_t n = 0;
-    for (; n < count && n < (e->with_values ? COMPARED_MAX : MG_STATEMENT_ITEMS); n++) {
+    for (; n < count && n < (e->with_values ? COMPARED_MAX : MONGODB_STATEMENT_ITEMS); n++) {
         uint64_t points = 1;
         item_docs(e, pick[n], &key, &value);
-        if (c->kind == MG_SHARDED && is_alone(&key)) {
+        if (c->kind == MONGODB_SHARDED && is_alone(&key)) {
             break;
         }
-        for (uint32_t k = 0; c->kind == MG_SHARDED && k < c->key_count; k++) {
+        for (uint32_t k = 0; c->kind == MONGODB_SHARDED && k < c->key_count; k++) {
             bool is_new = n == 0;
             if (!is_new) {
                 item_docs(e, pick[n - 1], &before, &value);
                 is_new = bson_iter_init_find(&it, &key, c->key[k]) &&
                          bson_iter_init_find(&last, &before, c->key[k]) &&
-                         mg_compare(&it, &last) != 0;
+                         mongodb_compare(&it, &last) != 0;
             }
             values[k] = n == 0 ? 1 : values[k] + (is_new ? 1 : 0);
             points *= values[k];
@@ -344,7 +344,7 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
 static uint32_t count_neighbors(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
     uint32_t n = e->is_spread ? 0 : count;
-    while (e->owner != NULL && n < count && n < MG_STATEMENT_ITEMS && e->owner[pick[n]] != 0 &&
+    while (e->owner != NULL && n < count && n < MONGODB_STATEMENT_ITEMS && e->owner[pick[n]] != 0 &&
            e->owner[pick[n]] == e->owner[pick[0]]) {
         n++;
     }
@@ -376,7 +376,7 @@ static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32
     }
     (void)bson_append_array_end(command, &statements);
     (void)bson_append_bool(command, "ordered", -1, false);
-    mg_append_write_concern(e->s, command);
+    mongodb_append_write_concern(e->s, command);
     *named_out = at;
     return command;
 }
@@ -394,11 +394,11 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
     bson_t reply = BSON_INITIALIZER;
     bson_t *command = make_command(e, pick, count, named_out);
     enum dr_code rc =
-        mg_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
+        mongodb_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
     uint64_t erased = reply_count(&reply);
     e->erased += erased;
     if (rc != DR_OK) {
-        mg_doubt_writes();
+        mongodb_doubt_writes();
     }
     if (rc == DR_OK && erased > *named_out) {
         rc = dr_fail(err, DR_CORRUPT,
@@ -417,7 +417,7 @@ static uint32_t pick_same(const uint8_t *seen, uint64_t from, uint32_t count, ui
 {
     uint32_t left = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (seen[i] == MG_SEEN_SAME) {
+        if (seen[i] == MONGODB_SEEN_SAME) {
             pick[left++] = (uint32_t)(from + i);
         }
     }
@@ -428,7 +428,7 @@ static uint64_t count_gone(const uint8_t *seen, uint32_t count)
 {
     uint64_t gone = 0;
     for (uint32_t i = 0; i < count; i++) {
-        gone += seen[i] == MG_SEEN_NOTHING ? 1 : 0;
+        gone += seen[i] == MONGODB_SEEN_NOTHING ? 1 : 0;
     }
     return gone;
 }
@@ -452,9 +452,9 @@ static void mark_stayed(struct dr_item *item, const uint8_t *seen, uint32_t coun
                         uint64_t gone)
 {
     for (uint32_t i = 0; erased < count && i < count; i++) {
-        item[i].has_stayed = erased == 0 || seen[i] == MG_SEEN_SAME ||
-                             (seen[i] != MG_SEEN_NOTHING && gone == erased) ||
-                             (seen[i] == MG_SEEN_CHANGED && gone > erased);
+        item[i].has_stayed = erased == 0 || seen[i] == MONGODB_SEEN_SAME ||
+                             (seen[i] != MONGODB_SEEN_NOTHING && gone == erased) ||
+                             (seen[i] == MONGODB_SEEN_CHANGED && gone > erased);
     }
 }
 
@@ -483,7 +483,7 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
         if (rc != DR_OK || erased >= count) {
             break;
         }
-        rc = mg_look(e->s, e->batch, from, upto, e->query, seen, err);
+        rc = mongodb_look(e->s, e->batch, from, upto, e->query, seen, err);
         if (rc == DR_OK) {
             gone = count_gone(seen, count);
             left = pick_same(seen, from, count, pick);
@@ -496,8 +496,8 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
     return rc;
 }
 
-enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code mongodb_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                           struct dr_tally *tally, struct dr_err *err)
 {
     struct eraser e = {
         .s = impl, .range = range, .batch = batch, .with_values = batch->item[0].value != NULL};
@@ -511,15 +511,15 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
         dr_free(e.owner);
         return rc == DR_OK ? mongodb_mask_erase(e.s, range, batch, tally, err) : rc;
     }
-    mg_reader_prefetch(e.s->live.reader, batch->count);
+    mongodb_reader_prefetch(e.s->live.reader, batch->count);
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, SLICE_ITEMS, MG_STATEMENT_BYTES);
+        upto = mongodb_slice_end(batch, from, SLICE_ITEMS, MONGODB_STATEMENT_BYTES);
         rc = erase_slice(&e, from, upto, &sum, err);
     }
-    mg_reader_wait(e.s->live.reader);
+    mongodb_reader_wait(e.s->live.reader);
     dr_free(e.owner);
     if (rc != DR_OK) {
-        return mg_fail_partly(rc, e.erased, err);
+        return mongodb_fail_partly(rc, e.erased, err);
     }
     *tally = sum;
     return DR_OK;

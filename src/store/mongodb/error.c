@@ -127,7 +127,7 @@ static enum dr_code code_of_number(int32_t number, bool is_write)
     return DR_IO;
 }
 
-bool mg_is_known_error(int32_t number)
+bool mongodb_is_known_error(int32_t number)
 {
     return code_of_number(number, true) != DR_IO;
 }
@@ -194,7 +194,7 @@ static const char *find_text(const bson_t *reply, const char *path)
                : NULL;
 }
 
-int32_t mg_reply_code(const bson_t *reply)
+int32_t mongodb_reply_code(const bson_t *reply)
 {
     int32_t code = 0;
     if (reply != NULL && !find_number(reply, "code", &code)) {
@@ -210,7 +210,7 @@ static bool has_answer(const bson_t *reply)
 
 static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_write)
 {
-    int32_t number = mg_reply_code(reply);
+    int32_t number = mongodb_reply_code(reply);
     enum dr_code rc =
         e == NULL || e->code == 0 || has_answer(reply) ? DR_OK : code_of_driver(e, is_write);
     if (rc != DR_OK) {
@@ -280,8 +280,8 @@ static const char *remedy_of(enum dr_code rc)
     return "";
 }
 
-enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson_t *reply,
-                     bool is_write, const char *what, struct dr_err *err)
+enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, const bson_t *reply,
+                          bool is_write, const char *what, struct dr_err *err)
 {
     char text[TEXT_BYTES];
     const char *said = NULL;
@@ -295,7 +295,7 @@ enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson
         said = e->message;
     }
     copy_message(text, sizeof text, said == NULL ? "no reason given" : said);
-    int32_t number = mg_reply_code(reply);
+    int32_t number = mongodb_reply_code(reply);
     (void)s;
     if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
         return dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, text);
@@ -305,7 +305,7 @@ enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson
                                  remedy_of(rc));
 }
 
-enum dr_code mg_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err)
+enum dr_code mongodb_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err)
 {
     if (erased == 0 || rc == DR_CORRUPT) {
         return rc;

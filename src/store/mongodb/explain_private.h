@@ -7,37 +7,39 @@
 #include "store/mongodb/mongodb_private.h"
 
 /* What the winning plans of all shards have in common. */
-struct mg_explained {
-    char index[MG_NAME_BYTES];
+struct mongodb_explained {
+    char index[MONGODB_NAME_BYTES];
     unsigned indexes; /* different names seen */
     bool has_scan;
     bool has_sort;        /* in memory */
     bool has_open_bounds; /* on the index's first field */
 };
 /* `hint` and `sort` may be NULL. If the server takes long to choose, no plan is reported. */
-DR_MUST enum dr_code mg_explain(struct mg_store *s, const bson_t *query, const char *hint,
-                                const bson_t *sort, struct mg_explained *out, struct dr_err *err);
+DR_MUST enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const char *hint,
+                                     const bson_t *sort, struct mongodb_explained *out,
+                                     struct dr_err *err);
 /* Whether the plan reads only a part of one index. */
-bool mg_is_narrowed(const struct mg_explained *f);
+bool mongodb_is_narrowed(const struct mongodb_explained *f);
 
 /* Not hidden, and without a text, geo, hashed or wildcard part. */
-bool mg_index_is_ordered(const bson_t *index);
+bool mongodb_index_is_ordered(const bson_t *index);
 /* Sparse or partial. */
-bool mg_index_has_holes(const bson_t *index);
+bool mongodb_index_has_holes(const bson_t *index);
 /* "_id_" also finds a clustered index, whatever its name. *out is borrowed. */
-bool mg_index_by_name(const bson_t *indexes, const char *name, bson_t *out);
+bool mongodb_index_by_name(const bson_t *indexes, const char *name, bson_t *out);
 /* Whether a part of the index holds all matches. */
-DR_MUST enum dr_code mg_index_narrows(struct mg_store *s, const bson_t *query, const bson_t *index,
-                                      bool *does_out, struct dr_err *err);
+DR_MUST enum dr_code mongodb_index_narrows(struct mongodb_store *s, const bson_t *query,
+                                           const bson_t *index, bool *does_out, struct dr_err *err);
 /* Whether an index with holes holds all matches. */
-DR_MUST enum dr_code mg_index_covers(struct mg_store *s, const bson_t *query, const bson_t *index,
-                                     bool *does_out, struct dr_err *err);
+DR_MUST enum dr_code mongodb_index_covers(struct mongodb_store *s, const bson_t *query,
+                                          const bson_t *index, bool *does_out, struct dr_err *err);
 
-struct mg_choice {
+struct mongodb_choice {
     const char *index; /* borrowed from `indexes`; NULL: none serves */
     char why[160];
 };
-DR_MUST enum dr_code mg_index_choose(struct mg_store *s, const bson_t *query, const bson_t *indexes,
-                                     struct mg_choice *out, struct dr_err *err);
+DR_MUST enum dr_code mongodb_index_choose(struct mongodb_store *s, const bson_t *query,
+                                          const bson_t *indexes, struct mongodb_choice *out,
+                                          struct dr_err *err);
 
 #endif

@@ -15,7 +15,7 @@ enum { TURN_MS = 30000 };
 /* Two lanes would archive the same documents, so one at a time has the turn. */
 static struct {
     pthread_mutex_t lock;
-    char node[MG_NAME_BYTES];
+    char node[MONGODB_NAME_BYTES];
     dr_mono_ms until;
 } turn = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -33,7 +33,7 @@ static bool hold_turn(const char *node, dr_mono_ms ms)
 }
 
 /* Was the last change of s->coll one of its key, and not a drop? */
-static enum dr_code ask_changelog(struct mg_store *s, bool *is_rekeyed_out, struct dr_err *err)
+static enum dr_code ask_changelog(struct mongodb_store *s, bool *is_rekeyed_out, struct dr_err *err)
 {
     bson_t *last = NULL;
     *is_rekeyed_out = s->rekeyed_epoch == s->coll.epoch;
@@ -46,8 +46,8 @@ static enum dr_code ask_changelog(struct mg_store *s, bool *is_rekeyed_out, stru
                              "}", "{", "what", "resharding.coordinator.transition",
                              "details.newState", "committing", "}", "]");
     bson_t *opts = BCON_NEW("sort", "{", "time", BCON_INT32(-1), "}");
-    enum dr_code rc = mg_find_one(s, "config", "changelog", query, opts, &last, err);
-    *is_rekeyed_out = last != NULL && strncmp(mg_text(last, "what"), "re", 2) == 0;
+    enum dr_code rc = mongodb_find_one(s, "config", "changelog", query, opts, &last, err);
+    *is_rekeyed_out = last != NULL && strncmp(mongodb_text(last, "what"), "re", 2) == 0;
     s->rekeyed_epoch = *is_rekeyed_out ? s->coll.epoch : 0;
     bson_destroy(last);
     bson_destroy(opts);
@@ -55,10 +55,10 @@ static enum dr_code ask_changelog(struct mg_store *s, bool *is_rekeyed_out, stru
     return rc;
 }
 
-static bool has_its_key(const struct mg_store *s, const struct dr_range *r)
+static bool has_its_key(const struct mongodb_store *s, const struct dr_range *r)
 {
     struct dr_err unused;
-    return mg_check_key(&s->coll, r, &unused) == DR_OK;
+    return mongodb_check_key(&s->coll, r, &unused) == DR_OK;
 }
 
 static void widen(struct dr_range *r)
@@ -69,19 +69,21 @@ static void widen(struct dr_range *r)
     r->from = r->upto = (struct dr_bound){0};
 }
 
-enum dr_code mg_follow(struct mg_store *s, const struct dr_range *planned, struct dr_range *out,
-                       struct dr_err *err)
+enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_range *planned,
+                            struct dr_range *out, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     *out = *planned;
     if (!s->is_router || s->is_config_hidden || planned->access == DR_BY_INDEX) {
         return DR_OK;
     }
     /* The engine has just asked for the epoch, so s->coll is usually current. */
-    enum dr_code rc =
-        strcmp(c->ns, planned->collection) == 0 ? DR_OK : mg_coll_use(s, planned->collection, err);
-    bool is_whole = c->kind == MG_SHARDED && strcmp(planned->node, MG_WHOLE_CLUSTER) == 0 &&
-                    mg_shard_find(s, planned->node) == NULL;
+    enum dr_code rc = strcmp(c->ns, planned->collection) == 0
+                          ? DR_OK
+                          : mongodb_coll_use(s, planned->collection, err);
+    bool is_whole = c->kind == MONGODB_SHARDED &&
+                    strcmp(planned->node, MONGODB_WHOLE_CLUSTER) == 0 &&
+                    mongodb_shard_find(s, planned->node) == NULL;
     if (rc == DR_OK && c->is_there && !has_its_key(s, planned)) {
         rc = ask_changelog(s, &is_whole, err);
     }
@@ -91,7 +93,7 @@ enum dr_code mg_follow(struct mg_store *s, const struct dr_range *planned, struc
     return rc;
 }
 
-static enum dr_code scan_whole(struct mg_store *s, const struct dr_range *whole,
+static enum dr_code scan_whole(struct mongodb_store *s, const struct dr_range *whole,
                                const struct dr_budget *budget, const struct dr_cursor *from,
                                struct dr_batch *batch, struct dr_err *err)
 {
@@ -100,10 +102,10 @@ static enum dr_code scan_whole(struct mg_store *s, const struct dr_range *whole,
         return dr_fail(err, DR_BUSY, "%s has a new shard key, so its steps run one after another",
                        whole->collection);
     }
-    enum dr_code rc = mg_scan(s, whole, budget, from, batch, err);
+    enum dr_code rc = mongodb_scan(s, whole, budget, from, batch, err);
     if (rc == DR_CONFLICT) { /* the position is one in the old key */
         dr_err_clear(err);
-        rc = mg_scan(s, whole, budget, &start, batch, err);
+        rc = mongodb_scan(s, whole, budget, &start, batch, err);
     }
     if (rc != DR_OK || batch->count == 0) {
         (void)hold_turn(whole->node, rc == DR_OK && !batch->is_end ? TURN_MS : 0);
@@ -111,21 +113,21 @@ static enum dr_code scan_whole(struct mg_store *s, const struct dr_range *whole,
     return rc;
 }
 
-enum dr_code mg_follow_scan(void *impl, const struct dr_range *range,
-                            const struct dr_budget *budget, const struct dr_cursor *from,
-                            struct dr_batch *batch, struct dr_err *err)
+enum dr_code mongodb_follow_scan(void *impl, const struct dr_range *range,
+                                 const struct dr_budget *budget, const struct dr_cursor *from,
+                                 struct dr_batch *batch, struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     struct dr_range now;
-    enum dr_code rc = mg_follow(s, range, &now, err);
+    enum dr_code rc = mongodb_follow(s, range, &now, err);
     if (rc == DR_OK && s->watch.is_erasing) { /* the engine may have found a new epoch since */
         s->watch.is_erasing = false;
-        rc = mg_watch(s, &now, err);
+        rc = mongodb_watch(s, &now, err);
     }
     if (rc != DR_OK || now.access != range->access) {
         return rc == DR_OK ? scan_whole(s, &now, budget, from, batch, err) : rc;
     }
-    rc = mg_scan(s, range, budget, from, batch, err);
+    rc = mongodb_scan(s, range, budget, from, batch, err);
     /* The key may have changed just now. The scan of one shard names no key, so there only the
      * position shows it. */
     if (rc != DR_CONFLICT || !s->is_router || s->is_config_hidden ||
@@ -142,15 +144,16 @@ enum dr_code mg_follow_scan(void *impl, const struct dr_range *range,
     return scan_whole(s, &now, budget, from, batch, err);
 }
 
-enum dr_code mg_follow_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                             struct dr_tally *tally, struct dr_err *err)
+enum dr_code mongodb_follow_erase(void *impl, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err)
 {
     struct dr_range now;
-    enum dr_code rc = mg_follow(impl, range, &now, err);
+    enum dr_code rc = mongodb_follow(impl, range, &now, err);
     if (rc == DR_OK) {
-        rc = mg_is_measurement(&batch->item[0]) && range->mask == NULL
-                 ? mg_series_erase(impl, &now, batch, tally, err)
-                 : mg_erase(impl, &now, batch, tally, err);
+        rc = mongodb_is_measurement(&batch->item[0]) && range->mask == NULL
+                 ? mongodb_series_erase(impl, &now, batch, tally, err)
+                 : mongodb_erase(impl, &now, batch, tally, err);
     }
     if (batch->is_end) {
         (void)hold_turn(range->node, 0);
@@ -158,31 +161,31 @@ enum dr_code mg_follow_erase(void *impl, const struct dr_range *range, const str
     return rc;
 }
 
-enum dr_code mg_follow_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
-                             struct dr_err *err)
+enum dr_code mongodb_follow_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
+                                  struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     struct dr_range now;
     bool has_any = true;
-    enum dr_code rc = mg_follow(s, range, &now, err);
+    enum dr_code rc = mongodb_follow(s, range, &now, err);
     if (rc == DR_OK && s->holds != NULL && s->holds->is_inverted) {
-        rc = mg_legal_concerns(s, range->collection, &has_any, err);
+        rc = mongodb_legal_concerns(s, range->collection, &has_any, err);
     }
-    return rc == DR_OK && has_any ? mg_count(s, &now, rows_out, err) : rc;
+    return rc == DR_OK && has_any ? mongodb_count(s, &now, rows_out, err) : rc;
 }
 
 /* Every batch of an erase begins here, before anything is read. */
-enum dr_code mg_follow_take(void *impl, const struct dr_range *range, struct dr_take *take,
-                            struct dr_err *err)
+enum dr_code mongodb_follow_take(void *impl, const struct dr_range *range, struct dr_take *take,
+                                 struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     struct dr_range now;
-    enum dr_code rc = mg_follow(s, range, &now, err);
+    enum dr_code rc = mongodb_follow(s, range, &now, err);
     if (rc == DR_OK) {
-        rc = mg_watch(s, &now, err);
+        rc = mongodb_watch(s, &now, err);
     }
     if (rc == DR_OK) {
-        rc = mg_take(s, &now, take, err);
+        rc = mongodb_take(s, &now, take, err);
     }
     if (rc == DR_CONFLICT && take->count == 0) { /* the scan that follows looks into it */
         dr_err_clear(err);

@@ -9,22 +9,22 @@
 
 enum { FILES_MAX = 40000 }; /* their ids must fit into a stored job twice */
 
-bool mg_gridfs_sibling(const char *name, const char *suffix, const char *other,
-                       char to[MG_NS_BYTES])
+bool mongodb_gridfs_sibling(const char *name, const char *suffix, const char *other,
+                            char to[MONGODB_NS_BYTES])
 {
     size_t length = strlen(name);
     if (length <= strlen(suffix) || strcmp(name + length - strlen(suffix), suffix) != 0) {
         return false;
     }
-    return snprintf(to, MG_NS_BYTES, "%.*s%s", (int)(length - strlen(suffix)), name, other) <
-           MG_NS_BYTES;
+    return snprintf(to, MONGODB_NS_BYTES, "%.*s%s", (int)(length - strlen(suffix)), name, other) <
+           MONGODB_NS_BYTES;
 }
 
 /* Appends up to FILES_MAX + 1 ids to the array `ids`. */
-static enum dr_code read_ids(struct mg_store *s, const char *ns, const bson_t *query, bson_t *ids,
-                             struct dr_err *err)
+static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson_t *query,
+                             bson_t *ids, struct dr_err *err)
 {
-    char database[MG_NS_BYTES], digits[16];
+    char database[MONGODB_NS_BYTES], digits[16];
     const bson_t *doc = NULL, *reply = NULL;
     const char *key = NULL;
     bson_error_t e;
@@ -42,7 +42,7 @@ static enum dr_code read_ids(struct mg_store *s, const char *ns, const bson_t *q
         (void)bson_append_iter(ids, key, -1, &it);
     }
     enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mg_fail(s, &e, reply, false, ns, err)
+                          ? mongodb_fail(s, &e, reply, false, ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(files);
@@ -61,14 +61,14 @@ static json_t *ids_to_json(const bson_t *ids)
     return in;
 }
 
-enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr_err *err)
+enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out, struct dr_err *err)
 {
     bson_t *query = NULL;
     bson_t ids = BSON_INITIALIZER;
     json_t *in = NULL;
     const char *ns = c->s->coll.ns;
     *chunks_out = NULL;
-    enum dr_code rc = mg_filter_from_json(c->query, &query, err);
+    enum dr_code rc = mongodb_filter_from_json(c->query, &query, err);
     if (rc == DR_OK) {
         rc = read_ids(c->s, ns, query, &ids, err);
     }
@@ -80,12 +80,12 @@ enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr
     }
     if (rc == DR_OK && bson_empty(&ids)) {
         /* Matches nothing, and unlike an empty list the server answers it with an index. */
-        rc = mg_scope_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err);
+        rc = mongodb_scope_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err);
     } else if (rc == DR_OK) {
         in = ids_to_json(&ids);
         *chunks_out = json_pack("{s:O}", "files_id", in);
         rc = *chunks_out == NULL ? dr_fail_nomem(err)
-                                 : mg_scope_require(c, json_pack("{s:O}", "_id", in), err);
+                                 : mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err);
     }
     json_decref(in);
     bson_destroy(&ids);
@@ -93,12 +93,12 @@ enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr
     return rc;
 }
 
-enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *query,
-                             struct dr_err *err)
+enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns, bson_t *query,
+                                  struct dr_err *err)
 {
     bson_t in;
     bson_t left = BSON_INITIALIZER;
-    if (!mg_document(query, "files_id", &in)) {
+    if (!mongodb_document(query, "files_id", &in)) {
         return dr_fail(err, DR_CORRUPT, "%s: the job does not list the files", files_ns);
     }
     bson_t *listed = BCON_NEW("_id", BCON_DOCUMENT(&in));
@@ -112,8 +112,8 @@ enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *q
     return rc;
 }
 
-enum dr_code mg_gridfs_chunks_of(struct mg_store *s, const char *files_ns, bson_t *query,
-                                 struct dr_err *err)
+enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns, bson_t *query,
+                                      struct dr_err *err)
 {
     bson_t ids = BSON_INITIALIZER;
     enum dr_code rc = read_ids(s, files_ns, query, &ids, err);

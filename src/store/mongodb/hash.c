@@ -56,12 +56,12 @@ static int64_t integer_of_double(double r)
 /* Rounded to even, as the server's decimal library does it, and clamped. */
 static int64_t integer_of_decimal(const bson_decimal128_t *bits)
 {
-    struct mg_decimal d = mg_decimal_from(bits);
-    const mg_u128 limit = d.is_negative ? (mg_u128)1 << 63 : ((mg_u128)1 << 63) - 1;
-    if (d.is == MG_DECIMAL_NAN) {
+    struct mongodb_decimal d = mongodb_decimal_from(bits);
+    const mongodb_u128 limit = d.is_negative ? (mongodb_u128)1 << 63 : ((mongodb_u128)1 << 63) - 1;
+    if (d.is == MONGODB_DECIMAL_NAN) {
         return 0;
     }
-    mg_u128 n = d.is == MG_DECIMAL_INFINITE ? limit : d.coefficient;
+    mongodb_u128 n = d.is == MONGODB_DECIMAL_INFINITE ? limit : d.coefficient;
     unsigned digit = 0;
     bool has_rest = false;
     for (; d.exponent < 0 && (n > 0 || digit > 0); d.exponent++) {
@@ -109,7 +109,7 @@ static void add_element(EVP_MD_CTX *ctx, const bson_iter_t *it, bool with_name, 
     bson_iter_t child;
     bson_decimal128_t decimal;
     size_t bytes = 0;
-    add_u32(ctx, (uint32_t)mg_canonical(type));
+    add_u32(ctx, (uint32_t)mongodb_canonical(type));
     if (with_name) {
         const char *name = bson_iter_key(it);
         add(ctx, name, strlen(name) + 1);
@@ -128,12 +128,12 @@ static void add_element(EVP_MD_CTX *ctx, const bson_iter_t *it, bool with_name, 
     } else if (type == BSON_TYPE_CODEWSCOPE) {
         add_scope(ctx, it, depth);
     } else {
-        const uint8_t *value = mg_value_bytes(it, &bytes);
+        const uint8_t *value = mongodb_value_bytes(it, &bytes);
         add(ctx, value, bytes);
     }
 }
 
-int64_t mg_hash(const bson_iter_t *it)
+int64_t mongodb_hash(const bson_iter_t *it)
 {
     uint8_t md5[EVP_MAX_MD_SIZE];
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
@@ -141,7 +141,7 @@ int64_t mg_hash(const bson_iter_t *it)
     assert(is_ok == 1); /* hashed keys cannot be checked without MD5 */
     add_u32(ctx, 0);
     if (it == NULL) {
-        add_u32(ctx, (uint32_t)mg_canonical(BSON_TYPE_NULL));
+        add_u32(ctx, (uint32_t)mongodb_canonical(BSON_TYPE_NULL));
     } else {
         add_element(ctx, it, false, 0);
     }

@@ -26,9 +26,9 @@ enum {
     STATE_SECONDARY = 2,
 };
 
-static void say(struct dr_health *out, enum dr_brake brake, const struct mg_shard *shard,
+static void say(struct dr_health *out, enum dr_brake brake, const struct mongodb_shard *shard,
                 const char *fmt, ...) DR_PRINTF(4, 5);
-static void say(struct dr_health *out, enum dr_brake brake, const struct mg_shard *shard,
+static void say(struct dr_health *out, enum dr_brake brake, const struct mongodb_shard *shard,
                 const char *fmt, ...)
 {
     char text[160];
@@ -42,18 +42,18 @@ static void say(struct dr_health *out, enum dr_brake brake, const struct mg_shar
     out->wait_hint_ms = HEALTH_WAIT_MS;
 }
 
-static void check_server(const struct mg_dialect *d, const struct mg_shard *shard,
+static void check_server(const struct mongodb_dialect *d, const struct mongodb_shard *shard,
                          const bson_t *status, struct dr_health *out)
 {
     double dirty = 0;
     double room = 0;
-    if (mg_is_true(status, "flowControl.isLagged")) {
+    if (mongodb_is_true(status, "flowControl.isLagged")) {
         say(out, DR_BRAKE_FLOW_CONTROL, shard,
             "flow control says that the majority of its members lags");
         return;
     }
-    if (mg_number(status, "wiredTiger.cache.tracked dirty bytes in the cache", &dirty) &&
-        mg_number(status, "wiredTiger.cache.maximum bytes configured", &room) && room > 0 &&
+    if (mongodb_number(status, "wiredTiger.cache.tracked dirty bytes in the cache", &dirty) &&
+        mongodb_number(status, "wiredTiger.cache.maximum bytes configured", &room) && room > 0 &&
         dirty * 100 > room * DIRTY_PERCENT_MAX) {
         say(out, DR_BRAKE_DIRTY_CACHE, shard, "%.0f%% of its cache is dirty, limit %d%%",
             dirty * 100 / room, DIRTY_PERCENT_MAX);
@@ -61,13 +61,13 @@ static void check_server(const struct mg_dialect *d, const struct mg_shard *shar
     }
     bson_t pool;
     double used = 0, total = 0, queued = 0;
-    if (d->write_tickets != NULL && mg_document(status, d->write_tickets, &pool) &&
-        mg_number(&pool, "out", &used) && mg_number(&pool, "totalTickets", &total) && total > 0 &&
-        used * 100 > total * TICKETS_PERCENT_MAX) {
+    if (d->write_tickets != NULL && mongodb_document(status, d->write_tickets, &pool) &&
+        mongodb_number(&pool, "out", &used) && mongodb_number(&pool, "totalTickets", &total) &&
+        total > 0 && used * 100 > total * TICKETS_PERCENT_MAX) {
         say(out, DR_BRAKE_WRITE_TICKETS, shard, "%.0f of %.0f write tickets are in use, limit %d%%",
             used, total, TICKETS_PERCENT_MAX);
     }
-    if (d->write_queue != NULL && mg_number(status, d->write_queue, &queued) &&
+    if (d->write_queue != NULL && mongodb_number(status, d->write_queue, &queued) &&
         queued > QUEUED_WRITES_MAX) {
         say(out, DR_BRAKE_WRITE_QUEUE, shard, "%.0f writes wait for tickets, limit %d", queued,
             QUEUED_WRITES_MAX);
@@ -85,37 +85,37 @@ static bool date_of(const bson_t *doc, const char *field, int64_t *out)
 }
 
 /* Hidden and delayed members serve no application, and may be behind on purpose. */
-static bool is_exempt(const struct mg_dialect *d, const bson_t *config, const char *host)
+static bool is_exempt(const struct mongodb_dialect *d, const bson_t *config, const char *host)
 {
     bson_iter_t it;
     bson_t member;
-    bool has_members = config != NULL && mg_list(config, "config.members", &it);
-    while (has_members && mg_next_document(&it, &member)) {
-        if (strcmp(mg_text(&member, "host"), host) == 0) {
-            return mg_is_true(&member, "hidden") || mg_is_true(&member, d->member_delay);
+    bool has_members = config != NULL && mongodb_list(config, "config.members", &it);
+    while (has_members && mongodb_next_document(&it, &member)) {
+        if (strcmp(mongodb_text(&member, "host"), host) == 0) {
+            return mongodb_is_true(&member, "hidden") || mongodb_is_true(&member, d->member_delay);
         }
     }
     return false;
 }
 
 /* The lag of the slowest secondary. A member that is down shows in the write concern instead. */
-static int64_t lag_ms(const struct mg_dialect *d, const bson_t *status, const bson_t *config)
+static int64_t lag_ms(const struct mongodb_dialect *d, const bson_t *status, const bson_t *config)
 {
     bson_iter_t it;
     bson_t member;
     int64_t newest = 0;
     int64_t oldest = INT64_MAX;
-    bool has_members = mg_list(status, "members", &it);
-    while (has_members && mg_next_document(&it, &member)) {
+    bool has_members = mongodb_list(status, "members", &it);
+    while (has_members && mongodb_next_document(&it, &member)) {
         double state = 0;
         int64_t at = 0;
-        if (!mg_number(&member, "state", &state) || !date_of(&member, "optimeDate", &at)) {
+        if (!mongodb_number(&member, "state", &state) || !date_of(&member, "optimeDate", &at)) {
             continue;
         }
         if ((int)state == STATE_PRIMARY) {
             newest = at;
         } else if ((int)state == STATE_SECONDARY && at < oldest &&
-                   !is_exempt(d, config, mg_text(&member, "name"))) {
+                   !is_exempt(d, config, mongodb_text(&member, "name"))) {
             oldest = at;
         }
     }
@@ -123,13 +123,14 @@ static int64_t lag_ms(const struct mg_dialect *d, const bson_t *status, const bs
 }
 
 /* One status command to the shard itself. False, with the reason kept, when it cannot be read. */
-static bool ask_shard(struct mg_store *s, struct mg_shard *shard, const char *name, bson_t *reply)
+static bool ask_shard(struct mongodb_store *s, struct mongodb_shard *shard, const char *name,
+                      bson_t *reply)
 {
     struct dr_err why;
     bson_t *command = BCON_NEW(name, BCON_INT32(1));
-    enum dr_code rc = mg_run_on_shard(s, shard, "admin", command, reply, &why);
+    enum dr_code rc = mongodb_run_on_shard(s, shard, "admin", command, reply, &why);
     bson_destroy(command);
-    if (rc == DR_DENIED && mg_reply_code(reply) == 0) {
+    if (rc == DR_DENIED && mongodb_reply_code(reply) == 0) {
         (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
                        "shard %.64s does not accept the login for %s", shard->name, name);
     } else if (rc == DR_DENIED) {
@@ -142,10 +143,10 @@ static bool ask_shard(struct mg_store *s, struct mg_shard *shard, const char *na
     return rc == DR_OK;
 }
 
-static void check_members(struct mg_store *s, struct mg_shard *shard, const bson_t *status,
-                          struct dr_health *out)
+static void check_members(struct mongodb_store *s, struct mongodb_shard *shard,
+                          const bson_t *status, struct dr_health *out)
 {
-    const struct mg_dialect *d = mg_dialect(s);
+    const struct mongodb_dialect *d = mongodb_dialect(s);
     bson_t config;
     if (lag_ms(d, status, NULL) <= LAG_MS_MAX) {
         return;
@@ -159,17 +160,18 @@ static void check_members(struct mg_store *s, struct mg_shard *shard, const bson
     bson_destroy(&config);
 }
 
-void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_health *out)
+void mongodb_shard_health(struct mongodb_store *s, struct mongodb_shard *shard,
+                          struct dr_health *out)
 {
     bson_t reply;
-    if (mg_shard_direct(s, shard) == NULL || dr_mono_now() < shard->denied_until) {
+    if (mongodb_shard_direct(s, shard) == NULL || dr_mono_now() < shard->denied_until) {
         return;
     }
     shard->why_unreadable[0] = '\0';
     bool is_read = ask_shard(s, shard, "serverStatus", &reply);
     if (is_read) {
-        check_server(mg_dialect(s), shard, &reply, out);
-    } else if (mg_reply_code(&reply) == UNAUTHORIZED) { /* the server logs each refusal */
+        check_server(mongodb_dialect(s), shard, &reply, out);
+    } else if (mongodb_reply_code(&reply) == UNAUTHORIZED) { /* the server logs each refusal */
         shard->denied_until = dr_mono_now() + DENIED_WAIT_MS;
     }
     bson_destroy(&reply);
@@ -183,21 +185,21 @@ void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_healt
     bson_destroy(&reply);
 }
 
-static void check_other_shards(struct mg_store *s, const char *node, struct dr_health *out)
+static void check_other_shards(struct mongodb_store *s, const char *node, struct dr_health *out)
 {
     for (uint32_t i = 0; out->is_ok && i < s->shard_count; i++) {
-        struct mg_shard *shard = &s->shard[i];
+        struct mongodb_shard *shard = &s->shard[i];
         if (shard->is_written && strcmp(s->watch.node, node) == 0 &&
             strcmp(shard->name, node) != 0) {
-            mg_shard_health(s, shard, out);
+            mongodb_shard_health(s, shard, out);
         }
     }
 }
 
-static enum dr_code note_written(struct mg_store *s, const char *name, struct dr_err *err)
+static enum dr_code note_written(struct mongodb_store *s, const char *name, struct dr_err *err)
 {
-    enum dr_code rc = mg_shard_find(s, name) != NULL ? DR_OK : mg_learn_shards(s, err);
-    struct mg_shard *shard = mg_shard_find(s, name);
+    enum dr_code rc = mongodb_shard_find(s, name) != NULL ? DR_OK : mongodb_learn_shards(s, err);
+    struct mongodb_shard *shard = mongodb_shard_find(s, name);
     if (shard != NULL) {
         shard->is_written = true;
     }
@@ -206,22 +208,23 @@ static enum dr_code note_written(struct mg_store *s, const char *name, struct dr
 
 static enum dr_code note_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
 {
-    return note_written(arg, mg_text(chunk, "shard"), err);
+    return note_written(arg, mongodb_text(chunk, "shard"), err);
 }
 
-static enum dr_code find_written(struct mg_store *s, const struct dr_range *r, struct dr_err *err)
+static enum dr_code find_written(struct mongodb_store *s, const struct dr_range *r,
+                                 struct dr_err *err)
 {
     struct dr_err unused;
     for (uint32_t i = 0; i < s->shard_count; i++) {
         s->shard[i].is_written = false;
     }
-    if (s->coll.kind != MG_SHARDED) {
+    if (s->coll.kind != MONGODB_SHARDED) {
         return note_written(s, s->coll.primary, err);
     }
     /* A scan stays on its node, and a range of another key is refused. */
-    return r->access == DR_BY_SCAN || mg_check_key(&s->coll, r, &unused) != DR_OK
+    return r->access == DR_BY_SCAN || mongodb_check_key(&s->coll, r, &unused) != DR_OK
                ? DR_OK
-               : mg_chunks(s, &r->from, &r->upto, note_chunk, s, err);
+               : mongodb_chunks(s, &r->from, &r->upto, note_chunk, s, err);
 }
 
 static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct dr_err *err)
@@ -238,7 +241,7 @@ static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct d
     return rc;
 }
 
-enum dr_code mg_watch(struct mg_store *s, const struct dr_range *r, struct dr_err *err)
+enum dr_code mongodb_watch(struct mongodb_store *s, const struct dr_range *r, struct dr_err *err)
 {
     struct dr_health health = {.is_ok = true};
     uint64_t hash = 0;
@@ -251,7 +254,7 @@ enum dr_code mg_watch(struct mg_store *s, const struct dr_range *r, struct dr_er
     }
     s->watch.range_hash = 0;
     dr_copy_text(s->watch.node, sizeof s->watch.node, r->node);
-    rc = strcmp(s->coll.ns, r->collection) == 0 ? DR_OK : mg_coll_use(s, r->collection, err);
+    rc = strcmp(s->coll.ns, r->collection) == 0 ? DR_OK : mongodb_coll_use(s, r->collection, err);
     if (rc == DR_OK) {
         rc = find_written(s, r, err);
     }
@@ -266,21 +269,21 @@ enum dr_code mg_watch(struct mg_store *s, const struct dr_range *r, struct dr_er
     return DR_OK;
 }
 
-enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
+enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     bool is_moving = false;
     char what[200];
     /* Only moves of the collection at hand matter. Until a step has named one, the reading expires
      * at once, so that the worker asks again before its first batch. */
     bool is_complete = !s->is_router || s->coll.ns[0] != '\0';
     *out = (struct dr_health){.is_ok = true, .valid_ms = is_complete ? HEALTH_VALID_MS : 0};
-    enum dr_code rc = mg_node_use(s, node, err);
+    enum dr_code rc = mongodb_node_use(s, node, err);
     if (rc == DR_OK && s->coll.is_resharding) {
         is_moving = true;
         (void)snprintf(what, sizeof what, "%.128s is being resharded or moved", s->coll.ns);
     } else if (rc == DR_OK) {
-        rc = mg_is_moving(s, s->coll.ns, &is_moving, what, sizeof what, err);
+        rc = mongodb_is_moving(s, s->coll.ns, &is_moving, what, sizeof what, err);
     }
     if (rc != DR_OK) {
         *out = (struct dr_health){0}; /* no reading means wait */
@@ -291,20 +294,20 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
         out->brake = DR_BRAKE_CHUNK_MIGRATION;
         out->wait_hint_ms = s->rebalance_ms;
         (void)snprintf(out->reason, sizeof out->reason, "rebalancing: %s", what);
-        mg_live_close(s);       /* a move with _waitForDelete waits for open cursors */
-        mg_coll_fini(&s->coll); /* the next step may be about another collection */
+        mongodb_live_close(s);       /* a move with _waitForDelete waits for open cursors */
+        mongodb_coll_fini(&s->coll); /* the next step may be about another collection */
         return DR_OK;
     }
-    struct mg_shard *shard = mg_shard_find(s, node);
+    struct mongodb_shard *shard = mongodb_shard_find(s, node);
     if (shard != NULL) {
-        mg_shard_health(s, shard, out);
+        mongodb_shard_health(s, shard, out);
     }
     check_other_shards(s, node, out);
     if (!s->is_router && s->shard->why_unreadable[0] != '\0') {
         struct dr_err own; /* without a router, an unreachable server stops the work */
         bson_t reply;
         bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
-        rc = mg_run(s, "admin", ping, false, false, &reply, "ping", &own);
+        rc = mongodb_run(s, "admin", ping, false, false, &reply, "ping", &own);
         bson_destroy(ping);
         bson_destroy(&reply);
         if (rc != DR_OK) {

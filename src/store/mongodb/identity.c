@@ -29,7 +29,7 @@ static void add_word(char *words, const char *prefix, const char *text)
 /* Adds the ObjectId or UUID at `path`, if there is one. */
 static void add_id(char *words, const char *prefix, const bson_t *doc, const char *path)
 {
-    char text[MG_UUID_TEXT_BYTES];
+    char text[MONGODB_UUID_TEXT_BYTES];
     bson_iter_t top, it;
     if (!bson_iter_init(&top, doc) || !bson_iter_find_descendant(&top, path, &it)) {
         return;
@@ -38,15 +38,15 @@ static void add_id(char *words, const char *prefix, const bson_t *doc, const cha
         bson_oid_to_string(bson_iter_oid(&it), text);
         add_word(words, prefix, text);
     } else {
-        add_word(words, prefix, mg_uuid_text(bson_iter_value(&it), text));
+        add_word(words, prefix, mongodb_uuid_text(bson_iter_value(&it), text));
     }
 }
 
 /* Takes `command` over. A refusal gives a reply without the fields that were asked for. */
-static enum dr_code ask(struct mg_store *s, const char *database, bson_t *command, bson_t *reply,
-                        struct dr_err *err)
+static enum dr_code ask(struct mongodb_store *s, const char *database, bson_t *command,
+                        bson_t *reply, struct dr_err *err)
 {
-    enum dr_code rc = mg_run(s, database, command, false, true, reply, "identify", err);
+    enum dr_code rc = mongodb_run(s, database, command, false, true, reply, "identify", err);
     bson_destroy(command);
     return rc;
 }
@@ -54,7 +54,7 @@ static enum dr_code ask(struct mg_store *s, const char *database, bson_t *comman
 /* ---- the deployment ---- */
 
 /* Takes `filter` over. */
-static enum dr_code add_collections(struct mg_store *s, const char *database, bson_t *filter,
+static enum dr_code add_collections(struct mongodb_store *s, const char *database, bson_t *filter,
                                     char *words, struct dr_err *err)
 {
     bson_t reply, listed;
@@ -62,8 +62,8 @@ static enum dr_code add_collections(struct mg_store *s, const char *database, bs
     enum dr_code rc = ask(
         s, database, BCON_NEW("listCollections", BCON_INT32(1), "filter", BCON_DOCUMENT(filter)),
         &reply, err);
-    bool has_list = mg_list(&reply, "cursor.firstBatch", &it);
-    for (int n = 0; has_list && n < COLLECTIONS_PER_DATABASE && mg_next_document(&it, &listed);
+    bool has_list = mongodb_list(&reply, "cursor.firstBatch", &it);
+    for (int n = 0; has_list && n < COLLECTIONS_PER_DATABASE && mongodb_next_document(&it, &listed);
          n++) {
         add_id(words, "mongodb-collection:", &listed, "info.uuid");
     }
@@ -73,23 +73,24 @@ static enum dr_code add_collections(struct mg_store *s, const char *database, bs
 }
 
 /* For a login that sees only its own databases. All members of a set share a collection's UUID. */
-static enum dr_code add_own_collections(struct mg_store *s, char *words, struct dr_err *err)
+static enum dr_code add_own_collections(struct mongodb_store *s, char *words, struct dr_err *err)
 {
     bson_t reply, database;
     bson_iter_t it;
     enum dr_code rc =
         ask(s, "admin", BCON_NEW("listDatabases", BCON_INT32(1), "nameOnly", BCON_BOOL(true)),
             &reply, err);
-    bool has_list = mg_list(&reply, "databases", &it);
+    bool has_list = mongodb_list(&reply, "databases", &it);
     for (int n = 0;
-         rc == DR_OK && has_list && n < DATABASES_MAX && mg_next_document(&it, &database); n++) {
-        rc = add_collections(s, mg_text(&database, "name"), bson_new(), words, err);
+         rc == DR_OK && has_list && n < DATABASES_MAX && mongodb_next_document(&it, &database);
+         n++) {
+        rc = add_collections(s, mongodb_text(&database, "name"), bson_new(), words, err);
     }
     bson_destroy(&reply);
     return rc;
 }
 
-static enum dr_code add_cluster(struct mg_store *s, char *words, struct dr_err *err)
+static enum dr_code add_cluster(struct mongodb_store *s, char *words, struct dr_err *err)
 {
     bson_t reply;
     /* Not through drover.configUri, which may be left over from another cluster. */
@@ -103,7 +104,7 @@ static enum dr_code add_cluster(struct mg_store *s, char *words, struct dr_err *
     return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
 }
 
-static enum dr_code add_server(struct mg_store *s, char *words, struct dr_err *err)
+static enum dr_code add_server(struct mongodb_store *s, char *words, struct dr_err *err)
 {
     bson_t reply;
     enum dr_code rc = ask(s, "admin", BCON_NEW("replSetGetConfig", BCON_INT32(1)), &reply, err);
@@ -120,13 +121,13 @@ static enum dr_code add_server(struct mg_store *s, char *words, struct dr_err *e
 static void add_members(const bson_t *hello, const char *list, char *hosts)
 {
     bson_iter_t it;
-    bool has_list = mg_list(hello, list, &it);
+    bool has_list = mongodb_list(hello, list, &it);
     while (has_list && bson_iter_next(&it)) {
         add_word(hosts, "", BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, NULL) : "");
     }
 }
 
-static enum dr_code add_routers(struct mg_store *s, const bson_t *hello, char *hosts,
+static enum dr_code add_routers(struct mongodb_store *s, const bson_t *hello, char *hosts,
                                 struct dr_err *err)
 {
     bson_t reply, router;
@@ -137,9 +138,9 @@ static enum dr_code add_routers(struct mg_store *s, const bson_t *hello, char *h
                                    BCON_DATE_TIME(now_ms - ROUTER_SILENCE_MS_MAX), "}", "}",
                                    "limit", BCON_INT32(ROUTERS_MAX)),
                           &reply, err);
-    bool has_list = mg_list(&reply, "cursor.firstBatch", &it);
-    while (has_list && mg_next_document(&it, &router)) {
-        add_word(hosts, "", mg_text(&router, "_id"));
+    bool has_list = mongodb_list(&reply, "cursor.firstBatch", &it);
+    while (has_list && mongodb_next_document(&it, &router)) {
+        add_word(hosts, "", mongodb_text(&router, "_id"));
     }
     bson_destroy(&reply);
     return rc;
@@ -154,16 +155,16 @@ static void add_history(const bson_t *hello, char *history)
 }
 
 /* A shard that has never answered is asked only once, because each try may cost a timeout. */
-static void add_shard_history(struct mg_store *s, const char *node, char *history)
+static void add_shard_history(struct mongodb_store *s, const char *node, char *history)
 {
     struct dr_err unreadable;
     bson_t hello;
-    struct mg_shard *shard = mg_shard_find(s, node);
+    struct mongodb_shard *shard = mongodb_shard_find(s, node);
     if (shard == NULL || shard->is_out_of_reach) {
         return;
     }
     bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
-    if (mg_run_on_shard(s, shard, "admin", command, &hello, &unreadable) == DR_OK) {
+    if (mongodb_run_on_shard(s, shard, "admin", command, &hello, &unreadable) == DR_OK) {
         shard->has_history = true;
         add_history(&hello, history);
     } else {
@@ -173,7 +174,7 @@ static void add_shard_history(struct mg_store *s, const char *node, char *histor
     bson_destroy(command);
 }
 
-static enum dr_code learn_deployment(struct mg_store *s, const bson_t *hello,
+static enum dr_code learn_deployment(struct mongodb_store *s, const bson_t *hello,
                                      struct dr_store_identity *out, struct dr_err *err)
 {
     if (!s->is_router) {
@@ -185,18 +186,18 @@ static enum dr_code learn_deployment(struct mg_store *s, const bson_t *hello,
     return rc == DR_OK ? add_cluster(s, out->database, err) : rc;
 }
 
-enum dr_code mg_identify(void *impl, const char *node, struct dr_store_identity *out,
-                         struct dr_err *err)
+enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_identity *out,
+                              struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     bson_t hello;
-    enum dr_code rc = mg_ask(s, "isMaster", &hello, err);
+    enum dr_code rc = mongodb_ask(s, "isMaster", &hello, err);
     /* A URL without replicaSet stays with its one host. This makes the engine try the others. */
-    if (rc == DR_OK && !s->is_planning && !mg_is_true(&hello, "ismaster")) {
+    if (rc == DR_OK && !s->is_planning && !mongodb_is_true(&hello, "ismaster")) {
         rc = dr_fail(
             err, DR_UNREACHABLE,
             "mongodb: the URL names a member that is not the primary; add ?replicaSet=%.64s",
-            mg_text(&hello, "setName"));
+            mongodb_text(&hello, "setName"));
     }
     if (rc == DR_OK) {
         rc = learn_deployment(s, &hello, out, err);

@@ -4,7 +4,7 @@
 
 #include "store/mongodb/survey_private.h"
 
-enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err)
+enum dr_code mongodb_read_indexes(struct mongodb_store *s, bson_t *out, struct dr_err *err)
 {
     bson_error_t e;
     const bson_t *index = NULL;
@@ -21,23 +21,23 @@ enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err
         (void)bson_append_document(out, key, -1, index);
     }
     if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "list indexes", err);
+        rc = mongodb_fail(s, &e, reply, false, "list indexes", err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
     return rc;
 }
 
-enum dr_code mg_read_definition(struct mg_store *s, bson_t **listed_out, bson_t **indexes_out,
-                                struct dr_err *err)
+enum dr_code mongodb_read_definition(struct mongodb_store *s, bson_t **listed_out,
+                                     bson_t **indexes_out, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     bson_t reply, listed;
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
     enum dr_code rc =
-        mg_run(s, c->database, command, false, false, &reply, "list collections", err);
-    *listed_out = rc == DR_OK && mg_document(&reply, "cursor.firstBatch.0", &listed)
+        mongodb_run(s, c->database, command, false, false, &reply, "list collections", err);
+    *listed_out = rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch.0", &listed)
                       ? bson_copy(&listed)
                       : NULL;
     bson_destroy(&reply);
@@ -49,7 +49,7 @@ enum dr_code mg_read_definition(struct mg_store *s, bson_t **listed_out, bson_t 
         return rc;
     }
     *indexes_out = bson_new();
-    return mg_read_indexes(s, *indexes_out, err);
+    return mongodb_read_indexes(s, *indexes_out, err);
 }
 
 /* Whether `key` begins with the fields of `prefix`. Leaves *rest_out at the last of them. */
@@ -60,14 +60,14 @@ static bool begins_with(const bson_t *key, const bson_t *prefix, bson_iter_t *re
     while (is_same && bson_iter_next(&wanted)) {
         is_same = bson_iter_next(rest_out) &&
                   strcmp(bson_iter_key(rest_out), bson_iter_key(&wanted)) == 0 &&
-                  mg_compare(rest_out, &wanted) == 0;
+                  mongodb_compare(rest_out, &wanted) == 0;
     }
     return is_same;
 }
 
 /* Whether the index holds every document, in the order of the shard key and then of any other
  * fields. */
-static bool can_walk(const struct mg_coll *c, const bson_t *index, const bson_t *key)
+static bool can_walk(const struct mongodb_coll *c, const bson_t *index, const bson_t *key)
 {
     bson_iter_t a;
     bool is_fit = begins_with(key, c->pattern, &a);
@@ -75,21 +75,22 @@ static bool can_walk(const struct mg_coll *c, const bson_t *index, const bson_t 
         is_fit = BSON_ITER_HOLDS_NUMBER(&a) && strstr(bson_iter_key(&a), "$**") == NULL;
     }
     return is_fit && !bson_has_field(index, "collation") &&
-           !bson_has_field(index, "partialFilterExpression") && !mg_is_true(index, "sparse") &&
-           !mg_is_true(index, "hidden");
+           !bson_has_field(index, "partialFilterExpression") && !mongodb_is_true(index, "sparse") &&
+           !mongodb_is_true(index, "hidden");
 }
 
-const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bson_t *key_out)
+const char *mongodb_find_key_index(const struct mongodb_coll *c, const bson_t *indexes,
+                                   bson_t *key_out)
 {
     bson_iter_t it;
     bson_t index, key;
     const char *name = NULL;
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        if (mg_document(&index, "key", &key) && can_walk(c, &index, &key) &&
+    while (mongodb_next_document(&it, &index)) {
+        if (mongodb_document(&index, "key", &key) && can_walk(c, &index, &key) &&
             (name == NULL || bson_count_keys(&key) < bson_count_keys(key_out))) {
-            name = mg_text(&index, "name");
-            (void)mg_document(&index, "key", key_out);
+            name = mongodb_text(&index, "name");
+            (void)mongodb_document(&index, "key", key_out);
         }
     }
     return name;
@@ -107,14 +108,14 @@ static uint32_t count_indexes_on(const bson_t *indexes, const bson_t *key)
     bson_t index, other;
     uint32_t count = 0;
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        count += mg_document(&index, "key", &other) && has_same_fields(key, &other) ? 1 : 0;
+    while (mongodb_next_document(&it, &index)) {
+        count += mongodb_document(&index, "key", &other) && has_same_fields(key, &other) ? 1 : 0;
     }
     return count;
 }
 
 /* The first position in each field that the index has after the shard key. */
-static bson_t *make_padding(const struct mg_coll *c, const bson_t *key)
+static bson_t *make_padding(const struct mongodb_coll *c, const bson_t *key)
 {
     bson_iter_t it;
     bson_t *padding = bson_new();
@@ -130,16 +131,16 @@ static bson_t *make_padding(const struct mg_coll *c, const bson_t *key)
 }
 
 /* Names may differ between shards, so a name is used only where the pattern is ambiguous. */
-enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err)
+enum dr_code mongodb_key_hint_use(struct mongodb_store *s, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     bson_t indexes = BSON_INITIALIZER, found;
-    if (c->kind != MG_SHARDED || (s->key_hint != NULL && s->key_hint_epoch == c->epoch)) {
+    if (c->kind != MONGODB_SHARDED || (s->key_hint != NULL && s->key_hint_epoch == c->epoch)) {
         return DR_OK;
     }
-    enum dr_code rc = mg_read_indexes(s, &indexes, err);
+    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
     if (rc == DR_OK) {
-        const char *name = mg_find_key_index(c, &indexes, &found);
+        const char *name = mongodb_find_key_index(c, &indexes, &found);
         const bson_t *key = name != NULL ? &found : c->pattern;
         bson_destroy(s->key_hint);
         bson_destroy(s->key_padding);
@@ -153,9 +154,9 @@ enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-void mg_append_key_hint(const struct mg_store *s, bson_t *to)
+void mongodb_append_key_hint(const struct mongodb_store *s, bson_t *to)
 {
-    if (s->coll.kind == MG_SHARDED) {
+    if (s->coll.kind == MONGODB_SHARDED) {
         (void)bson_concat(to, s->key_hint);
     } else {
         BCON_APPEND(to, "hint", "{", "_id", BCON_INT32(1), "}");

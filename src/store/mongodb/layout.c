@@ -27,12 +27,12 @@ static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)
         return dr_fnv1a(h, "", 1);
     }
     uint8_t type = (uint8_t)bson_iter_type(&it);
-    const uint8_t *raw = mg_value_bytes(&it, &bytes);
+    const uint8_t *raw = mongodb_value_bytes(&it, &bytes);
     h = dr_fnv1a(h, &type, 1);
     return dr_fnv1a(h, raw, bytes);
 }
 
-void mg_coll_fini(struct mg_coll *c)
+void mongodb_coll_fini(struct mongodb_coll *c)
 {
     for (uint32_t i = 0; i < c->key_count; i++) {
         dr_free(c->key[i]);
@@ -41,10 +41,10 @@ void mg_coll_fini(struct mg_coll *c)
     if (c->uuid.value_type != 0) {
         bson_value_destroy(&c->uuid);
     }
-    *c = (struct mg_coll){0};
+    *c = (struct mongodb_coll){0};
 }
 
-static enum dr_code take_name(struct mg_coll *c, const char *ns, struct dr_err *err)
+static enum dr_code take_name(struct mongodb_coll *c, const char *ns, struct dr_err *err)
 {
     const char *dot = strchr(ns, '.');
     size_t database_bytes = dot == NULL ? 0 : (size_t)(dot - ns);
@@ -60,7 +60,7 @@ static enum dr_code take_name(struct mg_coll *c, const char *ns, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code take_key(struct mg_coll *c, const bson_t *key, struct dr_err *err)
+static enum dr_code take_key(struct mongodb_coll *c, const bson_t *key, struct dr_err *err)
 {
     bson_iter_t it;
     (void)bson_iter_init(&it, key);
@@ -82,13 +82,13 @@ static enum dr_code take_key(struct mg_coll *c, const bson_t *key, struct dr_err
                        c->ns);
     }
     c->pattern = bson_copy(key);
-    c->kind = MG_SHARDED;
+    c->kind = MONGODB_SHARDED;
     c->sharding = c->is_hashed_part[0] ? DR_SHARDED_HASHED : DR_SHARDED_RANGE;
     return DR_OK;
 }
 
 /* {uuid} or {ns}, whichever names this collection's chunks. */
-static void append_owner(const struct mg_coll *c, bson_t *query)
+static void append_owner(const struct mongodb_coll *c, bson_t *query)
 {
     if (c->has_uuid) {
         (void)bson_append_value(query, "uuid", -1, &c->uuid);
@@ -97,12 +97,12 @@ static void append_owner(const struct mg_coll *c, bson_t *query)
     }
 }
 
-static enum dr_code newest_chunk(struct mg_store *s, bson_t **out, struct dr_err *err)
+static enum dr_code newest_chunk(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
     bson_t *opts = BCON_NEW("sort", "{", "lastmod", BCON_INT32(-1), "}");
     append_owner(&s->coll, &query);
-    enum dr_code rc = mg_find_one(s, "config", "chunks", &query, opts, out, err);
+    enum dr_code rc = mongodb_find_one(s, "config", "chunks", &query, opts, out, err);
     bson_destroy(opts);
     bson_destroy(&query);
     return rc;
@@ -110,10 +110,10 @@ static enum dr_code newest_chunk(struct mg_store *s, bson_t **out, struct dr_err
 
 /* From 5.0 the entry has a timestamp, and chunks name their collection by UUID. During an upgrade
  * either form may apply, so both are tried. */
-static enum dr_code find_chunks(struct mg_store *s, const bson_t *entry, bson_t **newest,
+static enum dr_code find_chunks(struct mongodb_store *s, const bson_t *entry, bson_t **newest,
                                 struct dr_err *err)
 {
-    struct mg_coll *c = &s->coll;
+    struct mongodb_coll *c = &s->coll;
     bson_iter_t it;
     bool may_be_uuid = bson_iter_init_find(&it, entry, "uuid");
     if (may_be_uuid) {
@@ -134,10 +134,10 @@ static enum dr_code find_chunks(struct mg_store *s, const bson_t *entry, bson_t 
     return rc;
 }
 
-static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const bson_t *key,
+static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, const bson_t *key,
                                 struct dr_err *err)
 {
-    struct mg_coll *c = &s->coll;
+    struct mongodb_coll *c = &s->coll;
     bson_t *newest = NULL;
     enum dr_code rc = take_key(c, key, err);
     if (rc == DR_OK) {
@@ -147,7 +147,7 @@ static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const b
         return rc;
     }
     c->is_there = true;
-    c->is_no_balance = mg_is_true(entry, "noBalance");
+    c->is_no_balance = mongodb_is_true(entry, "noBalance");
     c->is_resharding = bson_has_field(entry, "reshardingFields");
     uint64_t h = mix_text(DR_FNV_START, "sharded");
     h = dr_fnv1a(h, bson_get_data(key), key->len);
@@ -157,8 +157,8 @@ static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const b
     h = mix_field(h, newest, "lastmod");
     h = mix_field(h, newest, "lastmodEpoch");
     c->epoch = h >> 1;
-    if (mg_is_true(entry, "unsplittable")) { /* 8.0: an unsharded collection that is tracked */
-        dr_copy_text(c->primary, sizeof c->primary, mg_text(newest, "shard"));
+    if (mongodb_is_true(entry, "unsplittable")) { /* 8.0: an unsharded collection that is tracked */
+        dr_copy_text(c->primary, sizeof c->primary, mongodb_text(newest, "shard"));
         for (uint32_t i = 0; i < c->key_count; i++) {
             dr_free(c->key[i]);
         }
@@ -166,31 +166,33 @@ static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const b
         bson_destroy(c->pattern);
         c->pattern = NULL;
         c->sharding = DR_UNSHARDED;
-        c->kind = MG_PLAIN;
+        c->kind = MONGODB_PLAIN;
         c->epoch = mix_text(h, c->primary) >> 1;
     }
     bson_destroy(newest);
     return DR_OK;
 }
 
-static enum mg_kind kind_of_listed(const bson_t *listed, const char *name)
+static enum mongodb_kind kind_of_listed(const bson_t *listed, const char *name)
 {
     bson_t options;
-    const char *type = mg_text(listed, "type");
+    const char *type = mongodb_text(listed, "type");
     if (strncmp(name, "system.", 7) == 0) {
-        return MG_SYSTEM;
+        return MONGODB_SYSTEM;
     }
     if (strcmp(type, "view") == 0) {
-        return MG_VIEW;
+        return MONGODB_VIEW;
     }
     if (strcmp(type, "timeseries") == 0) {
-        return MG_TIMESERIES;
+        return MONGODB_TIMESERIES;
     }
-    return mg_document(listed, "options", &options) && mg_is_true(&options, "capped") ? MG_CAPPED
-                                                                                      : MG_PLAIN;
+    return mongodb_document(listed, "options", &options) && mongodb_is_true(&options, "capped")
+               ? MONGODB_CAPPED
+               : MONGODB_PLAIN;
 }
 
-enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_bytes, struct dr_err *err)
+enum dr_code mongodb_read_primary(struct mongodb_store *s, char *to, size_t to_bytes,
+                                  struct dr_err *err)
 {
     if (!s->is_router || s->is_config_hidden) {
         dr_copy_text(to, to_bytes, s->shard[0].name);
@@ -198,17 +200,17 @@ enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_bytes, stru
     }
     bson_t *found = NULL;
     bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.database));
-    enum dr_code rc = mg_find_one(s, "config", "databases", query, NULL, &found, err);
-    dr_copy_text(to, to_bytes, found == NULL ? "" : mg_text(found, "primary"));
+    enum dr_code rc = mongodb_find_one(s, "config", "databases", query, NULL, &found, err);
+    dr_copy_text(to, to_bytes, found == NULL ? "" : mongodb_text(found, "primary"));
     bson_destroy(found);
     bson_destroy(query);
     return rc;
 }
 
 /* Not sharded: what the database's list of collections says. */
-static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
+static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
 {
-    struct mg_coll *c = &s->coll;
+    struct mongodb_coll *c = &s->coll;
     bson_t reply;
     bson_t listed;
     bson_t info;
@@ -219,7 +221,7 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
     enum dr_code rc =
-        mg_run(s, c->database, command, false, false, &reply, "list collections", err);
+        mongodb_run(s, c->database, command, false, false, &reply, "list collections", err);
     bson_destroy(command);
     uint64_t h = mix_text(DR_FNV_START, "listed");
     if (rc == DR_OK && bson_iter_init(&it, &reply) &&
@@ -230,11 +232,11 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
         c->is_there = true;
         c->kind = kind_of_listed(&listed, c->name);
         h = dr_fnv1a(h, &c->kind, sizeof c->kind);
-        h = mg_document(&listed, "info", &info) ? mix_field(h, &info, "uuid") : h;
-        if (mg_find_path(&listed, "info.uuid", &it)) {
+        h = mongodb_document(&listed, "info", &info) ? mix_field(h, &info, "uuid") : h;
+        if (mongodb_find_path(&listed, "info.uuid", &it)) {
             bson_value_copy(bson_iter_value(&it), &c->uuid);
         }
-        rc = mg_read_primary(s, c->primary, sizeof c->primary, err);
+        rc = mongodb_read_primary(s, c->primary, sizeof c->primary, err);
         h = mix_text(h, c->primary);
     }
     c->epoch = h >> 1;
@@ -242,38 +244,40 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_coll_use(struct mg_store *s, const char *ns, struct dr_err *err)
+enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
     bson_t *entry = NULL;
     bson_t key;
-    mg_coll_fini(&s->coll);
+    mongodb_coll_fini(&s->coll);
     enum dr_code rc = take_name(&s->coll, ns, err);
     assert(rc != DR_OK || s->coll.name != NULL);
     if (rc == DR_OK && s->is_router && !s->is_config_hidden) {
         bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
-        rc = mg_find_one(s, "config", "collections", query, NULL, &entry, err);
+        rc = mongodb_find_one(s, "config", "collections", query, NULL, &entry, err);
         bson_destroy(query);
     }
     if (rc == DR_OK) {
-        rc = entry != NULL && !mg_is_true(entry, "dropped") && mg_document(entry, "key", &key)
+        rc = entry != NULL && !mongodb_is_true(entry, "dropped") &&
+                     mongodb_document(entry, "key", &key)
                  ? use_sharded(s, entry, &key, err)
                  : use_listed(s, err);
     }
     if (rc == DR_OK && strncmp(s->coll.name, "system.", 7) == 0) {
-        s->coll.kind = MG_SYSTEM;
+        s->coll.kind = MONGODB_SYSTEM;
     }
     bson_destroy(entry);
     if (rc != DR_OK) {
-        mg_coll_fini(&s->coll);
+        mongodb_coll_fini(&s->coll);
         dr_wrap(err, "layout of %.128s", ns);
     }
     return rc;
 }
 
-enum dr_code mg_epoch(void *impl, const char *collection, uint64_t *epoch_out, struct dr_err *err)
+enum dr_code mongodb_epoch(void *impl, const char *collection, uint64_t *epoch_out,
+                           struct dr_err *err)
 {
-    struct mg_store *s = impl;
-    enum dr_code rc = mg_coll_use(s, collection, err);
+    struct mongodb_store *s = impl;
+    enum dr_code rc = mongodb_coll_use(s, collection, err);
     if (rc == DR_OK && !s->coll.is_there) {
         return dr_fail(err, DR_NOT_FOUND, "mongodb: there is no collection %s", collection);
     }
@@ -283,7 +287,7 @@ enum dr_code mg_epoch(void *impl, const char *collection, uint64_t *epoch_out, s
 
 /* {field: {op: bound}}: whole bounds compare as documents do, which is in index order. */
 static bool append_bound(bson_t *query, const char *field, const char *op,
-                         const struct dr_bound *bound, const struct mg_coll *c)
+                         const struct dr_bound *bound, const struct mongodb_coll *c)
 {
     bson_t comparison;
     bson_t value;
@@ -292,13 +296,14 @@ static bool append_bound(bson_t *query, const char *field, const char *op,
     }
     return bson_append_document_begin(query, field, -1, &comparison) &&
            bson_append_document_begin(&comparison, op, -1, &value) &&
-           mg_bound_to(bound, c, &value) && bson_append_document_end(&comparison, &value) &&
+           mongodb_bound_to(bound, c, &value) && bson_append_document_end(&comparison, &value) &&
            bson_append_document_end(query, &comparison);
 }
 
-enum dr_code mg_chunks(struct mg_store *s, const struct dr_bound *from, const struct dr_bound *upto,
-                       enum dr_code (*take)(void *arg, const bson_t *chunk, struct dr_err *err),
-                       void *arg, struct dr_err *err)
+enum dr_code
+mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struct dr_bound *upto,
+               enum dr_code (*take)(void *arg, const bson_t *chunk, struct dr_err *err), void *arg,
+               struct dr_err *err)
 {
     bson_error_t e;
     bson_t query = BSON_INITIALIZER;
@@ -319,7 +324,7 @@ enum dr_code mg_chunks(struct mg_store *s, const struct dr_bound *from, const st
         rc = take(arg, doc, err);
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "read the chunks (config.chunks)", err);
+        rc = mongodb_fail(s, &e, reply, false, "read the chunks (config.chunks)", err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
@@ -331,30 +336,30 @@ enum dr_code mg_chunks(struct mg_store *s, const struct dr_bound *from, const st
 struct shard_set {
     uint32_t count;
     size_t room;
-    char (*name)[MG_NAME_BYTES];
+    char (*name)[MONGODB_NAME_BYTES];
 };
 
 static enum dr_code add_to_set(void *arg, const bson_t *chunk, struct dr_err *err)
 {
     struct shard_set *set = arg;
-    const char *shard = mg_text(chunk, "shard");
+    const char *shard = mongodb_text(chunk, "shard");
     for (uint32_t i = 0; i < set->count; i++) {
         if (strcmp(set->name[i], shard) == 0) {
             return DR_OK;
         }
     }
-    if (set->count == MG_SHARDS_MAX) {
-        return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MG_SHARDS_MAX);
+    if (set->count == MONGODB_SHARDS_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MONGODB_SHARDS_MAX);
     }
     if (!DR_ARRAY_GROW(set->name, set->count, set->room)) {
         return dr_fail_nomem(err);
     }
-    dr_copy_text(set->name[set->count++], MG_NAME_BYTES, shard);
+    dr_copy_text(set->name[set->count++], MONGODB_NAME_BYTES, shard);
     return DR_OK;
 }
 
 /* The usual case, in one index lookup however many chunks there are. */
-static enum dr_code is_one_chunk(struct mg_store *s, const struct dr_range *r, bool *out,
+static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range *r, bool *out,
                                  struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
@@ -364,7 +369,7 @@ static enum dr_code is_one_chunk(struct mg_store *s, const struct dr_range *r, b
     if (r->from.parts > 0 && r->upto.parts > 0 &&
         append_bound(&query, "min", "$eq", &r->from, &s->coll) &&
         append_bound(&query, "max", "$gte", &r->upto, &s->coll)) {
-        rc = mg_find_one(s, "config", "chunks", &query, NULL, &found, err);
+        rc = mongodb_find_one(s, "config", "chunks", &query, NULL, &found, err);
     }
     *out = found != NULL;
     bson_destroy(found);
@@ -372,12 +377,12 @@ static enum dr_code is_one_chunk(struct mg_store *s, const struct dr_range *r, b
     return rc;
 }
 
-enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_range *r, uint32_t *count_out,
-                                struct dr_err *err)
+enum dr_code mongodb_shards_of_range(struct mongodb_store *s, const struct dr_range *r,
+                                     uint32_t *count_out, struct dr_err *err)
 {
     struct shard_set set = {0};
     *count_out = 1;
-    if (s->coll.kind != MG_SHARDED) {
+    if (s->coll.kind != MONGODB_SHARDED) {
         return DR_OK;
     }
     bool is_one = false;
@@ -385,7 +390,7 @@ enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_range *r, ui
     if (rc != DR_OK || is_one) {
         return rc;
     }
-    rc = mg_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
+    rc = mongodb_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
     if (rc == DR_OK && set.count == 0) {
         rc = dr_fail(err, DR_STALE, "mongodb: %s: no chunk holds the range", s->coll.ns);
     }
@@ -394,7 +399,8 @@ enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_range *r, ui
     return rc;
 }
 
-enum dr_code mg_check_key(const struct mg_coll *c, const struct dr_range *r, struct dr_err *err)
+enum dr_code mongodb_check_key(const struct mongodb_coll *c, const struct dr_range *r,
+                               struct dr_err *err)
 {
     bool is_by_key = r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED;
     enum dr_sharding planned =
@@ -402,7 +408,8 @@ enum dr_code mg_check_key(const struct mg_coll *c, const struct dr_range *r, str
     if (!is_by_key) {
         return DR_OK;
     }
-    bool is_same = c->kind == MG_SHARDED && c->sharding == planned && c->key_count == r->key_count;
+    bool is_same =
+        c->kind == MONGODB_SHARDED && c->sharding == planned && c->key_count == r->key_count;
     for (uint32_t i = 0; is_same && i < c->key_count; i++) {
         is_same = strcmp(c->key[i], r->key[i]) == 0;
     }

@@ -13,25 +13,27 @@ struct entry {
     bool is_missing; /* false also if the login may not ask */
     bool is_view;
     bool has_collation;
-    char uuid[MG_UUID_TEXT_BYTES];
+    char uuid[MONGODB_UUID_TEXT_BYTES];
 };
 
-static enum dr_code look_up(struct mg_store *s, const char *database, const char *name,
+static enum dr_code look_up(struct mongodb_store *s, const char *database, const char *name,
                             struct entry *out, struct dr_err *err)
 {
     bson_t reply, listed, unused;
     bson_iter_t it, uuid;
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(name), "}");
-    enum dr_code rc = mg_run(s, database, command, false, true, &reply, "list collections", err);
+    enum dr_code rc =
+        mongodb_run(s, database, command, false, true, &reply, "list collections", err);
     *out = (struct entry){0};
-    if (rc == DR_OK && mg_list(&reply, "cursor.firstBatch", &it)) {
-        out->is_missing = !mg_next_document(&it, &listed);
-        out->is_view = !out->is_missing && strcmp(mg_text(&listed, "type"), "view") == 0;
-        out->has_collation = !out->is_missing && mg_document(&listed, "options.collation", &unused);
+    if (rc == DR_OK && mongodb_list(&reply, "cursor.firstBatch", &it)) {
+        out->is_missing = !mongodb_next_document(&it, &listed);
+        out->is_view = !out->is_missing && strcmp(mongodb_text(&listed, "type"), "view") == 0;
+        out->has_collation =
+            !out->is_missing && mongodb_document(&listed, "options.collation", &unused);
         if (!out->is_missing && bson_iter_init(&it, &listed) &&
             bson_iter_find_descendant(&it, "info.uuid", &uuid)) {
-            (void)mg_uuid_text(bson_iter_value(&uuid), out->uuid);
+            (void)mongodb_uuid_text(bson_iter_value(&uuid), out->uuid);
         }
     }
     bson_destroy(&reply);
@@ -40,7 +42,7 @@ static enum dr_code look_up(struct mg_store *s, const char *database, const char
 }
 
 /* Adds the number of matches. `collation` may be NULL. */
-static enum dr_code count(struct mg_store *s, const char *database, const char *name,
+static enum dr_code count(struct mongodb_store *s, const char *database, const char *name,
                           const bson_t *query, const char *collation, uint64_t *sum,
                           struct dr_err *err)
 {
@@ -53,8 +55,9 @@ static enum dr_code count(struct mg_store *s, const char *database, const char *
         BCON_APPEND(command, "collation", "{", "locale", BCON_UTF8(collation), "}");
     }
     enum dr_code rc =
-        mg_run(s, database, command, false, false, &reply, "count held documents", err);
-    *sum += rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &found) ? (uint64_t)found : 0;
+        mongodb_run(s, database, command, false, false, &reply, "count held documents", err);
+    *sum += rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &found) ? (uint64_t)found
+                                                                                   : 0;
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
@@ -64,18 +67,18 @@ static enum dr_code query_of(const json_t *hold, bson_t **out, struct dr_err *er
 {
     const json_t *filter = json_object_get(hold, "filter");
     *out = json_object_size(filter) == 0 ? bson_new() : NULL;
-    return *out != NULL ? DR_OK : mg_filter_from_json(filter, out, err);
+    return *out != NULL ? DR_OK : mongodb_filter_from_json(filter, out, err);
 }
 
 /* ---- the holds on one collection ---- */
 
 struct target {
-    struct mg_store *s;
-    char database[MG_NS_BYTES];
+    struct mongodb_store *s;
+    char database[MONGODB_NS_BYTES];
     const char *name;
     struct entry entry;
-    char files[MG_NS_BYTES]; /* "" unless it has the chunks of GridFS files */
-    bson_t held;             /* an array of queries */
+    char files[MONGODB_NS_BYTES]; /* "" unless it has the chunks of GridFS files */
+    bson_t held;                  /* an array of queries */
 };
 
 static void add_query(struct target *t, const bson_t *query)
@@ -97,7 +100,7 @@ static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err
     bson_t *query = NULL;
     enum dr_code rc = is_direct || is_file ? query_of(hold, &query, err) : DR_OK;
     if (rc == DR_OK && !is_direct && is_file) {
-        rc = mg_gridfs_chunks_of(t->s, t->files, query, err);
+        rc = mongodb_gridfs_chunks_of(t->s, t->files, query, err);
     }
     if (query != NULL) {
         add_query(t, query);
@@ -115,7 +118,7 @@ static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err
 }
 
 /* The caller destroys t->held. */
-static enum dr_code find_holds(struct mg_store *s, const char *ns, struct target *t,
+static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct target *t,
                                struct dr_err *err)
 {
     const size_t dot = strcspn(ns, ".");
@@ -125,7 +128,7 @@ static enum dr_code find_holds(struct mg_store *s, const char *ns, struct target
         return DR_OK;
     }
     (void)snprintf(t->database, sizeof t->database, "%.*s", (int)dot, ns);
-    if (!mg_gridfs_sibling(ns, ".chunks", ".files", t->files)) {
+    if (!mongodb_gridfs_sibling(ns, ".chunks", ".files", t->files)) {
         t->files[0] = '\0';
     }
     enum dr_code rc = look_up(s, t->database, t->name, &t->entry, err);
@@ -142,7 +145,8 @@ static bson_t *join(const bson_t *query, const char *op, const bson_t *held)
                : BCON_NEW("$and", "[", BCON_DOCUMENT(query), "{", op, BCON_ARRAY(held), "}", "]");
 }
 
-enum dr_code mg_legal_narrow(struct mg_store *s, const char *ns, bson_t **query, struct dr_err *err)
+enum dr_code mongodb_legal_narrow(struct mongodb_store *s, const char *ns, bson_t **query,
+                                  struct dr_err *err)
 {
     struct target t;
     enum dr_code rc = find_holds(s, ns, &t, err);
@@ -155,7 +159,8 @@ enum dr_code mg_legal_narrow(struct mg_store *s, const char *ns, bson_t **query,
     return rc;
 }
 
-enum dr_code mg_legal_concerns(struct mg_store *s, const char *ns, bool *out, struct dr_err *err)
+enum dr_code mongodb_legal_concerns(struct mongodb_store *s, const char *ns, bool *out,
+                                    struct dr_err *err)
 {
     struct target t;
     enum dr_code rc = find_holds(s, ns, &t, err);
@@ -164,8 +169,8 @@ enum dr_code mg_legal_concerns(struct mg_store *s, const char *ns, bool *out, st
     return rc;
 }
 
-enum dr_code mg_legal_survey(struct mg_store *s, const bson_t *query, struct dr_collection *c,
-                             struct dr_err *err)
+enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
+                                  struct dr_collection *c, struct dr_err *err)
 {
     struct target t;
     enum dr_code rc = find_holds(s, s->coll.ns, &t, err);
@@ -180,7 +185,7 @@ enum dr_code mg_legal_survey(struct mg_store *s, const bson_t *query, struct dr_
 
 /* ---- a new hold ---- */
 
-static enum dr_code examine_database(struct mg_store *s, const char *database, uint64_t *sum,
+static enum dr_code examine_database(struct mongodb_store *s, const char *database, uint64_t *sum,
                                      struct dr_err *err)
 {
     bson_t all = BSON_INITIALIZER;
@@ -188,7 +193,7 @@ static enum dr_code examine_database(struct mg_store *s, const char *database, u
     bson_t *opts = BCON_NEW("filter", "{", "type", "{", "$ne", "view", "}", "}");
     mongoc_database_t *d = mongoc_client_get_database(s->client, database);
     char **names = mongoc_database_get_collection_names_with_opts(d, opts, &e);
-    enum dr_code rc = names == NULL ? mg_fail(s, &e, NULL, false, "list collections", err)
+    enum dr_code rc = names == NULL ? mongodb_fail(s, &e, NULL, false, "list collections", err)
                       : names[0] == NULL
                           ? dr_fail(err, DR_NOT_FOUND, "mongodb: there is no database %s", database)
                           : DR_OK;
@@ -204,14 +209,14 @@ static enum dr_code examine_database(struct mg_store *s, const char *database, u
 }
 
 /* Gives the filter's values the types that s->coll has, as a purge does. */
-static enum dr_code fit_filter(struct mg_store *s, json_t *selection, struct dr_err *err)
+static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struct dr_err *err)
 {
     const json_t *filter = json_object_get(selection, "filter");
     struct dr_collection fitted = {.name = s->coll.ns};
-    struct dr_arena *a = dr_arena_create(MG_NS_BYTES);
+    struct dr_arena *a = dr_arena_create(MONGODB_NS_BYTES);
     bson_t *unused = NULL;
     enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : mg_fit_native(s, filter, a, &fitted, &unused, err);
+        a == NULL ? dr_fail_nomem(err) : mongodb_fit_native(s, filter, a, &fitted, &unused, err);
     if (rc == DR_OK && fitted.filter_error != NULL) {
         rc = dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
     }
@@ -225,17 +230,17 @@ static enum dr_code fit_filter(struct mg_store *s, json_t *selection, struct dr_
 }
 
 /* A walk of a sharded collection compares text exactly, whatever its collation. */
-static enum dr_code count_selection(struct mg_store *s, const json_t *selection,
+static enum dr_code count_selection(struct mongodb_store *s, const json_t *selection,
                                     const struct entry *e, uint64_t *sum, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     bson_t *query = NULL;
     uint64_t exact = 0;
     enum dr_code rc = query_of(selection, &query, err);
     if (rc == DR_OK) {
         rc = count(s, c->database, c->name, query, NULL, sum, err);
     }
-    if (rc == DR_OK && e->has_collation && c->kind == MG_SHARDED) {
+    if (rc == DR_OK && e->has_collation && c->kind == MONGODB_SHARDED) {
         rc = count(s, c->database, c->name, query, "simple", &exact, err);
         if (rc == DR_OK && exact != *sum) {
             rc = dr_fail(err, DR_INPUT,
@@ -251,11 +256,11 @@ static enum dr_code count_selection(struct mg_store *s, const json_t *selection,
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     const char *database = dr_legal_text(selection, "database");
     const char *name = dr_legal_text(selection, "table");
     const bool has_filter = json_object_get(selection, "filter") != NULL;
-    char ns[2 * MG_NS_BYTES], files[MG_NS_BYTES];
+    char ns[2 * MONGODB_NS_BYTES], files[MONGODB_NS_BYTES];
     struct entry e;
     if (database == NULL || (name == NULL && has_filter)) {
         return dr_fail(err, DR_INPUT, "name the %s",
@@ -265,12 +270,12 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     if (name == NULL) {
         return examine_database(s, database, &out->items, err);
     }
-    if (mg_gridfs_sibling(name, ".chunks", ".files", files)) {
+    if (mongodb_gridfs_sibling(name, ".chunks", ".files", files)) {
         return dr_fail(err, DR_INPUT, "hold the files in %s, and their chunks stay with them",
                        files);
     }
     (void)snprintf(ns, sizeof ns, "%s.%s", database, name);
-    enum dr_code rc = mg_coll_use(s, ns, err);
+    enum dr_code rc = mongodb_coll_use(s, ns, err);
     if (rc != DR_OK || (rc = look_up(s, database, name, &e, err)) != DR_OK) {
         return rc;
     }
@@ -288,12 +293,12 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
 
 static void use(void *impl, struct dr_legal_holds *holds)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     s->holds = holds;
-    mg_live_close(s);
+    mongodb_live_close(s);
     dr_free(s->filter.text);
     s->filter.text = NULL;
 }
 
-const struct dr_legal_ops mg_legal_ops = {
+const struct dr_legal_ops mongodb_legal_ops = {
     .keys = "database table filter", .examine = examine, .use = use};

@@ -14,23 +14,23 @@ static struct {
     struct {
         uint64_t login;
         dr_mono_ms until;
-    } entry[MG_SHARDS_MAX];
+    } entry[MONGODB_SHARDS_MAX];
     uint32_t count; /* of all that were added; the oldest is overwritten */
 } rejected = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static uint64_t hash_login(const struct mg_store *s, const struct mg_shard *shard)
+static uint64_t hash_login(const struct mongodb_store *s, const struct mongodb_shard *shard)
 {
     const char *uri = mongoc_uri_get_string(mongoc_client_get_uri(s->client));
     return dr_fnv1a(dr_fnv1a(DR_FNV_START, uri, strlen(uri) + 1), shard->host, strlen(shard->host));
 }
 
-bool mg_is_login_rejected(const struct mg_store *s, const struct mg_shard *shard)
+bool mongodb_is_login_rejected(const struct mongodb_store *s, const struct mongodb_shard *shard)
 {
     const uint64_t login = hash_login(s, shard);
     const dr_mono_ms now = dr_mono_now();
     bool is_found = false;
     pthread_mutex_lock(&rejected.lock);
-    for (uint32_t i = 0; !is_found && i < rejected.count && i < MG_SHARDS_MAX; i++) {
+    for (uint32_t i = 0; !is_found && i < rejected.count && i < MONGODB_SHARDS_MAX; i++) {
         is_found = rejected.entry[i].login == login && now < rejected.entry[i].until;
     }
     pthread_mutex_unlock(&rejected.lock);
@@ -45,15 +45,15 @@ static bool is_rejection(const bson_error_t *e)
             strstr(e->message, "Could not find user") != NULL);
 }
 
-void mg_note_login_error(const struct mg_store *s, const struct mg_shard *shard,
-                         const bson_error_t *e)
+void mongodb_note_login_error(const struct mongodb_store *s, const struct mongodb_shard *shard,
+                              const bson_error_t *e)
 {
     if (!s->is_router || !is_rejection(e)) {
         return;
     }
     const uint64_t login = hash_login(s, shard);
     pthread_mutex_lock(&rejected.lock);
-    const uint32_t at = rejected.count++ % MG_SHARDS_MAX;
+    const uint32_t at = rejected.count++ % MONGODB_SHARDS_MAX;
     rejected.entry[at].login = login;
     rejected.entry[at].until = dr_mono_now() + REMEMBERED_MS;
     pthread_mutex_unlock(&rejected.lock);

@@ -11,23 +11,23 @@ enum { SLICE_BYTES = 2 * 1024 * 1024, ROUNDS_MAX = 5, BLOCK_BYTES = 4096, DUPLIC
 
 /* One slice of a batch at a time. */
 struct masking {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const struct dr_batch *batch;
     struct dr_arena *arena;
     struct mongodb_masker masker;
     bool bypasses_validation;
     uint64_t from;
     uint32_t count;
-    bson_t *now[MG_STATEMENT_ITEMS];     /* NULL: it is gone */
-    int32_t refusal[MG_STATEMENT_ITEMS]; /* the server's code for its update, or 0 */
-    bool is_sent[MG_STATEMENT_ITEMS];
+    bson_t *now[MONGODB_STATEMENT_ITEMS];     /* NULL: it is gone */
+    int32_t refusal[MONGODB_STATEMENT_ITEMS]; /* the server's code for its update, or 0 */
+    bool is_sent[MONGODB_STATEMENT_ITEMS];
     /* The statements that wait to be sent, and their items. */
     bson_t *updates;
-    uint32_t waiting[MG_STATEMENT_ITEMS], waiting_count;
+    uint32_t waiting[MONGODB_STATEMENT_ITEMS], waiting_count;
     uint64_t matched;
 };
 
-static enum dr_code create(struct mg_store *s, const struct dr_range *range,
+static enum dr_code create(struct mongodb_store *s, const struct dr_range *range,
                            const struct dr_batch *batch, struct masking **out, struct dr_err *err)
 {
     struct masking *m = *out = dr_calloc(1, sizeof *m);
@@ -70,7 +70,8 @@ static bool next_slice(struct masking *m)
     forget_documents(m);
     m->from += m->count;
     m->count =
-        (uint32_t)(mg_slice_end(m->batch, m->from, MG_STATEMENT_ITEMS, SLICE_BYTES) - m->from);
+        (uint32_t)(mongodb_slice_end(m->batch, m->from, MONGODB_STATEMENT_ITEMS, SLICE_BYTES) -
+                   m->from);
     m->matched = 0;
     memset(m->refusal, 0, sizeof m->refusal);
     memset(m->is_sent, 0, sizeof m->is_sent);
@@ -80,7 +81,7 @@ static bool next_slice(struct masking *m)
 static enum dr_code fetch(struct masking *m, struct dr_err *err)
 {
     forget_documents(m);
-    return mg_fetch(m->s, m->batch, m->from, m->from + m->count, m->now, err);
+    return mongodb_fetch(m->s, m->batch, m->from, m->from + m->count, m->now, err);
 }
 
 static struct dr_item *item_at(const struct masking *m, uint32_t k)
@@ -94,20 +95,20 @@ static enum dr_code note_refusals(struct masking *m, const bson_t *reply, struct
 {
     bson_iter_t it;
     bson_t error;
-    if (!mg_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
+    if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
         bson_t general = BSON_INITIALIZER;
         bson_copy_to_excluding_noinit(reply, &general, "writeErrors", NULL);
-        enum dr_code rc = mg_fail(m->s, NULL, &general, true, "update", err);
+        enum dr_code rc = mongodb_fail(m->s, NULL, &general, true, "update", err);
         bson_destroy(&general);
         return rc;
     }
-    const bool has_errors = mg_list(reply, "writeErrors", &it);
-    while (has_errors && mg_next_document(&it, &error)) {
+    const bool has_errors = mongodb_list(reply, "writeErrors", &it);
+    while (has_errors && mongodb_next_document(&it, &error)) {
         double n = -1;
-        const int32_t code = mg_reply_code(&error);
-        if (!mg_number(&error, "index", &n) || n < 0 || n >= m->waiting_count ||
-            (code != DUPLICATE && mg_refusal_reason(code) == NULL)) {
-            return mg_fail(m->s, NULL, &error, true, "update", err);
+        const int32_t code = mongodb_reply_code(&error);
+        if (!mongodb_number(&error, "index", &n) || n < 0 || n >= m->waiting_count ||
+            (code != DUPLICATE && mongodb_refusal_reason(code) == NULL)) {
+            return mongodb_fail(m->s, NULL, &error, true, "update", err);
         }
         m->refusal[m->waiting[(uint32_t)n]] = code;
     }
@@ -116,7 +117,7 @@ static enum dr_code note_refusals(struct masking *m, const bson_t *reply, struct
 
 static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
 {
-    const struct mg_coll *c = &m->s->coll;
+    const struct mongodb_coll *c = &m->s->coll;
     double matched = 0;
     bson_t reply;
     if (m->waiting_count == 0) {
@@ -130,14 +131,14 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
     if (m->bypasses_validation) {
         BSON_APPEND_BOOL(command, "bypassDocumentValidation", true);
     }
-    mg_append_write_concern(m->s, command);
-    enum dr_code rc = mg_run(m->s, c->database, command, true, true, &reply, "update", err);
-    m->matched += mg_number(&reply, "n", &matched) ? (uint64_t)matched : 0;
+    mongodb_append_write_concern(m->s, command);
+    enum dr_code rc = mongodb_run(m->s, c->database, command, true, true, &reply, "update", err);
+    m->matched += mongodb_number(&reply, "n", &matched) ? (uint64_t)matched : 0;
     if (rc == DR_OK) {
         rc = note_refusals(m, &reply, err);
     }
     if (rc != DR_OK) {
-        mg_doubt_writes();
+        mongodb_doubt_writes();
     }
     bson_destroy(&reply);
     bson_destroy(command);
@@ -150,7 +151,7 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
                                const bson_t *set, struct dr_err *err)
 {
     const struct dr_item *item = item_at(m, k);
-    const bool is_full = m->updates->len + document->len + set->len > MG_STATEMENT_BYTES;
+    const bool is_full = m->updates->len + document->len + set->len > MONGODB_STATEMENT_BYTES;
     enum dr_code rc = is_full ? send_waiting(m, err) : DR_OK;
     bson_t statement, query, key;
     char digits[16];
@@ -159,12 +160,12 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
     (void)bson_init_static(&key, item->key, item->key_len);
     (void)bson_append_document_begin(m->updates, name, -1, &statement);
     (void)bson_append_document_begin(&statement, "q", -1, &query);
-    mg_append_key_match(&key, &query);
+    mongodb_append_key_match(&key, &query);
     BCON_APPEND(&query, "$expr", "{", "$in", "[", "$$ROOT", "{", "$literal", "[",
                 BCON_DOCUMENT(document), "]", "}", "]", "}");
     (void)bson_append_document_end(&statement, &query);
     BCON_APPEND(&statement, "u", "{", "$set", BCON_DOCUMENT(set), "}");
-    mg_append_collation(&m->s->coll, &statement);
+    mongodb_append_collation(&m->s->coll, &statement);
     (void)bson_append_document_end(m->updates, &statement);
     m->waiting[m->waiting_count++] = k;
     m->is_sent[k] = true;
@@ -195,8 +196,9 @@ static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *e
         err, DR_REFUSED, "%s: the document %.200s cannot be masked: %s (error %d)", m->s->coll.ns,
         shown == NULL ? "" : shown,
         code == DUPLICATE ? "a unique index has that value; only the mask random is always unique"
-        : code == MG_VALIDATION_FAILED ? "the validator rejects it; choose masks that it accepts"
-                                       : mg_refusal_reason(code),
+        : code == MONGODB_VALIDATION_FAILED
+            ? "the validator rejects it; choose masks that it accepts"
+            : mongodb_refusal_reason(code),
         code);
     bson_free(shown);
     return rc;
@@ -236,7 +238,7 @@ static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct
     return rc;
 }
 
-enum dr_code mongodb_mask_erase(struct mg_store *s, const struct dr_range *range,
+enum dr_code mongodb_mask_erase(struct mongodb_store *s, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err)
 {
@@ -248,10 +250,10 @@ enum dr_code mongodb_mask_erase(struct mg_store *s, const struct dr_range *range
     }
     rc = destroy(m, rc, err);
     *tally = rc == DR_OK ? sum : *tally;
-    return rc == DR_OK ? DR_OK : mg_fail_partly(rc, sum.erased, err);
+    return rc == DR_OK ? DR_OK : mongodb_fail_partly(rc, sum.erased, err);
 }
 
-enum dr_code mongodb_mask_probe(struct mg_store *s, const struct dr_range *range,
+enum dr_code mongodb_mask_probe(struct mongodb_store *s, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err)
 {
@@ -273,20 +275,21 @@ enum dr_code mongodb_mask_probe(struct mg_store *s, const struct dr_range *range
 
 /* ---- undoing ---- */
 
-static enum dr_code settle(struct masking *m, struct mg_restorer *r, uint32_t k,
+static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32_t k,
                            const char *overwritten, struct dr_err *err)
 {
-    char reason[MG_REASON_BYTES];
+    char reason[MONGODB_REASON_BYTES];
     const int32_t code = m->refusal[k];
     if (m->now[k] == NULL) {
-        return mg_restorer_reject(r, m->from + k, DR_REJECT_GONE,
-                                  "the document has been deleted, or has another shard key", err);
+        return mongodb_restorer_reject(r, m->from + k, DR_REJECT_GONE,
+                                       "the document has been deleted, or has another shard key",
+                                       err);
     }
     if (code != 0) {
-        return mg_restorer_reject(
+        return mongodb_restorer_reject(
             r, m->from + k, code == DUPLICATE ? DR_REJECT_UNIQUE_TAKEN : DR_REJECT_REFUSED,
             code == DUPLICATE ? "another document has its value in a unique index"
-                              : mg_refusal_reason(code),
+                              : mongodb_refusal_reason(code),
             err);
     }
     if (overwritten == NULL) {
@@ -296,7 +299,7 @@ static enum dr_code settle(struct masking *m, struct mg_restorer *r, uint32_t k,
     (void)snprintf(reason, sizeof reason, "field %s no longer holds its mask, or has moved%s",
                    overwritten,
                    m->is_sent[k] ? "; the values that were still masked are back" : "");
-    return mg_restorer_reject(r, m->from + k, DR_REJECT_MASK_CHANGED, reason, err);
+    return mongodb_restorer_reject(r, m->from + k, DR_REJECT_MASK_CHANGED, reason, err);
 }
 
 /* Reads the documents, and updates those that are masked. The round after the last update has
@@ -323,16 +326,16 @@ static enum dr_code undo_round(struct masking *m, bool is_dry, const char **over
     return rc == DR_OK ? send_waiting(m, err) : rc;
 }
 
-static enum dr_code undo_slice(struct masking *m, struct mg_restorer *r, struct dr_err *err)
+static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, struct dr_err *err)
 {
-    const char *overwritten[MG_STATEMENT_ITEMS] = {0};
+    const char *overwritten[MONGODB_STATEMENT_ITEMS] = {0};
     struct dr_err invalid;
     bson_t document;
     bool is_done = false;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
-        if (mg_item_value(&m->s->coll, item_at(m, k), &document, &invalid) != DR_OK) {
-            rc = mg_restorer_reject(r, m->from + k, DR_REJECT_DAMAGED, invalid.msg, err);
+        if (mongodb_item_value(&m->s->coll, item_at(m, k), &document, &invalid) != DR_OK) {
+            rc = mongodb_restorer_reject(r, m->from + k, DR_REJECT_DAMAGED, invalid.msg, err);
         }
     }
     for (int round = 0; rc == DR_OK && !is_done; round++) {
@@ -346,16 +349,16 @@ static enum dr_code undo_slice(struct masking *m, struct mg_restorer *r, struct 
     return rc;
 }
 
-enum dr_code mongodb_mask_restore(struct mg_restorer *r, const struct dr_range *range,
+enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_range *range,
                                   struct dr_err *err)
 {
     struct masking *m = NULL;
     enum dr_code rc = create(r->s, range, r->batch, &m, err);
     if (rc == DR_OK && !r->is_dry) {
-        rc = mg_confirm_writes(r->s, err);
+        rc = mongodb_confirm_writes(r->s, err);
     }
     if (rc == DR_OK && bson_has_field(r->listed, "options.validator")) {
-        rc = mg_may_bypass_validation(r->s, &m->bypasses_validation, err);
+        rc = mongodb_may_bypass_validation(r->s, &m->bypasses_validation, err);
     }
     while (rc == DR_OK && next_slice(m)) {
         rc = undo_slice(m, r, err);

@@ -37,22 +37,23 @@ json_t *mongodb_mask_query(const struct dr_masks *masks);
 
 /* ---- mask.c: as their namesakes in store.h, for s->coll ---- */
 
-DR_MUST enum dr_code mongodb_mask_erase(struct mg_store *s, const struct dr_range *range,
+DR_MUST enum dr_code mongodb_mask_erase(struct mongodb_store *s, const struct dr_range *range,
                                         const struct dr_batch *batch, struct dr_tally *tally,
                                         struct dr_err *err);
-DR_MUST enum dr_code mongodb_mask_probe(struct mg_store *s, const struct dr_range *range,
+DR_MUST enum dr_code mongodb_mask_probe(struct mongodb_store *s, const struct dr_range *range,
                                         const struct dr_batch *batch, struct dr_tally *tally,
                                         struct dr_err *err);
-DR_MUST enum dr_code mongodb_mask_restore(struct mg_restorer *r, const struct dr_range *range,
+DR_MUST enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_range *range,
                                           struct dr_err *err);
 
 /* ---- mask_survey.c ---- */
 
-struct mg_scope;
+struct mongodb_scope;
 /* Checks the job's masks against s->coll, and leaves out the documents that are masked. */
-DR_MUST enum dr_code mongodb_mask_scope(struct mg_scope *c, struct dr_arena *a, struct dr_err *err);
+DR_MUST enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a,
+                                        struct dr_err *err);
 /* DR_REFUSED if the validator would reject the first documents once they are masked. */
-DR_MUST enum dr_code mongodb_mask_check(struct mg_store *s, const struct dr_range *range,
+DR_MUST enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *range,
                                         struct dr_err *err);
 
 #endif

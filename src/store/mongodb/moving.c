@@ -10,10 +10,11 @@
 
 enum { LOCK_TAKEN = 2 };
 
-typedef enum dr_code (*take_move)(void *arg, const struct mg_move *move, struct dr_err *err);
+typedef enum dr_code (*take_move)(void *arg, const struct mongodb_move *move, struct dr_err *err);
 
-static enum dr_code each_document(struct mg_store *s, const char *collection, const bson_t *query,
-                                  void (*read)(const bson_t *doc, struct mg_move *out),
+static enum dr_code each_document(struct mongodb_store *s, const char *collection,
+                                  const bson_t *query,
+                                  void (*read)(const bson_t *doc, struct mongodb_move *out),
                                   take_move take, void *arg, struct dr_err *err)
 {
     bson_error_t e;
@@ -24,37 +25,39 @@ static enum dr_code each_document(struct mg_store *s, const char *collection, co
     mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, collection);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, NULL, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
-        struct mg_move move;
+        struct mongodb_move move;
         read(doc, &move);
         rc = take(arg, &move, err);
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
         (void)snprintf(what, sizeof what, "look for moving chunks in %.100s.%s", s->config_db,
                        collection);
-        rc = mg_fail(s, &e, reply, false, what, err);
+        rc = mongodb_fail(s, &e, reply, false, what, err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
     return rc;
 }
 
-static void read_migration(const bson_t *doc, struct mg_move *out)
+static void read_migration(const bson_t *doc, struct mongodb_move *out)
 {
-    *out = (struct mg_move){.ns = mg_text(doc, "ns"),
-                            .from = mg_text(doc, "fromShard"),
-                            .to = mg_text(doc, "toShard"),
-                            .by = "config.migrations"};
+    *out = (struct mongodb_move){.ns = mongodb_text(doc, "ns"),
+                                 .from = mongodb_text(doc, "fromShard"),
+                                 .to = mongodb_text(doc, "toShard"),
+                                 .by = "config.migrations"};
 }
 
-static void read_lock(const bson_t *doc, struct mg_move *out)
+static void read_lock(const bson_t *doc, struct mongodb_move *out)
 {
-    *out = (struct mg_move){.ns = mg_text(doc, "_id"), .from = "", .to = "", .by = "config.locks"};
+    *out = (struct mongodb_move){
+        .ns = mongodb_text(doc, "_id"), .from = "", .to = "", .by = "config.locks"};
 }
 
 /* Other work takes these locks too: only those whose reason is a migration count. */
-static enum dr_code each_lock(struct mg_store *s, take_move take, void *arg, struct dr_err *err)
+static enum dr_code each_lock(struct mongodb_store *s, take_move take, void *arg,
+                              struct dr_err *err)
 {
-    if (!mg_dialect(s)->has_migration_locks) {
+    if (!mongodb_dialect(s)->has_migration_locks) {
         return DR_OK;
     }
     bson_t *query = BCON_NEW("state", BCON_INT32(LOCK_TAKEN), "why", BCON_REGEX("^Migrating", ""));
@@ -69,30 +72,30 @@ static bool contains(const char *text, const char *word)
 }
 
 /* Returns false if the operation is not a migration. */
-static bool read_operation(const bson_t *op, struct mg_move *out)
+static bool read_operation(const bson_t *op, struct mongodb_move *out)
 {
     static const char *const commands[] = {"command.moveChunk", "command._shardsvrMoveRange",
                                            "command.moveRange", "command._recvChunkStart"};
-    const char *desc = mg_text(op, "desc");
-    *out = (struct mg_move){.by = "currentOp"};
+    const char *desc = mongodb_text(op, "desc");
+    *out = (struct mongodb_move){.by = "currentOp"};
     out->ns = "";
     for (size_t i = 0; i < sizeof commands / sizeof commands[0] && out->ns[0] == '\0'; i++) {
-        out->ns = mg_text(op, commands[i]);
+        out->ns = mongodb_text(op, commands[i]);
     }
     if (out->ns[0] == '\0' && !contains(desc, "moveChunk") && !contains(desc, "migrat")) {
         return false;
     }
-    out->ns = out->ns[0] == '\0' ? mg_text(op, "ns") : out->ns;
-    out->from = mg_text(op, "command.fromShard");
-    out->from = out->from[0] == '\0' ? mg_text(op, "command.fromShardName") : out->from;
-    out->from = out->from[0] == '\0' ? mg_text(op, "shard") : out->from;
-    out->to = mg_text(op, "command.toShard");
-    out->to = out->to[0] == '\0' ? mg_text(op, "command.toShardName") : out->to;
-    out->to = out->to[0] == '\0' ? mg_text(op, "command.to") : out->to;
+    out->ns = out->ns[0] == '\0' ? mongodb_text(op, "ns") : out->ns;
+    out->from = mongodb_text(op, "command.fromShard");
+    out->from = out->from[0] == '\0' ? mongodb_text(op, "command.fromShardName") : out->from;
+    out->from = out->from[0] == '\0' ? mongodb_text(op, "shard") : out->from;
+    out->to = mongodb_text(op, "command.toShard");
+    out->to = out->to[0] == '\0' ? mongodb_text(op, "command.toShardName") : out->to;
+    out->to = out->to[0] == '\0' ? mongodb_text(op, "command.to") : out->to;
     return true;
 }
 
-static enum dr_code each_operation(struct mg_store *s, take_move take, void *arg,
+static enum dr_code each_operation(struct mongodb_store *s, take_move take, void *arg,
                                    struct dr_err *err)
 {
     bson_t reply;
@@ -104,12 +107,12 @@ static enum dr_code each_operation(struct mg_store *s, take_move take, void *arg
         BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists", BCON_BOOL(true), "}",
         "}", "{", "command._recvChunkStart", "{", "$exists", BCON_BOOL(true), "}", "}", "{", "desc",
         BCON_REGEX("moveChunk|migrat", "i"), "}", "]");
-    enum dr_code rc = mg_run(s, "admin", command, false, false, &reply,
-                             "look for moving chunks by currentOp", err);
+    enum dr_code rc = mongodb_run(s, "admin", command, false, false, &reply,
+                                  "look for moving chunks by currentOp", err);
     bool has_list =
-        rc == DR_OK && mg_document(&reply, "inprog", &list) && bson_iter_init(&it, &list);
+        rc == DR_OK && mongodb_document(&reply, "inprog", &list) && bson_iter_init(&it, &list);
     while (rc == DR_OK && has_list && bson_iter_next(&it)) {
-        struct mg_move move;
+        struct mongodb_move move;
         bson_t op;
         uint32_t bytes = 0;
         const uint8_t *data = NULL;
@@ -126,8 +129,8 @@ static enum dr_code each_operation(struct mg_store *s, take_move take, void *arg
     return rc;
 }
 
-enum dr_code mg_each_move(struct mg_store *s, take_move take, void *arg, char *note,
-                          size_t note_bytes, struct dr_err *err)
+enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *arg, char *note,
+                               size_t note_bytes, struct dr_err *err)
 {
     struct dr_err own = {0};
     bson_t all = BSON_INITIALIZER;
@@ -153,7 +156,7 @@ enum dr_code mg_each_move(struct mg_store *s, take_move take, void *arg, char *n
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", own.msg);
 }
 
-void mg_move_print(const struct mg_move *move, char *to, size_t to_bytes)
+void mongodb_move_print(const struct mongodb_move *move, char *to, size_t to_bytes)
 {
     const char *ns = move->ns[0] == '\0' ? "a collection" : move->ns;
     if (move->from[0] != '\0' && move->to[0] != '\0') {
@@ -175,30 +178,30 @@ struct search {
 };
 
 /* The threads of a move name no collection, but the donor's command does while the move lasts. */
-static bool concerns(const struct search *f, const struct mg_move *move)
+static bool concerns(const struct search *f, const struct mongodb_move *move)
 {
     return f->ns == NULL || (move->ns[0] != '\0' && strcmp(move->ns, f->ns) == 0);
 }
 
-static enum dr_code match_move(void *arg, const struct mg_move *move, struct dr_err *err)
+static enum dr_code match_move(void *arg, const struct mongodb_move *move, struct dr_err *err)
 {
     struct search *f = arg;
     (void)err;
     if (!f->is_found && concerns(f, move)) {
         f->is_found = true;
-        mg_move_print(move, f->what, f->what_bytes);
+        mongodb_move_print(move, f->what, f->what_bytes);
     }
     return DR_OK;
 }
 
-enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_moving_out, char *what,
-                          size_t what_bytes, struct dr_err *err)
+enum dr_code mongodb_is_moving(struct mongodb_store *s, const char *ns, bool *is_moving_out,
+                               char *what, size_t what_bytes, struct dr_err *err)
 {
     char note[256];
     struct search f = {.ns = ns, .what = what, .what_bytes = what_bytes};
     *is_moving_out = false;
     what[0] = '\0';
-    enum dr_code rc = mg_each_move(s, match_move, &f, note, sizeof note, err);
+    enum dr_code rc = mongodb_each_move(s, match_move, &f, note, sizeof note, err);
     if (rc != DR_OK) {
         return rc;
     }

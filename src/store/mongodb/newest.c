@@ -11,7 +11,7 @@
 
 enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
 
-struct mg_newest {
+struct mongodb_newest {
     struct dr_arena *arena;
     const struct dr_newest *rule;
     bson_t *among;
@@ -23,27 +23,28 @@ struct mg_newest {
 
 /* ---- planning ---- */
 
-static enum dr_code guard(struct mg_scope *c, struct dr_err *err)
+static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
 {
     const struct dr_newest *rule = &c->age->newest;
-    const struct mg_coll *coll = &c->s->coll;
-    char unused[MG_NS_BYTES];
+    const struct mongodb_coll *coll = &c->s->coll;
+    char unused[MONGODB_NS_BYTES];
     bool is_indexed = json_is_true(json_object_get(c->job, "allow_scan"));
     enum dr_code rc = DR_OK;
-    if (coll->kind == MG_TIMESERIES || mg_gridfs_sibling(coll->name, ".files", "", unused)) {
+    if (coll->kind == MONGODB_TIMESERIES ||
+        mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: \"keep_newest\" does not apply to time series or GridFS", coll->ns);
     }
     for (uint32_t i = 0; rc == DR_OK && i <= rule->per_count; i++) {
         const char *field = i < rule->per_count ? rule->per[i] : rule->by;
-        struct mg_sample sample;
-        rc = mg_sample_field(c->s, field, c->now_s, &sample, err);
+        struct mongodb_sample sample;
+        rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
         if (rc == DR_OK && sample.total == 0 && !sample.is_empty && !sample.is_partial) {
             rc = dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
                          coll->ns, field);
         }
         if (rc == DR_OK && !is_indexed && (i < rule->per_count || i == 0)) {
-            rc = mg_is_indexed(c->s, field, &is_indexed, err);
+            rc = mongodb_is_indexed(c->s, field, &is_indexed, err);
         }
     }
     return rc != DR_OK || is_indexed
@@ -55,21 +56,21 @@ static enum dr_code guard(struct mg_scope *c, struct dr_err *err)
 }
 
 /* Takes `condition`. The field may have other conditions already. */
-static enum dr_code require_plain(struct mg_scope *c, const char *field, json_t *condition,
+static enum dr_code require_plain(struct mongodb_scope *c, const char *field, json_t *condition,
                                   struct dr_err *err)
 {
-    struct mg_scope part = {.query = json_object()};
-    enum dr_code rc = mg_scope_compare(&part, field, condition, err);
+    struct mongodb_scope part = {.query = json_object()};
+    enum dr_code rc = mongodb_scope_compare(&part, field, condition, err);
     if (rc == DR_OK) {
-        rc = mg_scope_require(c, json_incref(part.query), err);
+        rc = mongodb_scope_require(c, json_incref(part.query), err);
     }
     json_decref(part.query);
     return rc;
 }
 
 /* The document that has `skip` newer ones, with only `by` and _id. */
-static enum dr_code find_nth(struct mg_store *s, const bson_t *query, const char *by, uint64_t skip,
-                             bson_t **out, struct dr_err *err)
+static enum dr_code find_nth(struct mongodb_store *s, const bson_t *query, const char *by,
+                             uint64_t skip, bson_t **out, struct dr_err *err)
 {
     bson_t *order = BCON_NEW(by, BCON_INT32(-1));
     if (strcmp(by, "_id") != 0) {
@@ -78,7 +79,7 @@ static enum dr_code find_nth(struct mg_store *s, const bson_t *query, const char
     bson_t *opts =
         BCON_NEW("sort", BCON_DOCUMENT(order), "skip", BCON_INT64((int64_t)skip), "projection", "{",
                  by, BCON_INT32(1), "}", "collation", "{", "locale", "simple", "}");
-    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
+    enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
     bson_destroy(opts);
     bson_destroy(order);
     return rc;
@@ -88,7 +89,7 @@ static enum dr_code find_nth(struct mg_store *s, const bson_t *query, const char
 static json_t *upper_end(const bson_t *top, const char *by)
 {
     bson_iter_t it;
-    if (top == NULL || !mg_find_path(top, by, &it)) {
+    if (top == NULL || !mongodb_find_path(top, by, &it)) {
         return json_pack("{s:[]}", "$in");
     }
     bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
@@ -99,7 +100,7 @@ static json_t *upper_end(const bson_t *top, const char *by)
     return j;
 }
 
-enum dr_code mg_scope_newest(struct mg_scope *c, struct dr_err *err)
+enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
 {
     const struct dr_newest *rule = &c->age->newest;
     bson_t *query = NULL, *top = NULL;
@@ -109,13 +110,13 @@ enum dr_code mg_scope_newest(struct mg_scope *c, struct dr_err *err)
                            json_pack("{s:n}", "$ne"), err);
     }
     if (rc == DR_OK) {
-        rc = mg_filter_from_json(c->query, &query, err);
+        rc = mongodb_filter_from_json(c->query, &query, err);
     }
     if (rc == DR_OK) {
         rc = find_nth(c->s, query, rule->by, 0, &top, err);
     }
     if (rc == DR_OK) {
-        rc = mg_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err);
+        rc = mongodb_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err);
     }
     bson_destroy(query);
     bson_destroy(top);
@@ -138,16 +139,17 @@ static json_t *ranking_stage(const struct dr_newest *rule)
                      "documents", "unbounded", "current");
 }
 
-enum dr_code mg_newest_count(struct mg_store *s, const struct dr_age *age, const json_t *among,
-                             const bson_t *query, bson_t *reply, struct dr_err *err)
+enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *age,
+                                  const json_t *among, const bson_t *query, bson_t *reply,
+                                  struct dr_err *err)
 {
     bson_t *first = NULL, *ranking = NULL;
     json_t *stage = ranking_stage(&age->newest);
     char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
     enum dr_code rc = stage == NULL || time == NULL ? dr_fail_nomem(err)
-                                                    : mg_filter_from_json(among, &first, err);
+                                                    : mongodb_filter_from_json(among, &first, err);
     if (rc == DR_OK) {
-        rc = mg_filter_from_json(stage, &ranking, err);
+        rc = mongodb_filter_from_json(stage, &ranking, err);
     }
     bson_init(reply);
     if (rc == DR_OK) {
@@ -160,8 +162,8 @@ enum dr_code mg_newest_count(struct mg_store *s, const struct dr_age *age, const
                      BCON_UTF8(time), "}", "}", "}", "]", "allowDiskUse", BCON_BOOL(true),
                      "collation", "{", "locale", "simple", "}", "cursor", "{", "}");
         bson_destroy(reply);
-        rc = mg_run(s, s->coll.database, command, false, false, reply,
-                    "rank the documents (needs MongoDB 5.0)", err);
+        rc = mongodb_run(s, s->coll.database, command, false, false, reply,
+                         "rank the documents (needs MongoDB 5.0)", err);
         bson_destroy(command);
     }
     bson_destroy(first);
@@ -173,7 +175,7 @@ enum dr_code mg_newest_count(struct mg_store *s, const struct dr_age *age, const
 
 /* ---- a batch ---- */
 
-void mg_newest_destroy(struct mg_newest *n)
+void mongodb_newest_destroy(struct mongodb_newest *n)
 {
     if (n == NULL) {
         return;
@@ -187,8 +189,8 @@ void mg_newest_destroy(struct mg_newest *n)
     dr_free(n);
 }
 
-enum dr_code mg_newest_open(const struct mg_store *s, const struct dr_range *r,
-                            struct mg_newest **out, struct dr_err *err)
+enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_range *r,
+                                 struct mongodb_newest **out, struct dr_err *err)
 {
     struct dr_age *age = NULL;
     json_t *job = NULL;
@@ -196,7 +198,7 @@ enum dr_code mg_newest_open(const struct mg_store *s, const struct dr_range *r,
     if (r->spec == NULL || !dr_json_scan_has_key(r->spec, "keep_newest")) {
         return DR_OK;
     }
-    struct mg_newest *n = *out = dr_calloc(1, sizeof *n);
+    struct mongodb_newest *n = *out = dr_calloc(1, sizeof *n);
     enum dr_code rc = n == NULL || (n->arena = dr_arena_create(BLOCK_BYTES)) == NULL
                           ? dr_fail_nomem(err)
                           : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
@@ -208,19 +210,19 @@ enum dr_code mg_newest_open(const struct mg_store *s, const struct dr_range *r,
         rc = dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
     } else if (rc == DR_OK) {
         n->rule = &age->newest;
-        rc = mg_filter_from_json(among, &n->among, err);
+        rc = mongodb_filter_from_json(among, &n->among, err);
     }
     json_decref(job);
     return rc;
 }
 
-static enum dr_code find_parent(struct mg_store *s, struct mg_newest *n, const bson_t *doc,
-                                const struct parent **out, struct dr_err *err)
+static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *n,
+                                const bson_t *doc, const struct parent **out, struct dr_err *err)
 {
     bson_iter_t it;
     bson_t *query = bson_new();
     for (uint32_t i = 0; i < n->rule->per_count; i++) {
-        if (mg_find_path(doc, n->rule->per[i], &it)) {
+        if (mongodb_find_path(doc, n->rule->per[i], &it)) {
             BCON_APPEND(query, n->rule->per[i], "{", "$eq", BCON_ITER(&it), "}");
         } else {
             BCON_APPEND(query, n->rule->per[i], "{", "$in", "[", "]", "}");
@@ -246,11 +248,13 @@ static enum dr_code find_parent(struct mg_store *s, struct mg_newest *n, const b
 static int compare_field(const bson_t *a, const bson_t *b, const char *field)
 {
     bson_iter_t x, y;
-    return mg_find_path(a, field, &x) && mg_find_path(b, field, &y) ? mg_compare(&x, &y) : 0;
+    return mongodb_find_path(a, field, &x) && mongodb_find_path(b, field, &y)
+               ? mongodb_compare(&x, &y)
+               : 0;
 }
 
-enum dr_code mg_newest_keeps(struct mg_store *s, struct mg_newest *n, const bson_t *doc,
-                             bool *is_kept_out, struct dr_err *err)
+enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
+                                  const bson_t *doc, bool *is_kept_out, struct dr_err *err)
 {
     const struct parent *p = NULL;
     enum dr_code rc = n == NULL ? DR_OK : find_parent(s, n, doc, &p, err);

@@ -12,15 +12,15 @@
 enum { CLEANUP_MS = 2000, RANGES_MAX = 1000 * 1000, TIME_EXPIRED = 50 };
 
 struct counter {
-    struct mg_store *s;
-    struct mg_shard *shard;
+    struct mongodb_store *s;
+    struct mongodb_shard *shard;
     bson_t *from, *upto; /* adjacent chunks of other shards that are not counted yet, or NULL */
     uint64_t orphans;
 };
 
 static enum dr_code count_gap(struct counter *n, struct dr_err *err)
 {
-    const struct mg_coll *c = &n->s->coll;
+    const struct mongodb_coll *c = &n->s->coll;
     bson_t reply;
     double documents = 0;
     if (n->from == NULL || n->upto == NULL) {
@@ -29,46 +29,46 @@ static enum dr_code count_gap(struct counter *n, struct dr_err *err)
     bson_t *command = BCON_NEW("dataSize", BCON_UTF8(c->ns), "keyPattern",
                                BCON_DOCUMENT(c->pattern), "min", BCON_DOCUMENT(n->from), "max",
                                BCON_DOCUMENT(n->upto), "estimate", BCON_BOOL(true));
-    enum dr_code rc = mg_run_on_shard(n->s, n->shard, c->database, command, &reply, err);
-    if (rc == DR_OK && mg_number(&reply, "numObjects", &documents) && documents > 0) {
+    enum dr_code rc = mongodb_run_on_shard(n->s, n->shard, c->database, command, &reply, err);
+    if (rc == DR_OK && mongodb_number(&reply, "numObjects", &documents) && documents > 0) {
         n->orphans += (uint64_t)documents;
     }
     bson_destroy(&reply);
     bson_destroy(command);
-    mg_clear_doc(&n->from);
+    mongodb_clear_doc(&n->from);
     return rc == DR_NOT_FOUND ? DR_OK : rc; /* the shard has never had the collection */
 }
 
 static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
 {
     struct counter *n = arg;
-    if (strcmp(mg_text(chunk, "shard"), n->shard->name) == 0) {
+    if (strcmp(mongodb_text(chunk, "shard"), n->shard->name) == 0) {
         return count_gap(n, err);
     }
     if (n->from == NULL) {
-        n->from = mg_copy_part(chunk, "min");
+        n->from = mongodb_copy_part(chunk, "min");
     }
-    mg_clear_doc(&n->upto);
-    n->upto = mg_copy_part(chunk, "max");
+    mongodb_clear_doc(&n->upto);
+    n->upto = mongodb_copy_part(chunk, "max");
     return DR_OK;
 }
 
-static enum dr_code count_on(struct mg_store *s, struct mg_shard *shard, uint64_t *count_out,
-                             struct dr_err *err)
+static enum dr_code count_on(struct mongodb_store *s, struct mongodb_shard *shard,
+                             uint64_t *count_out, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
     struct counter n = {.s = s, .shard = shard};
-    enum dr_code rc = mg_chunks(s, &open, &open, take_chunk, &n, err);
+    enum dr_code rc = mongodb_chunks(s, &open, &open, take_chunk, &n, err);
     if (rc == DR_OK) {
         rc = count_gap(&n, err);
     }
-    mg_clear_doc(&n.from);
-    mg_clear_doc(&n.upto);
+    mongodb_clear_doc(&n.from);
+    mongodb_clear_doc(&n.upto);
     *count_out = n.orphans;
     return rc;
 }
 
-enum dr_code mg_count_orphans(struct mg_store *s, uint64_t *count_out, struct dr_err *err)
+enum dr_code mongodb_count_orphans(struct mongodb_store *s, uint64_t *count_out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     *count_out = 0;
@@ -85,8 +85,8 @@ enum dr_code mg_count_orphans(struct mg_store *s, uint64_t *count_out, struct dr
 }
 
 /* Up to 4.2 each call deletes one range and says where to go on; later, one call waits for all. */
-static enum dr_code run_cleanup(struct mg_store *s, struct mg_shard *shard, uint64_t orphans,
-                                struct dr_err *err)
+static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *shard,
+                                uint64_t orphans, struct dr_err *err)
 {
     bson_t *from = NULL;
     enum dr_code rc = DR_OK;
@@ -98,25 +98,26 @@ static enum dr_code run_cleanup(struct mg_store *s, struct mg_shard *shard, uint
         if (from != NULL) {
             BSON_APPEND_DOCUMENT(command, "startingFromKey", from);
         }
-        rc = mg_run_on_shard(s, shard, "admin", command, &reply, err);
-        if (mg_reply_code(&reply) == TIME_EXPIRED ||
-            strstr(mg_text(&reply, "errmsg"), "exceeded time limit") != NULL) {
+        rc = mongodb_run_on_shard(s, shard, "admin", command, &reply, err);
+        if (mongodb_reply_code(&reply) == TIME_EXPIRED ||
+            strstr(mongodb_text(&reply, "errmsg"), "exceeded time limit") != NULL) {
             rc = dr_fail(err, DR_BRAKED, "%s: shard %s has yet to delete %" PRIu64 " orphans%s",
                          s->coll.ns, shard->name, orphans,
-                         mg_dialect(s)->cleanup_deletes
+                         mongodb_dialect(s)->cleanup_deletes
                              ? ""
                              : "; it starts orphanCleanupDelaySecs (15 minutes) after a move");
         }
-        mg_clear_doc(&from);
-        from = mg_copy_part(&reply, "stoppedAtKey");
+        mongodb_clear_doc(&from);
+        from = mongodb_copy_part(&reply, "stoppedAtKey");
         bson_destroy(&reply);
         bson_destroy(command);
     } while (rc == DR_OK && from != NULL && ++ranges < RANGES_MAX);
-    mg_clear_doc(&from);
+    mongodb_clear_doc(&from);
     return rc;
 }
 
-static enum dr_code clean_shard(struct mg_store *s, struct mg_shard *shard, struct dr_err *err)
+static enum dr_code clean_shard(struct mongodb_store *s, struct mongodb_shard *shard,
+                                struct dr_err *err)
 {
     uint64_t orphans = 0;
     enum dr_code rc = count_on(s, shard, &orphans, err);
@@ -136,13 +137,13 @@ static enum dr_code clean_shard(struct mg_store *s, struct mg_shard *shard, stru
     return rc;
 }
 
-enum dr_code mg_remove_orphans(struct mg_store *s, const char *ns, struct dr_err *err)
+enum dr_code mongodb_remove_orphans(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
-    enum dr_code rc = mg_coll_use(s, ns, err);
-    if (rc != DR_OK || s->coll.kind != MG_SHARDED) {
+    enum dr_code rc = mongodb_coll_use(s, ns, err);
+    if (rc != DR_OK || s->coll.kind != MONGODB_SHARDED) {
         return rc;
     }
-    rc = mg_learn_shards(s, err);
+    rc = mongodb_learn_shards(s, err);
     for (uint32_t i = 0; rc == DR_OK && i < s->shard_count; i++) {
         rc = clean_shard(s, &s->shard[i], err);
     }

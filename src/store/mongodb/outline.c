@@ -65,7 +65,8 @@ static void note_values(bson_iter_t *it, const char *parent, unsigned depth, boo
     }
 }
 
-static enum dr_code sample(struct mg_store *s, int direction, json_t **fields, struct dr_err *err)
+static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fields,
+                           struct dr_err *err)
 {
     bson_error_t e;
     bson_iter_t it;
@@ -82,7 +83,7 @@ static enum dr_code sample(struct mg_store *s, int direction, json_t **fields, s
         note_values(&it, "", 0, false, false, fields);
     }
     const enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &doc)
-                                ? mg_fail(s, &e, doc, false, s->coll.ns, err)
+                                ? mongodb_fail(s, &e, doc, false, s->coll.ns, err)
                                 : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
@@ -95,11 +96,12 @@ static bool leads_an_index(const bson_t *indexes, const char *path)
     bson_iter_t list, part;
     bson_t index;
     bool is_found = false;
-    for (bool has = bson_iter_init(&list, indexes); has && mg_next_document(&list, &index);) {
-        is_found = is_found || (mg_list(&index, "key", &part) && bson_iter_next(&part) &&
-                                strcmp(bson_iter_key(&part), path) == 0 &&
-                                BSON_ITER_HOLDS_NUMBER(&part) && !mg_is_true(&index, "hidden") &&
-                                !bson_has_field(&index, "partialFilterExpression"));
+    for (bool has = bson_iter_init(&list, indexes); has && mongodb_next_document(&list, &index);) {
+        is_found =
+            is_found || (mongodb_list(&index, "key", &part) && bson_iter_next(&part) &&
+                         strcmp(bson_iter_key(&part), path) == 0 && BSON_ITER_HOLDS_NUMBER(&part) &&
+                         !mongodb_is_true(&index, "hidden") &&
+                         !bson_has_field(&index, "partialFilterExpression"));
     }
     return is_found;
 }
@@ -119,7 +121,7 @@ static json_t *columns_of(json_t *fields, const bson_t *indexes)
     return columns;
 }
 
-static enum dr_code add_collection(struct mg_store *s, json_t *tables, struct dr_err *err)
+static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, struct dr_err *err)
 {
     bson_t reply;
     double rows = 0, bytes = 0;
@@ -127,14 +129,14 @@ static enum dr_code add_collection(struct mg_store *s, json_t *tables, struct dr
     json_t *fields = json_object();
     bson_t *indexes = bson_new();
     bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
-    if (mg_run(s, s->coll.database, command, false, false, &reply, "collStats", &ignored) ==
+    if (mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", &ignored) ==
         DR_OK) {
-        (void)mg_number(&reply, "count", &rows);
-        (void)mg_number(&reply, "size", &bytes);
+        (void)mongodb_number(&reply, "count", &rows);
+        (void)mongodb_number(&reply, "size", &bytes);
     }
     enum dr_code rc = sample(s, 1, &fields, err);
     if (rc == DR_OK) {
-        rc = mg_read_indexes(s, indexes, err);
+        rc = mongodb_read_indexes(s, indexes, err);
     }
     if (rc == DR_OK && leads_an_index(indexes, "_id")) {
         rc = sample(s, -1, &fields, err);
@@ -154,19 +156,20 @@ static enum dr_code add_collection(struct mg_store *s, json_t *tables, struct dr
     return rc;
 }
 
-enum dr_code mg_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)
+enum dr_code mongodb_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)
 {
-    struct mg_store *s = impl;
-    char ns[MG_NS_BYTES];
+    struct mongodb_store *s = impl;
+    char ns[MONGODB_NS_BYTES];
     bson_error_t e;
     mongoc_database_t *d = mongoc_client_get_database(s->client, database);
     char **names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
-    enum dr_code rc = names == NULL ? mg_fail(s, &e, NULL, false, "list collections", err) : DR_OK;
+    enum dr_code rc =
+        names == NULL ? mongodb_fail(s, &e, NULL, false, "list collections", err) : DR_OK;
     for (char **name = names; rc == DR_OK && name != NULL && *name != NULL; name++) {
         (void)snprintf(ns, sizeof ns, "%s.%s", database, *name);
-        rc = mg_coll_use(s, ns, err);
-        if (rc == DR_OK && s->coll.is_there && s->coll.kind != MG_VIEW &&
-            s->coll.kind != MG_SYSTEM) {
+        rc = mongodb_coll_use(s, ns, err);
+        if (rc == DR_OK && s->coll.is_there && s->coll.kind != MONGODB_VIEW &&
+            s->coll.kind != MONGODB_SYSTEM) {
             rc = add_collection(s, tables, err);
         }
     }

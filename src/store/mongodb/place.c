@@ -10,23 +10,24 @@
 #include "store/mongodb/walk_private.h"
 
 struct placement {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const char *shard;
     bson_t *min, *max;
     uint64_t pieces;
 };
 
 /* Takes `command` over. */
-static enum dr_code change(struct mg_store *s, bson_t *command, struct dr_err *err)
+static enum dr_code change(struct mongodb_store *s, bson_t *command, struct dr_err *err)
 {
     bson_t reply;
-    enum dr_code rc = mg_run(s, "admin", command, true, false, &reply, "put a chunk back", err);
+    enum dr_code rc =
+        mongodb_run(s, "admin", command, true, false, &reply, "put a chunk back", err);
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }
 
-static enum dr_code split_at(struct mg_store *s, const bson_t *key, struct dr_err *err)
+static enum dr_code split_at(struct mongodb_store *s, const bson_t *key, struct dr_err *err)
 {
     return change(s, BCON_NEW("split", BCON_UTF8(s->coll.ns), "middle", BCON_DOCUMENT(key)), err);
 }
@@ -38,19 +39,19 @@ static enum dr_code place_piece(void *arg, const bson_t *chunk, struct dr_err *e
     bson_t min, max;
     const bson_t *from = &min, *upto = &max;
     enum dr_code rc = DR_OK;
-    if (!mg_document(chunk, "min", &min) || !mg_document(chunk, "max", &max)) {
+    if (!mongodb_document(chunk, "min", &min) || !mongodb_document(chunk, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk has no bounds", p->s->coll.ns);
     }
     p->pieces++;
-    if (mg_key_compare(from, p->min) < 0) {
+    if (mongodb_key_compare(from, p->min) < 0) {
         from = p->min;
         rc = split_at(p->s, from, err);
     }
-    if (rc == DR_OK && mg_key_compare(upto, p->max) > 0) {
+    if (rc == DR_OK && mongodb_key_compare(upto, p->max) > 0) {
         upto = p->max;
         rc = split_at(p->s, upto, err);
     }
-    if (rc != DR_OK || strcmp(mg_text(chunk, "shard"), p->shard) == 0) {
+    if (rc != DR_OK || strcmp(mongodb_text(chunk, "shard"), p->shard) == 0) {
         return rc;
     }
     return change(p->s,
@@ -62,15 +63,15 @@ static enum dr_code place_piece(void *arg, const bson_t *chunk, struct dr_err *e
 
 static enum dr_code place(struct placement *p, struct dr_err *err)
 {
-    struct mg_store *s = p->s;
+    struct mongodb_store *s = p->s;
     struct dr_bound from, upto;
     dr_arena_reset(s->scratch);
-    enum dr_code rc = mg_bound_from(p->min, &s->coll, s->scratch, &from, err);
+    enum dr_code rc = mongodb_bound_from(p->min, &s->coll, s->scratch, &from, err);
     if (rc == DR_OK) {
-        rc = mg_bound_from(p->max, &s->coll, s->scratch, &upto, err);
+        rc = mongodb_bound_from(p->max, &s->coll, s->scratch, &upto, err);
     }
     if (rc == DR_OK) {
-        rc = mg_chunks(s, &from, &upto, place_piece, p, err);
+        rc = mongodb_chunks(s, &from, &upto, place_piece, p, err);
     }
     if (rc != DR_OK || p->pieces < 2) {
         return rc;
@@ -82,29 +83,29 @@ static enum dr_code place(struct placement *p, struct dr_err *err)
                   err);
 }
 
-bool mg_is_bound_of(const struct mg_coll *c, const bson_t *command)
+bool mongodb_is_bound_of(const struct mongodb_coll *c, const bson_t *command)
 {
     bson_iter_t it;
-    bool is_same = c->kind == MG_SHARDED && mg_list(command, "min", &it);
+    bool is_same = c->kind == MONGODB_SHARDED && mongodb_list(command, "min", &it);
     for (uint32_t i = 0; is_same && i < c->key_count; i++) {
         is_same = bson_iter_next(&it) && strcmp(bson_iter_key(&it), c->key[i]) == 0;
     }
     return is_same && !bson_iter_next(&it);
 }
 
-enum dr_code mg_place_range(struct mg_store *s, const bson_t *command, struct dr_err *err)
+enum dr_code mongodb_place_range(struct mongodb_store *s, const bson_t *command, struct dr_err *err)
 {
-    struct placement p = {.s = s, .shard = mg_text(command, "toShard")};
-    enum dr_code rc = mg_learn_shards(s, err);
-    if (rc != DR_OK || mg_shard_find(s, p.shard) == NULL) {
+    struct placement p = {.s = s, .shard = mongodb_text(command, "toShard")};
+    enum dr_code rc = mongodb_learn_shards(s, err);
+    if (rc != DR_OK || mongodb_shard_find(s, p.shard) == NULL) {
         return rc; /* the range of a removed shard stays where it is */
     }
-    p.min = mg_copy_part(command, "min");
-    p.max = mg_copy_part(command, "max");
+    p.min = mongodb_copy_part(command, "min");
+    p.max = mongodb_copy_part(command, "max");
     rc = p.min != NULL && p.max != NULL
              ? place(&p, err)
              : dr_fail(err, DR_INPUT, "mongodb: moveRange needs min and max");
-    mg_clear_doc(&p.min);
-    mg_clear_doc(&p.max);
+    mongodb_clear_doc(&p.min);
+    mongodb_clear_doc(&p.max);
     return rc;
 }

@@ -11,39 +11,40 @@
 
 enum { ITEM_OVERHEAD_BYTES = 64 };
 
-enum dr_code mg_node_use(struct mg_store *s, const char *node, struct dr_err *err)
+enum dr_code mongodb_node_use(struct mongodb_store *s, const char *node, struct dr_err *err)
 {
     /* The login may have gained or lost the right to read the metadata since the plan was made. */
-    if (mg_shard_find(s, node) != NULL || s->is_config_hidden ||
-        (s->is_router && strcmp(node, MG_WHOLE_CLUSTER) == 0)) {
+    if (mongodb_shard_find(s, node) != NULL || s->is_config_hidden ||
+        (s->is_router && strcmp(node, MONGODB_WHOLE_CLUSTER) == 0)) {
         return DR_OK;
     }
-    enum dr_code rc = mg_learn_shards(s, err);
-    if (rc == DR_OK && mg_shard_find(s, node) == NULL) {
+    enum dr_code rc = mongodb_learn_shards(s, err);
+    if (rc == DR_OK && mongodb_shard_find(s, node) == NULL) {
         rc = dr_fail(err, DR_NOT_FOUND, "this cluster has no shard \"%.100s\"", node);
     }
     return rc;
 }
 
-enum dr_code mg_check_kind(const struct mg_store *s, const struct mg_coll *c, struct dr_err *err)
+enum dr_code mongodb_check_kind(const struct mongodb_store *s, const struct mongodb_coll *c,
+                                struct dr_err *err)
 {
     switch (c->kind) {
-    case MG_PLAIN:
-    case MG_SHARDED:
+    case MONGODB_PLAIN:
+    case MONGODB_SHARDED:
         return DR_OK;
-    case MG_VIEW:
+    case MONGODB_VIEW:
         return dr_fail(err, DR_REFUSED, "%s is a view and holds no documents of its own", c->ns);
-    case MG_SYSTEM:
+    case MONGODB_SYSTEM:
         return dr_fail(err, DR_REFUSED, "%s belongs to the server and is left alone", c->ns);
-    case MG_TIMESERIES:
-        return mg_dialect(s)->deletes_from_time_series
+    case MONGODB_TIMESERIES:
+        return mongodb_dialect(s)->deletes_from_time_series
                    ? DR_OK
                    : dr_fail(err, DR_UNSUPPORTED,
                              "%s is a time series, and server %s cannot delete single documents "
                              "of one; drop it as a whole",
                              c->ns, s->version);
-    case MG_CAPPED:
-        return mg_dialect(s)->deletes_from_capped
+    case MONGODB_CAPPED:
+        return mongodb_dialect(s)->deletes_from_capped
                    ? DR_OK
                    : dr_fail(err, DR_UNSUPPORTED,
                              "%s is capped, and server %s cannot delete from one; drop it as a "
@@ -59,8 +60,8 @@ static bool is_valid_doc(const void *data, size_t length, bson_t *out)
            bson_validate(out, BSON_VALIDATE_NONE, NULL);
 }
 
-enum dr_code mg_item_key(const struct mg_coll *c, const struct dr_item *item, bson_t *out,
-                         struct dr_err *err)
+enum dr_code mongodb_item_key(const struct mongodb_coll *c, const struct dr_item *item, bson_t *out,
+                              struct dr_err *err)
 {
     bson_iter_t it;
     if (!is_valid_doc(item->key, item->key_len, out) || !bson_iter_init_find(&it, out, "_id")) {
@@ -70,25 +71,25 @@ enum dr_code mg_item_key(const struct mg_coll *c, const struct dr_item *item, bs
     return DR_OK;
 }
 
-enum dr_code mg_item_value(const struct mg_coll *c, const struct dr_item *item, bson_t *out,
-                           struct dr_err *err)
+enum dr_code mongodb_item_value(const struct mongodb_coll *c, const struct dr_item *item,
+                                bson_t *out, struct dr_err *err)
 {
     bson_t key;
     bson_iter_t id, other;
-    enum dr_code rc = mg_item_key(c, item, &key, err);
+    enum dr_code rc = mongodb_item_key(c, item, &key, err);
     if (rc != DR_OK) {
         return rc;
     }
     if (!is_valid_doc(item->value, item->value_len, out) || !bson_iter_init_find(&id, out, "_id") ||
-        !bson_iter_init_find(&other, &key, "_id") || mg_compare(&id, &other) != 0) {
+        !bson_iter_init_find(&other, &key, "_id") || mongodb_compare(&id, &other) != 0) {
         return dr_fail(err, DR_CORRUPT, "%s: an item's value is not the document its key names",
                        c->ns);
     }
     return DR_OK;
 }
 
-uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max,
-                      uint64_t bytes_max)
+uint64_t mongodb_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max,
+                           uint64_t bytes_max)
 {
     uint64_t bytes = 0;
     uint64_t at = from;
@@ -125,7 +126,7 @@ static int order_by_id(const void *a, const void *b)
     bson_iter_t left_id, right_id;
     find_id(left->key, left->key_len, &left_doc, &left_id);
     find_id(right->key, right->key_len, &right_doc, &right_id);
-    return mg_compare(&left_id, &right_id);
+    return mongodb_compare(&left_id, &right_id);
 }
 
 /* Does the document stand at the item's key: the shard key's values, a missing one as null? */
@@ -139,8 +140,8 @@ static bool is_at_key(const struct named *n, const bson_t *doc)
         if (strcmp(bson_iter_key(&part), "_id") == 0) {
             continue;
         }
-        bool is_same = mg_find_path(doc, bson_iter_key(&part), &here)
-                           ? mg_compare(&part, &here) == 0
+        bool is_same = mongodb_find_path(doc, bson_iter_key(&part), &here)
+                           ? mongodb_compare(&part, &here) == 0
                            : BSON_ITER_HOLDS_NULL(&part);
         if (!is_same) {
             return false;
@@ -150,7 +151,7 @@ static bool is_at_key(const struct named *n, const bson_t *doc)
 }
 
 struct look {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const struct dr_batch *batch;
     uint64_t from;
     uint32_t count;
@@ -165,13 +166,13 @@ static void note_item(struct look *look, const struct named *n, const bson_t *do
     const struct dr_item *item = &look->batch->item[look->from + n->at];
     uint8_t *seen = &look->seen[n->at];
     if (!is_at_key(n, doc)) {
-        *seen = *seen == MG_SEEN_NOTHING ? MG_SEEN_MOVED : *seen;
+        *seen = *seen == MONGODB_SEEN_NOTHING ? MONGODB_SEEN_MOVED : *seen;
     } else if (!look->with_values) {
-        *seen = is_first ? MG_SEEN_CHANGED : MG_SEEN_SAME;
+        *seen = is_first ? MONGODB_SEEN_CHANGED : MONGODB_SEEN_SAME;
     } else {
         bool is_same =
             item->value_len == doc->len && memcmp(item->value, bson_get_data(doc), doc->len) == 0;
-        *seen = is_same ? MG_SEEN_SAME : MG_SEEN_CHANGED;
+        *seen = is_same ? MONGODB_SEEN_SAME : MONGODB_SEEN_CHANGED;
         if (look->copy != NULL) {
             bson_destroy(look->copy[n->at]);
             look->copy[n->at] = bson_copy(doc);
@@ -209,7 +210,7 @@ static enum dr_code name_items(struct look *look, bson_t *ids, struct dr_err *er
     bson_iter_t it;
     for (uint32_t i = 0; i < look->count; i++) {
         const struct dr_item *item = &look->batch->item[look->from + i];
-        enum dr_code rc = mg_item_key(&look->s->coll, item, &key, err);
+        enum dr_code rc = mongodb_item_key(&look->s->coll, item, &key, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -222,11 +223,11 @@ static enum dr_code name_items(struct look *look, bson_t *ids, struct dr_err *er
     return DR_OK;
 }
 
-static void append_key_projection(const struct mg_coll *c, bson_t *opts)
+static void append_key_projection(const struct mongodb_coll *c, bson_t *opts)
 {
     bson_t fields;
     (void)bson_append_document_begin(opts, "projection", -1, &fields);
-    for (uint32_t i = 0; c->kind == MG_SHARDED && i < c->key_count; i++) {
+    for (uint32_t i = 0; c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
         if (strcmp(c->key[i], "_id") != 0 && strncmp(c->key[i], "_id.", 4) != 0) {
             (void)bson_append_int32(&fields, c->key[i], -1, 1);
         }
@@ -239,8 +240,8 @@ static void append_key_projection(const struct mg_coll *c, bson_t *opts)
 static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t *query,
                              bool is_first, struct dr_err *err)
 {
-    struct mg_store *s = look->s;
-    const struct mg_coll *c = &s->coll;
+    struct mongodb_store *s = look->s;
+    const struct mongodb_coll *c = &s->coll;
     bson_t filter = BSON_INITIALIZER, opts = BSON_INITIALIZER, part;
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
@@ -261,13 +262,13 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
     if (!look->with_values) {
         append_key_projection(c, &opts);
     }
-    mg_append_collation(c, &opts);
+    mongodb_append_collation(c, &opts);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, &filter, &opts, primary);
     while (mongoc_cursor_next(cursor, &doc)) {
         note_doc(look, doc, is_first);
     }
     enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mg_fail(s, &e, reply, false, c->ns, err)
+                          ? mongodb_fail(s, &e, reply, false, c->ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_read_prefs_destroy(primary);
@@ -277,7 +278,7 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
     return rc;
 }
 
-static enum dr_code look_up(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
+static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
                             uint64_t upto, const bson_t *query, uint8_t *seen, bson_t **copy,
                             struct dr_err *err)
 {
@@ -289,7 +290,7 @@ static enum dr_code look_up(struct mg_store *s, const struct dr_batch *batch, ui
                         .copy = copy,
                         .with_values = batch->item[from].value != NULL};
     bson_t ids = BSON_INITIALIZER;
-    memset(seen, MG_SEEN_NOTHING, look.count);
+    memset(seen, MONGODB_SEEN_NOTHING, look.count);
     look.named = dr_calloc(look.count, sizeof *look.named);
     enum dr_code rc = look.named == NULL ? dr_fail_nomem(err) : name_items(&look, &ids, err);
     if (rc == DR_OK) {
@@ -305,58 +306,58 @@ static enum dr_code look_up(struct mg_store *s, const struct dr_batch *batch, ui
     return rc;
 }
 
-enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from, uint64_t upto,
-                     const bson_t *query, uint8_t *seen, struct dr_err *err)
+enum dr_code mongodb_look(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
+                          uint64_t upto, const bson_t *query, uint8_t *seen, struct dr_err *err)
 {
     return look_up(s, batch, from, upto, query, seen, NULL, err);
 }
 
-enum dr_code mg_fetch(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
-                      uint64_t upto, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_fetch(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
+                           uint64_t upto, bson_t **out, struct dr_err *err)
 {
-    uint8_t seen[MG_STATEMENT_ITEMS];
+    uint8_t seen[MONGODB_STATEMENT_ITEMS];
     return look_up(s, batch, from, upto, NULL, seen, out, err);
 }
 
-enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                           struct dr_tally *tally, struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     const bson_t *query = NULL;
-    uint8_t seen[MG_STATEMENT_ITEMS];
-    if (batch->count > 0 && mg_is_measurement(&batch->item[0])) {
-        return mg_series_probe(s, range, batch, tally, err);
+    uint8_t seen[MONGODB_STATEMENT_ITEMS];
+    if (batch->count > 0 && mongodb_is_measurement(&batch->item[0])) {
+        return mongodb_series_probe(s, range, batch, tally, err);
     }
-    enum dr_code rc = mg_node_use(s, range->node, err);
+    enum dr_code rc = mongodb_node_use(s, range->node, err);
     if (rc == DR_OK) {
-        rc = mg_coll_use(s, range->collection, err);
+        rc = mongodb_coll_use(s, range->collection, err);
     }
     if (rc == DR_OK) {
-        rc = mg_filter_use(s, range, &query, err);
+        rc = mongodb_filter_use(s, range, &query, err);
     }
     /* Without an archive the step has waited as long as it can, and must count the batch now. */
     if (rc == DR_OK && batch->count > 0 && batch->item[0].value != NULL) {
-        rc = mg_confirm_writes(s, err);
+        rc = mongodb_confirm_writes(s, err);
     }
     if (rc == DR_OK && range->mask != NULL) {
         return mongodb_mask_probe(s, range, batch, tally, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS, MG_STATEMENT_BYTES);
-        rc = mg_look(s, batch, from, upto, query, seen, err);
+        upto = mongodb_slice_end(batch, from, MONGODB_STATEMENT_ITEMS, MONGODB_STATEMENT_BYTES);
+        rc = mongodb_look(s, batch, from, upto, query, seen, err);
         for (uint64_t i = 0; rc == DR_OK && i < upto - from; i++) {
             /* Under another shard key it may be another document, and then this one is gone. */
             batch->item[from + i].has_stayed =
-                seen[i] == MG_SEEN_SAME || seen[i] == MG_SEEN_CHANGED;
-            switch ((enum mg_seen)seen[i]) {
-            case MG_SEEN_NOTHING:
+                seen[i] == MONGODB_SEEN_SAME || seen[i] == MONGODB_SEEN_CHANGED;
+            switch ((enum mongodb_seen)seen[i]) {
+            case MONGODB_SEEN_NOTHING:
                 tally->absent++;
                 break;
-            case MG_SEEN_SAME:
+            case MONGODB_SEEN_SAME:
                 tally->same++;
                 break;
-            case MG_SEEN_CHANGED:
-            case MG_SEEN_MOVED:
+            case MONGODB_SEEN_CHANGED:
+            case MONGODB_SEEN_MOVED:
                 tally->changed++;
                 break;
             }

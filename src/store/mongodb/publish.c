@@ -16,9 +16,9 @@ enum { UPDATES_MAX = 500, DUPLICATE_KEY = 11000 };
 struct place {
     mongoc_client_t *client; /* NULL: the request wants no status documents */
     bool is_own;             /* opened here */
-    char tenant[MG_NAME_BYTES];
-    char database[MG_NAME_BYTES];
-    char collection[MG_NS_BYTES];
+    char tenant[MONGODB_NAME_BYTES];
+    char database[MONGODB_NAME_BYTES];
+    char collection[MONGODB_NS_BYTES];
 };
 
 static void close_place(struct place *p)
@@ -29,10 +29,10 @@ static void close_place(struct place *p)
     *p = (struct place){0};
 }
 
-static enum dr_code connect_place(struct mg_store *s, const char *store, struct place *p,
+static enum dr_code connect_place(struct mongodb_store *s, const char *store, struct place *p,
                                   struct dr_err *err)
 {
-    struct mg_url parts;
+    struct mongodb_url parts;
     if (store == NULL) {
         p->client = s->client;
         return DR_OK;
@@ -40,20 +40,20 @@ static enum dr_code connect_place(struct mg_store *s, const char *store, struct 
     char *resolved = NULL;
     enum dr_code rc = dr_named_resolve(store, &resolved, err);
     if (rc == DR_OK) {
-        rc = mg_url_parse(resolved != NULL ? resolved : store, &parts, err);
+        rc = mongodb_url_parse(resolved != NULL ? resolved : store, &parts, err);
     }
     dr_text_wipe(resolved);
     if (rc != DR_OK) {
         dr_wrap(err, "status_store");
         return rc;
     }
-    rc = mg_connect(parts.uri, "status_store", &p->client, err);
+    rc = mongodb_connect(parts.uri, "status_store", &p->client, err);
     p->is_own = rc == DR_OK;
-    mg_url_fini(&parts);
+    mongodb_url_fini(&parts);
     return rc;
 }
 
-static enum dr_code open_place(struct mg_store *s, const char *spec, struct place *p,
+static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct place *p,
                                struct dr_err *err)
 {
     json_t *job = NULL;
@@ -137,8 +137,9 @@ static enum dr_code append_update(const struct place *p, const json_t *entry, ui
     return DR_OK;
 }
 
-static enum dr_code send_updates(struct mg_store *s, const struct place *p, const json_t *entries,
-                                 size_t from, size_t upto, struct dr_err *err)
+static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
+                                 const json_t *entries, size_t from, size_t upto,
+                                 struct dr_err *err)
 {
     bson_error_t e = {0};
     bson_t command = BSON_INITIALIZER;
@@ -159,14 +160,14 @@ static enum dr_code send_updates(struct mg_store *s, const struct place *p, cons
     if (rc == DR_OK) {
         bool is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
                                                            &reply, &e);
-        if (mg_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
+        if (mongodb_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
             bson_destroy(&reply);
             is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
                                                           &reply, &e);
         }
         if (!is_ok || bson_has_field(&reply, "writeErrors") ||
             bson_has_field(&reply, "writeConcernError")) {
-            rc = mg_fail(s, &e, &reply, true, "write the status documents", err);
+            rc = mongodb_fail(s, &e, &reply, true, "write the status documents", err);
         }
         bson_destroy(&reply);
     }
@@ -174,9 +175,9 @@ static enum dr_code send_updates(struct mg_store *s, const struct place *p, cons
     return rc;
 }
 
-enum dr_code mg_publish(void *impl, const char *spec, const char *state, struct dr_err *err)
+enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     struct place p;
     json_t *entries = NULL;
     enum dr_code rc = open_place(s, spec, &p, err);
@@ -201,15 +202,15 @@ static enum dr_code add_completed(const bson_t *doc, json_t *out, struct dr_err 
 {
     char at[40] = "";
     bson_iter_t it;
-    const char *collection = mg_text(doc, "collection_name");
-    const char *shard = mg_text(doc, "shard");
+    const char *collection = mongodb_text(doc, "collection_name");
+    const char *shard = mongodb_text(doc, "shard");
     if (collection[0] == '\0' || shard[0] == '\0') {
         return DR_OK; /* somebody else's document */
     }
     if (bson_iter_init_find(&it, doc, "last_updated") && BSON_ITER_HOLDS_DATE_TIME(&it)) {
         (void)dr_wall_text(bson_iter_date_time(&it), at, sizeof at);
     } else {
-        dr_copy_text(at, sizeof at, mg_text(doc, "last_updated"));
+        dr_copy_text(at, sizeof at, mongodb_text(doc, "last_updated"));
     }
     json_t *shards = json_object_get(out, collection);
     if (shards == NULL) {
@@ -221,7 +222,8 @@ static enum dr_code add_completed(const bson_t *doc, json_t *out, struct dr_err 
     return json_object_set_new(shards, shard, json_string(at)) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code mg_completed(struct mg_store *s, const char *spec, json_t *out, struct dr_err *err)
+enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t *out,
+                               struct dr_err *err)
 {
     struct place p;
     bson_error_t e;
@@ -238,7 +240,7 @@ enum dr_code mg_completed(struct mg_store *s, const char *spec, json_t *out, str
         rc = add_completed(doc, out, err);
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "read the status documents", err);
+        rc = mongodb_fail(s, &e, reply, false, "read the status documents", err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);

@@ -7,7 +7,7 @@
 
 enum { AHEAD_ITEMS_MAX = 10000, AHEAD_BYTES_MAX = 8 * 1024 * 1024 };
 
-struct mg_reader {
+struct mongodb_reader {
     mongoc_cursor_t *cursor;
     bool is_drained; /* the cursor has ended or failed, and must not be advanced again */
     bson_t *current; /* the document returned last */
@@ -19,9 +19,9 @@ struct mg_reader {
     bool has_thread;
 };
 
-struct mg_reader *mg_reader_create(mongoc_cursor_t *cursor)
+struct mongodb_reader *mongodb_reader_create(mongoc_cursor_t *cursor)
 {
-    struct mg_reader *r = dr_calloc(1, sizeof *r);
+    struct mongodb_reader *r = dr_calloc(1, sizeof *r);
     if (r == NULL) {
         mongoc_cursor_destroy(cursor);
         return NULL;
@@ -31,7 +31,7 @@ struct mg_reader *mg_reader_create(mongoc_cursor_t *cursor)
 }
 
 /* Moves one document from the cursor to the ring. */
-static void fetch(struct mg_reader *r)
+static void fetch(struct mongodb_reader *r)
 {
     const bson_t *doc = NULL;
     r->is_drained = !mongoc_cursor_next(r->cursor, &doc);
@@ -41,7 +41,7 @@ static void fetch(struct mg_reader *r)
     }
 }
 
-static bson_t *pop(struct mg_reader *r)
+static bson_t *pop(struct mongodb_reader *r)
 {
     bson_t *doc = r->ahead[r->first];
     r->first = (r->first + 1) % AHEAD_ITEMS_MAX;
@@ -50,7 +50,7 @@ static bson_t *pop(struct mg_reader *r)
     return doc;
 }
 
-void mg_reader_destroy(struct mg_reader *r)
+void mongodb_reader_destroy(struct mongodb_reader *r)
 {
     if (r == NULL) {
         return;
@@ -63,12 +63,12 @@ void mg_reader_destroy(struct mg_reader *r)
     dr_free(r);
 }
 
-void mg_reader_resize(struct mg_reader *r, uint32_t count)
+void mongodb_reader_resize(struct mongodb_reader *r, uint32_t count)
 {
     mongoc_cursor_set_batch_size(r->cursor, count);
 }
 
-const bson_t *mg_reader_next(struct mg_reader *r)
+const bson_t *mongodb_reader_next(struct mongodb_reader *r)
 {
     if (r->is_unread) {
         r->is_unread = false;
@@ -82,22 +82,22 @@ const bson_t *mg_reader_next(struct mg_reader *r)
     return r->current;
 }
 
-void mg_reader_unread(struct mg_reader *r)
+void mongodb_reader_unread(struct mongodb_reader *r)
 {
     r->is_unread = true;
 }
 
-enum dr_code mg_reader_status(const struct mg_reader *r, const struct mg_store *s,
-                              struct dr_err *err)
+enum dr_code mongodb_reader_status(const struct mongodb_reader *r, const struct mongodb_store *s,
+                                   struct dr_err *err)
 {
     bson_error_t e;
     const bson_t *reply = NULL;
     return mongoc_cursor_error_document(r->cursor, &e, &reply)
-               ? mg_fail(s, &e, reply, false, s->coll.ns, err)
+               ? mongodb_fail(s, &e, reply, false, s->coll.ns, err)
                : DR_OK;
 }
 
-static bool wants_more(const struct mg_reader *r)
+static bool wants_more(const struct mongodb_reader *r)
 {
     return !r->is_drained && r->count < r->wanted && r->bytes < AHEAD_BYTES_MAX;
 }
@@ -111,7 +111,7 @@ static void *prefetch_main(void *arg)
 }
 
 /* If no thread can be started, the next scan reads the documents itself. */
-void mg_reader_prefetch(struct mg_reader *r, uint64_t count)
+void mongodb_reader_prefetch(struct mongodb_reader *r, uint64_t count)
 {
     if (r != NULL) {
         r->wanted = count < AHEAD_ITEMS_MAX ? (uint32_t)count : AHEAD_ITEMS_MAX;
@@ -119,7 +119,7 @@ void mg_reader_prefetch(struct mg_reader *r, uint64_t count)
     }
 }
 
-void mg_reader_wait(struct mg_reader *r)
+void mongodb_reader_wait(struct mongodb_reader *r)
 {
     if (r != NULL && r->has_thread) {
         (void)pthread_join(r->thread, NULL);

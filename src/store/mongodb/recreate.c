@@ -17,12 +17,12 @@
 enum { REASON_BYTES = 1024 };
 
 struct recreation {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const struct dr_recreate *how;
-    char archived_ns[MG_NS_BYTES];
-    char ns[MG_NS_BYTES]; /* after --rename-table */
-    bool has_shard_key;   /* it is sharded as it was */
-    bool places_chunks;   /* false once the collection is in use: moves would copy its data */
+    char archived_ns[MONGODB_NS_BYTES];
+    char ns[MONGODB_NS_BYTES]; /* after --rename-table */
+    bool has_shard_key;        /* it is sharded as it was */
+    bool places_chunks;        /* false once the collection is in use: moves would copy its data */
 };
 
 DR_PRINTF(4, 5)
@@ -68,9 +68,11 @@ static bool is_unset(const bson_t *doc, const char *field)
         return true;
     }
     return (strcmp(field, "collation") == 0 &&
-            strcmp(mg_text(doc, "collation.locale"), "simple") == 0) ||
-           (strcmp(field, "validationLevel") == 0 && strcmp(mg_text(doc, field), "strict") == 0) ||
-           (strcmp(field, "validationAction") == 0 && strcmp(mg_text(doc, field), "error") == 0);
+            strcmp(mongodb_text(doc, "collation.locale"), "simple") == 0) ||
+           (strcmp(field, "validationLevel") == 0 &&
+            strcmp(mongodb_text(doc, field), "strict") == 0) ||
+           (strcmp(field, "validationAction") == 0 &&
+            strcmp(mongodb_text(doc, field), "error") == 0);
 }
 
 static bool is_same_field(const bson_t *wanted, const bson_t *found, const char *field)
@@ -89,7 +91,7 @@ static bool is_same_field(const bson_t *wanted, const bson_t *found, const char 
         return is_unset(wanted, field) && is_unset(found, field);
     }
     return bson_iter_init_find(&a, wanted, field) && bson_iter_init_find(&b, found, field) &&
-           mg_compare(&a, &b) == 0;
+           mongodb_compare(&a, &b) == 0;
 }
 
 /* Calls `take` for each field that differs. */
@@ -158,7 +160,7 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
         }
     }
     enum dr_code rc = bson_count_keys(command) > 1
-                          ? mg_run_command(r->s, r->s->coll.database, command, why)
+                          ? mongodb_run_command(r->s, r->s->coll.database, command, why)
                           : DR_OK;
     bson_destroy(command);
     return rc;
@@ -167,9 +169,9 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
 static enum dr_code read_options(struct recreation *r, bson_t **out, struct dr_err *err)
 {
     bson_t *listed = NULL, options;
-    enum dr_code rc = mg_read_definition(r->s, &listed, NULL, err);
-    *out =
-        rc == DR_OK && mg_document(listed, "options", &options) ? bson_copy(&options) : bson_new();
+    enum dr_code rc = mongodb_read_definition(r->s, &listed, NULL, err);
+    *out = rc == DR_OK && mongodb_document(listed, "options", &options) ? bson_copy(&options)
+                                                                        : bson_new();
     bson_destroy(listed);
     return rc;
 }
@@ -180,7 +182,7 @@ static enum dr_code create_collection(struct recreation *r, const bson_t *comman
     struct dr_err why = {0};
     bson_t *before = NULL, *after = NULL;
     enum dr_code rc =
-        r->s->coll.is_there ? DR_OK : mg_run_command(r->s, r->s->coll.database, command, err);
+        r->s->coll.is_there ? DR_OK : mongodb_run_command(r->s, r->s->coll.database, command, err);
     if (rc != DR_OK) {
         goto out;
     }
@@ -212,7 +214,7 @@ static void report_index(const struct recreation *r, const bson_t *wanted, const
     char was[REASON_BYTES / 2];
     (void)why;
     differ(
-        r, "index", mg_text(wanted, "name"),
+        r, "index", mongodb_text(wanted, "name"),
         "an index of this name exists, but its %s is not what it was (%s); drop it, then run the "
         "rollback again",
         field, print_field(wanted, field, was, sizeof was));
@@ -225,13 +227,13 @@ static void check_index(const struct recreation *r, const bson_t *wanted, const 
     bson_iter_t it;
     bson_t index;
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        if (strcmp(mg_text(&index, "name"), mg_text(wanted, "name")) == 0) {
+    while (mongodb_next_document(&it, &index)) {
+        if (strcmp(mongodb_text(&index, "name"), mongodb_text(wanted, "name")) == 0) {
             compare(r, wanted, &index, why, report_index);
             return;
         }
     }
-    differ(r, "index", mg_text(wanted, "name"), "the index %s could not be created: %s",
+    differ(r, "index", mongodb_text(wanted, "name"), "the index %s could not be created: %s",
            print_field(wanted, "key", key, sizeof key),
            why[0] != '\0'
                ? why
@@ -250,9 +252,10 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
     }
     bson_t *command = BCON_NEW("createIndexes", BCON_UTF8(r->s->coll.name), "indexes", "[",
                                BCON_DOCUMENT(index), "]");
-    enum dr_code rc = tolerate(mg_run_command(r->s, r->s->coll.database, command, &why), &why, err);
+    enum dr_code rc =
+        tolerate(mongodb_run_command(r->s, r->s->coll.database, command, &why), &why, err);
     if (rc == DR_OK) {
-        rc = mg_read_indexes(r->s, &indexes, err);
+        rc = mongodb_read_indexes(r->s, &indexes, err);
     }
     if (rc == DR_OK) {
         check_index(r, wanted, &indexes, why.msg);
@@ -269,9 +272,9 @@ static enum dr_code create_indexes(struct recreation *r, const bson_t *command, 
     bson_iter_t it;
     bson_t index, *options = NULL;
     enum dr_code rc = read_options(r, &options, err);
-    bool has_list = mg_list(command, "indexes", &it);
-    while (rc == DR_OK && has_list && mg_next_document(&it, &index)) {
-        if (!mg_is_true(&index, "clustered")) { /* that one is an option of the collection */
+    bool has_list = mongodb_list(command, "indexes", &it);
+    while (rc == DR_OK && has_list && mongodb_next_document(&it, &index)) {
+        if (!mongodb_is_true(&index, "clustered")) { /* that one is an option of the collection */
             rc = create_index(r, &index, !is_unset(options, "collation"), err);
         }
     }
@@ -281,14 +284,14 @@ static enum dr_code create_indexes(struct recreation *r, const bson_t *command, 
 
 /* ---- sharding ---- */
 
-static bool has_shard_key(const struct mg_coll *c, const bson_t *command)
+static bool has_shard_key(const struct mongodb_coll *c, const bson_t *command)
 {
     bson_iter_t wanted, found;
-    if (c->kind != MG_SHARDED || !bson_iter_init_find(&wanted, command, "key")) {
+    if (c->kind != MONGODB_SHARDED || !bson_iter_init_find(&wanted, command, "key")) {
         return false;
     }
     bson_t *own = BCON_NEW("key", BCON_DOCUMENT(c->pattern));
-    bool is_same = bson_iter_init_find(&found, own, "key") && mg_compare(&wanted, &found) == 0;
+    bool is_same = bson_iter_init_find(&found, own, "key") && mongodb_compare(&wanted, &found) == 0;
     bson_destroy(own);
     return is_same;
 }
@@ -299,13 +302,13 @@ static enum dr_code shard_collection(struct recreation *r, const bson_t *command
     char key[REASON_BYTES / 4];
     struct dr_err why = {.msg = "it is sharded by another key"};
     bool is_empty = false;
-    enum dr_code rc = mg_is_empty(r->s, &is_empty, err);
-    r->places_chunks = is_empty || r->s->coll.kind != MG_SHARDED;
-    if (rc == DR_OK && r->s->coll.kind != MG_SHARDED) {
-        rc = tolerate(mg_run_command(r->s, "admin", command, &why), &why, err);
+    enum dr_code rc = mongodb_is_empty(r->s, &is_empty, err);
+    r->places_chunks = is_empty || r->s->coll.kind != MONGODB_SHARDED;
+    if (rc == DR_OK && r->s->coll.kind != MONGODB_SHARDED) {
+        rc = tolerate(mongodb_run_command(r->s, "admin", command, &why), &why, err);
     }
     if (rc == DR_OK) {
-        rc = mg_coll_use(r->s, r->ns, err);
+        rc = mongodb_coll_use(r->s, r->ns, err);
     }
     r->has_shard_key = has_shard_key(&r->s->coll, command);
     if (rc == DR_OK && !r->has_shard_key) {
@@ -323,7 +326,7 @@ static enum dr_code lay_out(struct recreation *r, const char *database, const bs
     if (!r->has_shard_key) {
         return DR_OK;
     }
-    enum dr_code rc = tolerate(mg_dispatch(r->s, database, command, &why), &why, err);
+    enum dr_code rc = tolerate(mongodb_dispatch(r->s, database, command, &why), &why, err);
     if (rc == DR_OK && why.msg[0] != '\0') {
         differ(r, what, name, "it could not be restored: %s", why.msg);
     }
@@ -332,19 +335,19 @@ static enum dr_code lay_out(struct recreation *r, const char *database, const bs
 
 static enum dr_code add_zone(struct recreation *r, const bson_t *command, struct dr_err *err)
 {
-    return lay_out(r, "admin", command, "zone", mg_text(command, "zone"), err);
+    return lay_out(r, "admin", command, "zone", mongodb_text(command, "zone"), err);
 }
 
 static enum dr_code place_chunk(struct recreation *r, const bson_t *command, struct dr_err *err)
 {
     return r->places_chunks
-               ? lay_out(r, "admin", command, "chunk on", mg_text(command, "toShard"), err)
+               ? lay_out(r, "admin", command, "chunk on", mongodb_text(command, "toShard"), err)
                : DR_OK;
 }
 
 static enum dr_code stop_balancing(struct recreation *r, struct dr_err *err)
 {
-    bson_t *command = mg_no_balance_command(r->ns);
+    bson_t *command = mongodb_no_balance_command(r->ns);
     enum dr_code rc = lay_out(r, "config", command, "option", "noBalance", err);
     bson_destroy(command);
     return rc;
@@ -365,8 +368,8 @@ static const struct part {
 static enum dr_code make_part(struct recreation *r, const struct part *part, const bson_t *stored,
                               struct dr_err *err)
 {
-    enum dr_code rc = mg_coll_use(r->s, r->ns, err);
-    bool is_other_kind = r->s->coll.kind == MG_VIEW || r->s->coll.kind == MG_TIMESERIES;
+    enum dr_code rc = mongodb_coll_use(r->s, r->ns, err);
+    bool is_other_kind = r->s->coll.kind == MONGODB_VIEW || r->s->coll.kind == MONGODB_TIMESERIES;
     if (rc != DR_OK || (is_other_kind && part->make != create_collection)) {
         return rc; /* its options are reported, and it is left alone */
     }
@@ -382,8 +385,8 @@ static enum dr_code find_name(struct recreation *r, const char *database, const 
                               struct dr_err *err)
 {
     (void)snprintf(r->archived_ns, sizeof r->archived_ns, "%s.%s", database,
-                   mg_text(create, "create"));
-    enum dr_code rc = mg_coll_use_renamed(r->s, r->archived_ns, r->how->fit, err);
+                   mongodb_text(create, "create"));
+    enum dr_code rc = mongodb_coll_use_renamed(r->s, r->archived_ns, r->how->fit, err);
     dr_copy_text(r->ns, sizeof r->ns, r->s->coll.ns);
     return rc;
 }
@@ -392,16 +395,16 @@ static enum dr_code run_one(struct recreation *r, const char *database, const bs
                             struct dr_err *err)
 {
     struct dr_err why = {0};
-    const char *name = mg_command_name(command);
+    const char *name = mongodb_command_name(command);
     enum dr_code rc = strcmp(name, "create") == 0 ? find_name(r, database, command, err) : DR_OK;
     if (rc != DR_OK) {
         return rc;
     }
     if (strcmp(name, "enableSharding") == 0) { /* shardCollection shows whether it was needed */
-        return tolerate(mg_dispatch(r->s, database, command, &why), &why, err);
+        return tolerate(mongodb_dispatch(r->s, database, command, &why), &why, err);
     }
     if (r->ns[0] == '\0') { /* no collection is being created: the undo of another kind of step */
-        return mg_dispatch(r->s, database, command, err);
+        return mongodb_dispatch(r->s, database, command, err);
     }
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         if (strcmp(name, parts[i].command) == 0) {
@@ -409,11 +412,11 @@ static enum dr_code run_one(struct recreation *r, const char *database, const bs
         }
     }
     return strcmp(name, "update") == 0 ? stop_balancing(r, err)
-                                       : mg_dispatch(r->s, database, command, err);
+                                       : mongodb_dispatch(r->s, database, command, err);
 }
 
-enum dr_code mg_recreate(void *impl, const struct dr_store_command *first,
-                         const struct dr_recreate *how, struct dr_err *err)
+enum dr_code mongodb_recreate(void *impl, const struct dr_store_command *first,
+                              const struct dr_recreate *how, struct dr_err *err)
 {
     struct recreation r = {.s = impl, .how = how};
     enum dr_code rc = DR_OK;
@@ -421,8 +424,8 @@ enum dr_code mg_recreate(void *impl, const struct dr_store_command *first,
         struct dr_store_command alone = *c;
         bson_t *command = NULL;
         alone.next = NULL;
-        rc = c->action == DR_DO_DOCUMENT ? mg_command_from_text(c->document, &command, err)
-                                         : mg_command(impl, NULL, &alone, err);
+        rc = c->action == DR_DO_DOCUMENT ? mongodb_command_from_text(c->document, &command, err)
+                                         : mongodb_command(impl, NULL, &alone, err);
         if (rc == DR_OK && command != NULL) {
             rc = run_one(&r, c->schema, command, err);
         }

@@ -43,17 +43,17 @@ static bool has_empty_timestamp(const bson_t *doc)
     return bson_iter_init(&it, doc) && find_empty_timestamp(&it);
 }
 
-static bool pick(struct mg_restorer *r, bool (*is_meant)(const bson_t *doc))
+static bool pick(struct mongodb_restorer *r, bool (*is_meant)(const bson_t *doc))
 {
     bson_t doc;
     for (uint32_t k = 0; k < r->count; k++) {
-        mg_restorer_document(r, k, &doc);
+        mongodb_restorer_document(r, k, &doc);
         r->is_picked[k] = is_meant(&doc);
     }
-    return mg_restorer_has_picked(r);
+    return mongodb_restorer_has_picked(r);
 }
 
-static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t upto,
+static enum dr_code open_slice(struct mongodb_restorer *r, uint64_t from, uint64_t upto,
                                struct dr_err *err)
 {
     struct dr_err invalid;
@@ -61,8 +61,8 @@ static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t up
     enum dr_code rc = DR_OK;
     r->count = 0;
     for (uint64_t i = from; rc == DR_OK && i < upto; i++) {
-        if (mg_item_value(&r->s->coll, &r->batch->item[i], &doc, &invalid) != DR_OK) {
-            rc = mg_restorer_reject(r, i, DR_REJECT_DAMAGED, invalid.msg, err);
+        if (mongodb_item_value(&r->s->coll, &r->batch->item[i], &doc, &invalid) != DR_OK) {
+            rc = mongodb_restorer_reject(r, i, DR_REJECT_DAMAGED, invalid.msg, err);
         } else {
             r->at[r->count] = i;
             r->item[r->count++] = r->batch->item[i];
@@ -73,36 +73,38 @@ static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t up
 
 /* Settles the documents whose key is in use. The same _id under another shard key stays open,
  * because it may be another shard's document. */
-static enum dr_code settle_present(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code settle_present(struct mongodb_restorer *r, struct dr_err *err)
 {
-    enum dr_code rc = mg_restorer_look(r, err);
+    enum dr_code rc = mongodb_restorer_look(r, err);
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
-        r->tally.same += r->seen[k] == MG_SEEN_SAME ? 1 : 0;
-        rc = r->seen[k] == MG_SEEN_CHANGED ? mg_restorer_reject_taken(r, k, true, err) : DR_OK;
+        r->tally.same += r->seen[k] == MONGODB_SEEN_SAME ? 1 : 0;
+        rc = r->seen[k] == MONGODB_SEEN_CHANGED ? mongodb_restorer_reject_taken(r, k, true, err)
+                                                : DR_OK;
     }
-    mg_restorer_sweep(r, true);
+    mongodb_restorer_sweep(r, true);
     return rc;
 }
 
-static enum dr_code reject_late_ids(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code reject_late_ids(struct mongodb_restorer *r, struct dr_err *err)
 {
     return !pick(r, has_late_id)
                ? DR_OK
-               : mg_restorer_reject_picked(r, DR_REJECT_ALTERED,
-                                           "the server would move its _id to the front", err);
+               : mongodb_restorer_reject_picked(r, DR_REJECT_ALTERED,
+                                                "the server would move its _id to the front", err);
 }
 
 /* In a capped collection, a document that will be refused must not take another one's room. */
-static enum dr_code predict(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code predict(struct mongodb_restorer *r, struct dr_err *err)
 {
-    return r->is_dry || mg_is_true(r->listed, "options.capped") ? mg_predict_refusals(r, err)
-                                                                : DR_OK;
+    return r->is_dry || mongodb_is_true(r->listed, "options.capped")
+               ? mongodb_predict_refusals(r, err)
+               : DR_OK;
 }
 
-static enum dr_code screen(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code screen(struct mongodb_restorer *r, struct dr_err *err)
 {
-    static enum dr_code (*const stages[])(struct mg_restorer *, struct dr_err *) = {
-        settle_present, reject_late_ids, mg_reject_expired, predict, mg_reject_overflow};
+    static enum dr_code (*const stages[])(struct mongodb_restorer *, struct dr_err *) = {
+        settle_present, reject_late_ids, mongodb_reject_expired, predict, mongodb_reject_overflow};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](r, err);
@@ -111,10 +113,10 @@ static enum dr_code screen(struct mg_restorer *r, struct dr_err *err)
 }
 
 /* Looking first is needless while all documents are missing. */
-static bool needs_screening(struct mg_restorer *r)
+static bool needs_screening(struct mongodb_restorer *r)
 {
-    return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mg_has_expiry(r) ||
-           mg_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
+    return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mongodb_has_expiry(r) ||
+           mongodb_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
            pick(r, has_empty_timestamp);
 }
 
@@ -125,9 +127,9 @@ struct insert_options {
     bool keeps_timestamps;
 };
 
-static bson_t *make_command(const struct mg_restorer *r, const struct insert_options *options)
+static bson_t *make_command(const struct mongodb_restorer *r, const struct insert_options *options)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     bson_t *command = BCON_NEW("insert", BCON_UTF8(c->name), "ordered", BCON_BOOL(false));
     if (options->bypasses_validation) {
         BSON_APPEND_BOOL(command, "bypassDocumentValidation", true);
@@ -136,50 +138,52 @@ static bson_t *make_command(const struct mg_restorer *r, const struct insert_opt
         BSON_APPEND_BOOL(command, "bypassEmptyTsReplacement", true);
     }
     /* Without it, an insert creates a collection that was dropped a moment ago. */
-    if (mg_dialect(r->s)->has_collection_uuid && c->uuid.value_type != 0) {
+    if (mongodb_dialect(r->s)->has_collection_uuid && c->uuid.value_type != 0) {
         BSON_APPEND_VALUE(command, "collectionUUID", &c->uuid);
     }
-    mg_append_write_concern(r->s, command);
-    mg_restorer_append(r, NULL, "documents", command);
+    mongodb_append_write_concern(r->s, command);
+    mongodb_restorer_append(r, NULL, "documents", command);
     return command;
 }
 
 /* Notes the error of each document. Fails if the reply has one that no document is to blame for. */
-static enum dr_code note_refusals(struct mg_restorer *r, const bson_t *reply, struct dr_err *err)
+static enum dr_code note_refusals(struct mongodb_restorer *r, const bson_t *reply,
+                                  struct dr_err *err)
 {
     bson_iter_t it;
     bson_t error;
     bson_t *general = NULL;
-    if (!mg_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
+    if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
         general = bson_new();
         bson_copy_to_excluding_noinit(reply, general, "writeErrors", NULL);
     }
-    bool has_errors = mg_list(reply, "writeErrors", &it);
-    while (general == NULL && has_errors && mg_next_document(&it, &error)) {
+    bool has_errors = mongodb_list(reply, "writeErrors", &it);
+    while (general == NULL && has_errors && mongodb_next_document(&it, &error)) {
         double k = -1;
-        int32_t code = mg_reply_code(&error);
-        if (!mg_number(&error, "index", &k) || k < 0 || k >= r->count ||
-            (!is_duplicate(code) && mg_refusal_reason(code) == NULL)) {
+        int32_t code = mongodb_reply_code(&error);
+        if (!mongodb_number(&error, "index", &k) || k < 0 || k >= r->count ||
+            (!is_duplicate(code) && mongodb_refusal_reason(code) == NULL)) {
             general = bson_copy(&error);
         } else {
             r->refusal[(uint32_t)k] = code;
             r->is_id_taken[(uint32_t)k] = bson_has_field(&error, "keyPattern._id");
         }
     }
-    enum dr_code rc = general == NULL ? DR_OK : mg_fail(r->s, NULL, general, true, "insert", err);
+    enum dr_code rc =
+        general == NULL ? DR_OK : mongodb_fail(r->s, NULL, general, true, "insert", err);
     bson_destroy(general);
     return rc;
 }
 
 /* For a server that replaces empty timestamps in any case. */
-static enum dr_code reject_timestamps(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code reject_timestamps(struct mongodb_restorer *r, struct dr_err *err)
 {
-    char reason[MG_REASON_BYTES];
+    char reason[MONGODB_REASON_BYTES];
     bson_t doc;
     bson_iter_t it;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
-        mg_restorer_document(r, k, &doc);
+        mongodb_restorer_document(r, k, &doc);
         (void)bson_iter_init(&it, &doc);
         while (rc == DR_OK && find_empty_timestamp(&it)) {
             if (!dr_fit_converts(&r->place, bson_iter_key(&it))) {
@@ -187,24 +191,25 @@ static enum dr_code reject_timestamps(struct mg_restorer *r, struct dr_err *err)
                                "this server would replace Timestamp(0, 0) with the current time; "
                                "--convert-column %.200s accepts that",
                                bson_iter_key(&it));
-                rc = mg_restorer_reject(r, r->at[k], DR_REJECT_ALTERED, reason, err);
+                rc = mongodb_restorer_reject(r, r->at[k], DR_REJECT_ALTERED, reason, err);
             }
         }
     }
     r->converts_timestamps = true;
-    mg_restorer_sweep(r, false);
+    mongodb_restorer_sweep(r, false);
     return rc;
 }
 
 /* Sets *is_repeated_out if the server has refused one of the options, and so has written nothing.
  */
-static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *options,
+static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options *options,
                                bool *is_repeated_out, struct dr_err *err)
 {
     bson_t reply;
     bson_t *command = make_command(r, options);
-    enum dr_code rc = mg_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
-    int32_t code = rc == DR_OK && !mg_is_true(&reply, "ok") ? mg_reply_code(&reply) : 0;
+    enum dr_code rc =
+        mongodb_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
+    int32_t code = rc == DR_OK && !mongodb_is_true(&reply, "ok") ? mongodb_reply_code(&reply) : 0;
     *is_repeated_out = true;
     if (code == UNAUTHORIZED && options->bypasses_validation) {
         options->bypasses_validation = false;
@@ -220,7 +225,7 @@ static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *opt
     return rc;
 }
 
-static enum dr_code insert(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code insert(struct mongodb_restorer *r, struct dr_err *err)
 {
     struct insert_options options = {.bypasses_validation =
                                          bson_has_field(r->listed, "options.validator"),
@@ -232,43 +237,43 @@ static enum dr_code insert(struct mg_restorer *r, struct dr_err *err)
         rc = try_insert(r, &options, &is_repeated, err);
     }
     if (rc != DR_OK) {
-        mg_doubt_writes();
+        mongodb_doubt_writes();
     }
     return rc;
 }
 
 /* ---- after the insert ---- */
 
-static enum dr_code judge(struct mg_restorer *r, uint32_t k, struct dr_err *err)
+static enum dr_code judge(struct mongodb_restorer *r, uint32_t k, struct dr_err *err)
 {
-    char reason[MG_REASON_BYTES];
+    char reason[MONGODB_REASON_BYTES];
     bson_t doc;
     int32_t code = r->refusal[k];
-    mg_restorer_document(r, k, &doc);
-    bool is_converted = r->converts_timestamps && code == 0 && r->seen[k] == MG_SEEN_CHANGED &&
+    mongodb_restorer_document(r, k, &doc);
+    bool is_converted = r->converts_timestamps && code == 0 && r->seen[k] == MONGODB_SEEN_CHANGED &&
                         has_empty_timestamp(&doc);
-    if (r->seen[k] == MG_SEEN_SAME || is_converted) {
+    if (r->seen[k] == MONGODB_SEEN_SAME || is_converted) {
         *(code == 0 ? &r->tally.restored : &r->tally.same) += 1;
         return DR_OK;
     }
     if (code == 0) { /* it may hold another client's write now, so it stays */
-        return mg_restorer_reject(
+        return mongodb_restorer_reject(
             r, r->at[k], DR_REJECT_ALTERED,
             "it was inserted, but changed or deleted before it could be read back", err);
     }
-    if (r->seen[k] == MG_SEEN_CHANGED || is_duplicate(code)) {
-        return mg_restorer_reject_taken(r, k, r->seen[k] == MG_SEEN_CHANGED || r->is_id_taken[k],
-                                        err);
+    if (r->seen[k] == MONGODB_SEEN_CHANGED || is_duplicate(code)) {
+        return mongodb_restorer_reject_taken(
+            r, k, r->seen[k] == MONGODB_SEEN_CHANGED || r->is_id_taken[k], err);
     }
-    (void)snprintf(reason, sizeof reason, "%s (error %d)", mg_refusal_reason(code), code);
-    return mg_restorer_reject(r, r->at[k], DR_REJECT_REFUSED, reason, err);
+    (void)snprintf(reason, sizeof reason, "%s (error %d)", mongodb_refusal_reason(code), code);
+    return mongodb_restorer_reject(r, r->at[k], DR_REJECT_REFUSED, reason, err);
 }
 
-static enum dr_code write_open(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code write_open(struct mongodb_restorer *r, struct dr_err *err)
 {
     enum dr_code rc = insert(r, err);
     if (rc == DR_OK) {
-        rc = mg_restorer_look(r, err);
+        rc = mongodb_restorer_look(r, err);
     }
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
         rc = judge(r, k, err);
@@ -276,7 +281,7 @@ static enum dr_code write_open(struct mg_restorer *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code restore_slice(struct mg_restorer *r, uint64_t from, uint64_t upto,
+static enum dr_code restore_slice(struct mongodb_restorer *r, uint64_t from, uint64_t upto,
                                   struct dr_err *err)
 {
     uint64_t same = r->tally.same;
@@ -293,18 +298,18 @@ static enum dr_code restore_slice(struct mg_restorer *r, uint64_t from, uint64_t
     return rc;
 }
 
-static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *range,
+static enum dr_code restore_batch(struct mongodb_restorer *r, const struct dr_range *range,
                                   struct dr_err *err)
 {
-    char why_not[MG_REASON_BYTES];
+    char why_not[MONGODB_REASON_BYTES];
     enum dr_restore_mode mode = range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
-    enum dr_code rc = mg_restorer_aim(r, range, why_not, err);
+    enum dr_code rc = mongodb_restorer_aim(r, range, why_not, err);
     if (rc != DR_OK || mode == DR_RESTORE_COMPARE) {
         return rc;
     }
     if (why_not[0] != '\0') {
         for (uint64_t i = 0; rc == DR_OK && i < r->batch->count; i++) {
-            rc = mg_restorer_reject(r, i, DR_REJECT_TABLE_MISSING, why_not, err);
+            rc = mongodb_restorer_reject(r, i, DR_REJECT_TABLE_MISSING, why_not, err);
         }
         return rc;
     }
@@ -312,19 +317,19 @@ static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *
     if (range->mask != NULL) {
         return mongodb_mask_restore(r, range, err);
     }
-    rc = r->is_dry ? mg_check_may_insert(r->s, err) : mg_confirm_writes(r->s, err);
-    if (rc == DR_OK && r->s->coll.kind == MG_TIMESERIES) {
-        return mg_series_restore(r, err);
+    rc = r->is_dry ? mongodb_check_may_insert(r->s, err) : mongodb_confirm_writes(r->s, err);
+    if (rc == DR_OK && r->s->coll.kind == MONGODB_TIMESERIES) {
+        return mongodb_series_restore(r, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < r->batch->count; from = upto) {
-        upto = mg_slice_end(r->batch, from, MG_RESTORE_ITEMS, SLICE_BYTES);
+        upto = mongodb_slice_end(r->batch, from, MONGODB_RESTORE_ITEMS, SLICE_BYTES);
         rc = restore_slice(r, from, upto, err);
     }
     return rc;
 }
 
-enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err)
+enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err)
 {
     for (uint64_t i = 0; i < batch->count; i++) {
         if (batch->item[i].value == NULL) {
@@ -332,7 +337,7 @@ enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct d
                            range->collection);
         }
     }
-    struct mg_restorer *r = dr_calloc(1, sizeof *r);
+    struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
     if (r == NULL) {
         return dr_fail_nomem(err);
     }

@@ -30,8 +30,9 @@ static json_t *key_json(const struct dr_item *item)
     return json != NULL ? json : hex_key(item);
 }
 
-enum dr_code mg_restorer_reject(struct mg_restorer *r, uint64_t at, enum dr_reject_cause cause,
-                                const char *reason, struct dr_err *err)
+enum dr_code mongodb_restorer_reject(struct mongodb_restorer *r, uint64_t at,
+                                     enum dr_reject_cause cause, const char *reason,
+                                     struct dr_err *err)
 {
     if (r->batch->item[at].reject != NULL) {
         return DR_OK;
@@ -44,21 +45,21 @@ enum dr_code mg_restorer_reject(struct mg_restorer *r, uint64_t at, enum dr_reje
     return dr_batch_reject(r->batch, at, cause, key_json(&r->batch->item[at]), reason, err);
 }
 
-enum dr_code mg_restorer_reject_taken(struct mg_restorer *r, uint32_t k, bool is_id,
-                                      struct dr_err *err)
+enum dr_code mongodb_restorer_reject_taken(struct mongodb_restorer *r, uint32_t k, bool is_id,
+                                           struct dr_err *err)
 {
-    return mg_restorer_reject(r, r->at[k], is_id ? DR_REJECT_KEY_TAKEN : DR_REJECT_UNIQUE_TAKEN,
-                              is_id ? "another document has its _id"
-                                    : "another document has its value in a unique index",
-                              err);
+    return mongodb_restorer_reject(
+        r, r->at[k], is_id ? DR_REJECT_KEY_TAKEN : DR_REJECT_UNIQUE_TAKEN,
+        is_id ? "another document has its _id" : "another document has its value in a unique index",
+        err);
 }
 
-void mg_restorer_sweep(struct mg_restorer *r, bool drops_same)
+void mongodb_restorer_sweep(struct mongodb_restorer *r, bool drops_same)
 {
     uint32_t kept = 0;
     for (uint32_t k = 0; k < r->count; k++) {
         if (r->batch->item[r->at[k]].reject == NULL &&
-            !(drops_same && r->seen[k] == MG_SEEN_SAME)) {
+            !(drops_same && r->seen[k] == MONGODB_SEEN_SAME)) {
             r->at[kept] = r->at[k];
             r->item[kept++] = r->item[k];
         }
@@ -66,18 +67,18 @@ void mg_restorer_sweep(struct mg_restorer *r, bool drops_same)
     r->count = kept;
 }
 
-enum dr_code mg_restorer_reject_picked(struct mg_restorer *r, enum dr_reject_cause cause,
-                                       const char *reason, struct dr_err *err)
+enum dr_code mongodb_restorer_reject_picked(struct mongodb_restorer *r, enum dr_reject_cause cause,
+                                            const char *reason, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
-        rc = r->is_picked[k] ? mg_restorer_reject(r, r->at[k], cause, reason, err) : DR_OK;
+        rc = r->is_picked[k] ? mongodb_restorer_reject(r, r->at[k], cause, reason, err) : DR_OK;
     }
-    mg_restorer_sweep(r, false);
+    mongodb_restorer_sweep(r, false);
     return rc;
 }
 
-bool mg_restorer_has_picked(const struct mg_restorer *r)
+bool mongodb_restorer_has_picked(const struct mongodb_restorer *r)
 {
     bool has = false;
     for (uint32_t k = 0; !has && k < r->count; k++) {
@@ -86,12 +87,13 @@ bool mg_restorer_has_picked(const struct mg_restorer *r)
     return has;
 }
 
-void mg_restorer_document(const struct mg_restorer *r, uint32_t k, bson_t *out)
+void mongodb_restorer_document(const struct mongodb_restorer *r, uint32_t k, bson_t *out)
 {
     (void)bson_init_static(out, r->item[k].value, r->item[k].value_len);
 }
 
-void mg_restorer_append(const struct mg_restorer *r, const bool *only, const char *name, bson_t *to)
+void mongodb_restorer_append(const struct mongodb_restorer *r, const bool *only, const char *name,
+                             bson_t *to)
 {
     bson_t list, doc;
     char digits[16];
@@ -100,7 +102,7 @@ void mg_restorer_append(const struct mg_restorer *r, const bool *only, const cha
     (void)bson_append_array_begin(to, name, -1, &list);
     for (uint32_t k = 0; k < r->count; k++) {
         if (only == NULL || only[k]) {
-            mg_restorer_document(r, k, &doc);
+            mongodb_restorer_document(r, k, &doc);
             (void)bson_uint32_to_string(listed++, &key, digits, sizeof digits);
             (void)bson_append_document(&list, key, -1, &doc);
         }
@@ -110,10 +112,10 @@ void mg_restorer_append(const struct mg_restorer *r, const bool *only, const cha
 
 /* $facet makes one document out of none, which then carries the picked ones. $documents would do
  * that only from 5.1, and without the collection's collation. */
-static bson_t *make_pipeline(const struct mg_restorer *r, const bson_t *filter)
+static bson_t *make_pipeline(const struct mongodb_restorer *r, const bson_t *filter)
 {
     bson_t literal = BSON_INITIALIZER;
-    mg_restorer_append(r, r->is_picked, "$literal", &literal);
+    mongodb_restorer_append(r, r->is_picked, "$literal", &literal);
     /* clang-format off */
     bson_t *pipeline = BCON_NEW("pipeline", "[",
         "{", "$match", "{", "_id", "{", "$in", "[", "]", "}", "}", "}",
@@ -128,22 +130,23 @@ static bson_t *make_pipeline(const struct mg_restorer *r, const bson_t *filter)
     return pipeline;
 }
 
-static bool has_id_of(const struct mg_restorer *r, uint32_t k, const bson_t *other)
+static bool has_id_of(const struct mongodb_restorer *r, uint32_t k, const bson_t *other)
 {
     bson_t doc;
     bson_iter_t id, other_id;
-    mg_restorer_document(r, k, &doc);
+    mongodb_restorer_document(r, k, &doc);
     return bson_iter_init_find(&id, &doc, "_id") && bson_iter_init_find(&other_id, other, "_id") &&
-           mg_compare(&id, &other_id) == 0;
+           mongodb_compare(&id, &other_id) == 0;
 }
 
-enum dr_code mg_restorer_match(struct mg_restorer *r, const bson_t *filter, struct dr_err *err)
+enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *filter,
+                                    struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     const bson_t *found = NULL, *reply = NULL;
     bson_error_t e;
     uint32_t k = 0;
-    if (!mg_restorer_has_picked(r)) {
+    if (!mongodb_restorer_has_picked(r)) {
         return DR_OK;
     }
     bson_t *pipeline = make_pipeline(r, filter);
@@ -160,7 +163,7 @@ enum dr_code mg_restorer_match(struct mg_restorer *r, const bson_t *filter, stru
         r->is_picked[k] = false;
     }
     enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mg_fail(r->s, &e, reply, false, c->ns, err)
+                          ? mongodb_fail(r->s, &e, reply, false, c->ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(collection);
@@ -169,7 +172,7 @@ enum dr_code mg_restorer_match(struct mg_restorer *r, const bson_t *filter, stru
 }
 
 /* The server's own messages are not used, because they quote the document. */
-const char *mg_refusal_reason(int32_t code)
+const char *mongodb_refusal_reason(int32_t code)
 {
     static const struct {
         int32_t code;
@@ -183,13 +186,13 @@ const char *mg_refusal_reason(int32_t code)
         {53, "the server does not accept its _id"},
         {57, "the server does not accept a field name with a dot"},
         {61, "it has no valid value for the collection's shard key"},
-        {MG_VALIDATION_FAILED, "the collection's validator rejects it; grant "
-                               "bypassDocumentValidation, then run the rollback again"},
-        {MG_PARALLEL_ARRAYS, "it has arrays in two fields of one index"},
+        {MONGODB_VALIDATION_FAILED, "the collection's validator rejects it; grant "
+                                    "bypassDocumentValidation, then run the rollback again"},
+        {MONGODB_PARALLEL_ARRAYS, "it has arrays in two fields of one index"},
         {201, "an index cannot hold its values"},
         {10334, "it is too large"},
-        {MG_BAD_GEOMETRY, "a geospatial index does not accept its geometry"},
-        {MG_HASHED_ARRAY, "it has an array in a field of a hashed index"},
+        {MONGODB_BAD_GEOMETRY, "a geospatial index does not accept its geometry"},
+        {MONGODB_HASHED_ARRAY, "it has an array in a field of a hashed index"},
         {17280, "a value is too long for an index"},
     };
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
@@ -197,7 +200,7 @@ const char *mg_refusal_reason(int32_t code)
             return known[i].reason;
         }
     }
-    return code >= LOCATION_CODE_MIN && !mg_is_known_error(code)
+    return code >= LOCATION_CODE_MIN && !mongodb_is_known_error(code)
                ? "an index or the shard key does not accept one of its values"
                : NULL;
 }

@@ -14,7 +14,7 @@ enum {
     SPAN_SLACK = 2, /* a scan reads at most so many documents for each one that it looks for */
     SLOTS = 16384,
 };
-_Static_assert(SLOTS >= 2 * MG_RESTORE_ITEMS, "the table needs free slots");
+_Static_assert(SLOTS >= 2 * MONGODB_RESTORE_ITEMS, "the table needs free slots");
 
 struct span {
     bson_iter_t first, last;
@@ -23,30 +23,31 @@ struct span {
 };
 
 /* False unless all documents have values of one plainly ordered type in `field`. */
-static bool find_ends(const struct mg_restorer *r, const char *field, struct span *p)
+static bool find_ends(const struct mongodb_restorer *r, const char *field, struct span *p)
 {
     bson_iter_t it;
     for (uint32_t k = 0; k < r->count; k++) {
         if (!bson_iter_init_from_data(&it, r->item[k].key, r->item[k].key_len) ||
-            !bson_iter_find(&it, field) || !mg_has_plain_order(&it)) {
+            !bson_iter_find(&it, field) || !mongodb_has_plain_order(&it)) {
             return false;
         }
-        if (k == 0 || mg_compare(&it, &p->last) > 0) {
+        if (k == 0 || mongodb_compare(&it, &p->last) > 0) {
             p->last = it;
         }
-        if (k == 0 || mg_compare(&it, &p->first) < 0) {
+        if (k == 0 || mongodb_compare(&it, &p->first) < 0) {
             p->first = it;
         }
     }
-    return mg_canonical(bson_iter_type(&p->first)) == mg_canonical(bson_iter_type(&p->last));
+    return mongodb_canonical(bson_iter_type(&p->first)) ==
+           mongodb_canonical(bson_iter_type(&p->last));
 }
 
-static void fill_slots(const struct mg_restorer *r, struct span *p)
+static void fill_slots(const struct mongodb_restorer *r, struct span *p)
 {
     bson_t doc;
     for (uint32_t k = 0; k < r->count; k++) {
-        mg_restorer_document(r, k, &doc);
-        uint64_t at = mg_id_hash(&doc) % SLOTS;
+        mongodb_restorer_document(r, k, &doc);
+        uint64_t at = mongodb_id_hash(&doc) % SLOTS;
         while (p->slot[at] != 0) {
             at = (at + 1) % SLOTS;
         }
@@ -54,23 +55,23 @@ static void fill_slots(const struct mg_restorer *r, struct span *p)
     }
 }
 
-static void note_document(struct mg_restorer *r, struct span *p, const bson_t *doc)
+static void note_document(struct mongodb_restorer *r, struct span *p, const bson_t *doc)
 {
     p->read++;
-    for (uint64_t at = mg_id_hash(doc) % SLOTS; p->slot[at] != 0; at = (at + 1) % SLOTS) {
+    for (uint64_t at = mongodb_id_hash(doc) % SLOTS; p->slot[at] != 0; at = (at + 1) % SLOTS) {
         uint32_t k = p->slot[at] - 1;
-        if (r->seen[k] != MG_SEEN_SAME && r->item[k].value_len == doc->len &&
+        if (r->seen[k] != MONGODB_SEEN_SAME && r->item[k].value_len == doc->len &&
             memcmp(r->item[k].value, bson_get_data(doc), doc->len) == 0) {
-            r->seen[k] = MG_SEEN_SAME;
+            r->seen[k] = MONGODB_SEEN_SAME;
             p->found++;
         }
     }
 }
 
-static enum dr_code scan(struct mg_restorer *r, const char *field, struct span *p,
+static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct span *p,
                          struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
     int64_t limit = (int64_t)r->count * SPAN_SLACK;
@@ -78,7 +79,7 @@ static enum dr_code scan(struct mg_restorer *r, const char *field, struct span *
         BCON_NEW(field, "{", "$gte", BCON_ITER(&p->first), "$lte", BCON_ITER(&p->last), "}");
     bson_t *opts = BCON_NEW("limit", BCON_INT64(limit), "batchSize", BCON_INT64(limit),
                             "readConcern", "{", "level", "local", "}");
-    mg_append_collation(c, opts);
+    mongodb_append_collation(c, opts);
     mongoc_collection_t *collection =
         mongoc_client_get_collection(r->s->client, c->database, c->name);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, filter, opts, NULL);
@@ -89,7 +90,7 @@ static enum dr_code scan(struct mg_restorer *r, const char *field, struct span *
         r->s->scattered_epoch = c->epoch;
     }
     enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mg_fail(r->s, &e, reply, false, c->ns, err)
+                          ? mongodb_fail(r->s, &e, reply, false, c->ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(collection);
@@ -98,10 +99,10 @@ static enum dr_code scan(struct mg_restorer *r, const char *field, struct span *
     return rc;
 }
 
-static enum dr_code scan_span(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
-    const char *field = c->kind == MG_SHARDED ? c->key[0] : "_id";
+    const struct mongodb_coll *c = &r->s->coll;
+    const char *field = c->kind == MONGODB_SHARDED ? c->key[0] : "_id";
     if (r->count < SPAN_ITEMS_MIN || c->sharding == DR_SHARDED_HASHED ||
         r->s->scattered_epoch == c->epoch) {
         return DR_OK;
@@ -116,22 +117,22 @@ static enum dr_code scan_span(struct mg_restorer *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code look_up_rest(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code look_up_rest(struct mongodb_restorer *r, struct dr_err *err)
 {
-    uint8_t seen[MG_RESTORE_ITEMS];
+    uint8_t seen[MONGODB_RESTORE_ITEMS];
     struct dr_batch rest = {.item = dr_calloc(r->count, sizeof *rest.item)};
     if (rest.item == NULL) {
         return dr_fail_nomem(err);
     }
     for (uint32_t k = 0; k < r->count; k++) {
-        if (r->seen[k] != MG_SEEN_SAME) {
+        if (r->seen[k] != MONGODB_SEEN_SAME) {
             rest.item[rest.count++] = r->item[k];
         }
     }
     enum dr_code rc =
-        rest.count == 0 ? DR_OK : mg_look(r->s, &rest, 0, rest.count, NULL, seen, err);
+        rest.count == 0 ? DR_OK : mongodb_look(r->s, &rest, 0, rest.count, NULL, seen, err);
     for (uint32_t k = 0, n = 0; rc == DR_OK && k < r->count && n < rest.count; k++) {
-        if (r->seen[k] != MG_SEEN_SAME) {
+        if (r->seen[k] != MONGODB_SEEN_SAME) {
             r->seen[k] = seen[n++];
         }
     }
@@ -139,12 +140,12 @@ static enum dr_code look_up_rest(struct mg_restorer *r, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_restorer_look(struct mg_restorer *r, struct dr_err *err)
+enum dr_code mongodb_restorer_look(struct mongodb_restorer *r, struct dr_err *err)
 {
     if (r->count == 0) {
         return DR_OK;
     }
-    memset(r->seen, MG_SEEN_NOTHING, r->count);
+    memset(r->seen, MONGODB_SEEN_NOTHING, r->count);
     enum dr_code rc = scan_span(r, err);
     return rc == DR_OK ? look_up_rest(r, err) : rc;
 }

@@ -8,7 +8,7 @@
 
 enum { CLAUSES_MAX = 200, BAD_VALUE = 2, SHARD_KEY_NOT_FOUND = 61 };
 
-static void pick_all(struct mg_restorer *r)
+static void pick_all(struct mongodb_restorer *r)
 {
     for (uint32_t k = 0; k < r->count; k++) {
         r->is_picked[k] = true;
@@ -16,55 +16,59 @@ static void pick_all(struct mg_restorer *r)
 }
 
 /* Picks the documents that the index would hold. */
-static enum dr_code pick_indexed(struct mg_restorer *r, const bson_t *index, struct dr_err *err)
+static enum dr_code pick_indexed(struct mongodb_restorer *r, const bson_t *index,
+                                 struct dr_err *err)
 {
     bson_t partial;
     pick_all(r);
-    return mg_document(index, "partialFilterExpression", &partial)
-               ? mg_restorer_match(r, &partial, err)
+    return mongodb_document(index, "partialFilterExpression", &partial)
+               ? mongodb_restorer_match(r, &partial, err)
                : DR_OK;
 }
 
-static enum dr_code reject_as(struct mg_restorer *r, uint32_t k, int32_t code, struct dr_err *err)
+static enum dr_code reject_as(struct mongodb_restorer *r, uint32_t k, int32_t code,
+                              struct dr_err *err)
 {
-    return mg_restorer_reject(r, r->at[k], DR_REJECT_REFUSED, mg_refusal_reason(code), err);
+    return mongodb_restorer_reject(r, r->at[k], DR_REJECT_REFUSED, mongodb_refusal_reason(code),
+                                   err);
 }
 
 /* ---- validator and shard key ---- */
 
-static enum dr_code predict_validator(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code predict_validator(struct mongodb_restorer *r, struct dr_err *err)
 {
     bson_t validator;
     bool may_bypass = true;
-    if (!mg_active_validator(r->listed, &validator)) {
+    if (!mongodb_active_validator(r->listed, &validator)) {
         return DR_OK;
     }
-    enum dr_code rc = mg_may_bypass_validation(r->s, &may_bypass, err);
+    enum dr_code rc = mongodb_may_bypass_validation(r->s, &may_bypass, err);
     if (rc != DR_OK || may_bypass) {
         return rc;
     }
     bson_t *failing = BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]");
     pick_all(r);
-    rc = mg_restorer_match(r, failing, err);
+    rc = mongodb_restorer_match(r, failing, err);
     bson_destroy(failing);
-    return rc != DR_OK ? rc
-                       : mg_restorer_reject_picked(r, DR_REJECT_REFUSED,
-                                                   mg_refusal_reason(MG_VALIDATION_FAILED), err);
+    return rc != DR_OK
+               ? rc
+               : mongodb_restorer_reject_picked(
+                     r, DR_REJECT_REFUSED, mongodb_refusal_reason(MONGODB_VALIDATION_FAILED), err);
 }
 
-static enum dr_code predict_shard_key(struct mg_restorer *r, struct dr_err *err)
+static enum dr_code predict_shard_key(struct mongodb_restorer *r, struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     bson_t doc;
     for (uint32_t k = 0; k < r->count; k++) {
-        mg_restorer_document(r, k, &doc);
+        mongodb_restorer_document(r, k, &doc);
         r->is_picked[k] = false;
         for (uint32_t i = 0; i < c->key_count; i++) {
-            r->is_picked[k] = r->is_picked[k] || mg_array_prefix(&doc, c->key[i]) > 0;
+            r->is_picked[k] = r->is_picked[k] || mongodb_array_prefix(&doc, c->key[i]) > 0;
         }
     }
-    return mg_restorer_reject_picked(r, DR_REJECT_REFUSED, mg_refusal_reason(SHARD_KEY_NOT_FOUND),
-                                     err);
+    return mongodb_restorer_reject_picked(r, DR_REJECT_REFUSED,
+                                          mongodb_refusal_reason(SHARD_KEY_NOT_FOUND), err);
 }
 
 /* ---- arrays in indexes ---- */
@@ -80,19 +84,19 @@ static int32_t check_arrays(const bson_t *doc, const bson_t *index)
     bson_iter_t part;
     const char *first = NULL;
     size_t first_bytes = 0;
-    bool has_key = mg_list(index, "key", &part);
+    bool has_key = mongodb_list(index, "key", &part);
     while (has_key && bson_iter_next(&part)) {
         const char *path = bson_iter_key(&part);
-        size_t bytes = mg_array_prefix(doc, path);
+        size_t bytes = mongodb_array_prefix(doc, path);
         if (bytes > 0 && is_of_type(&part, "hashed")) {
-            return MG_HASHED_ARRAY;
+            return MONGODB_HASHED_ARRAY;
         }
         if (BSON_ITER_HOLDS_UTF8(&part) && !is_of_type(&part, "hashed")) {
             return 0; /* geospatial and text indexes have other rules */
         }
         if (bytes > 0 && first != NULL &&
             (bytes != first_bytes || memcmp(path, first, bytes) != 0)) {
-            return MG_PARALLEL_ARRAYS;
+            return MONGODB_PARALLEL_ARRAYS;
         }
         first = bytes > 0 ? path : first;
         first_bytes = bytes > 0 ? bytes : first_bytes;
@@ -100,12 +104,13 @@ static int32_t check_arrays(const bson_t *doc, const bson_t *index)
     return 0;
 }
 
-static enum dr_code predict_arrays(struct mg_restorer *r, const bson_t *index, struct dr_err *err)
+static enum dr_code predict_arrays(struct mongodb_restorer *r, const bson_t *index,
+                                   struct dr_err *err)
 {
     bson_t doc;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
-        mg_restorer_document(r, k, &doc);
+        mongodb_restorer_document(r, k, &doc);
         int32_t code = r->is_picked[k] ? check_arrays(&doc, index) : 0;
         rc = code != 0 ? reject_as(r, k, code, err) : DR_OK;
     }
@@ -116,7 +121,7 @@ static enum dr_code predict_arrays(struct mg_restorer *r, const bson_t *index, s
 
 /* One query asks about many documents. Where it finds one at fault, its halves are asked. */
 struct question {
-    struct mg_restorer *r;
+    struct mongodb_restorer *r;
     const bson_t *index;
     const char *geometry; /* the field to parse as one; NULL: look for equal unique values */
 };
@@ -146,7 +151,7 @@ static bool append_unique_values(const bson_t *doc, const bson_t *index, bson_t 
 {
     bson_iter_t part, top;
     bool has_value = false;
-    bool has_key = mg_list(index, "key", &part);
+    bool has_key = mongodb_list(index, "key", &part);
     while (has_key && bson_iter_next(&part)) {
         const char *path = bson_iter_key(&part);
         size_t bytes = strcspn(path, ".");
@@ -162,14 +167,14 @@ static bool append_unique_values(const bson_t *doc, const bson_t *index, bson_t 
         BCON_APPEND(clause, path, "{", "$in", BCON_ARRAY(&values), "}");
         bson_destroy(&values);
     }
-    return has_value || !mg_is_true(index, "sparse");
+    return has_value || !mongodb_is_true(index, "sparse");
 }
 
 /* A query parses a geometry as the index does. False for none, or for a list of several. */
 static bool append_geometry(const bson_t *doc, const char *path, bson_t *clause)
 {
     bson_iter_t value, first;
-    if (!mg_find_path(doc, path, &value) || BSON_ITER_HOLDS_NULL(&value) ||
+    if (!mongodb_find_path(doc, path, &value) || BSON_ITER_HOLDS_NULL(&value) ||
         (BSON_ITER_HOLDS_ARRAY(&value) &&
          !(bson_iter_recurse(&value, &first) && bson_iter_next(&first) &&
            BSON_ITER_HOLDS_NUMBER(&first)))) {
@@ -186,7 +191,7 @@ static void append_clauses(const struct question *q, uint32_t from, uint32_t upt
     uint32_t count = 0;
     for (uint32_t k = from; k < upto; k++) {
         bson_t doc, clause = BSON_INITIALIZER;
-        mg_restorer_document(q->r, k, &doc);
+        mongodb_restorer_document(q->r, k, &doc);
         if (q->r->is_picked[k] &&
             (q->geometry != NULL ? append_geometry(&doc, q->geometry, &clause)
                                  : append_unique_values(&doc, q->index, &clause))) {
@@ -206,13 +211,13 @@ static bson_t *make_find(const struct question *q, const bson_t *clauses)
                  BCON_BOOL(true), "projection", "{", "_id", BCON_INT32(1), "}");
     if (q->geometry != NULL) {
         BCON_APPEND(filter, "_id", "{", "$in", "[", "]", "}");
-    } else if (mg_document(q->index, "partialFilterExpression", &part)) {
+    } else if (mongodb_document(q->index, "partialFilterExpression", &part)) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(&part), "]");
-    } else if (mg_is_true(q->index, "sparse") && !mg_is_true(q->index, "hidden")) {
-        BSON_APPEND_UTF8(command, "hint", mg_text(q->index, "name"));
+    } else if (mongodb_is_true(q->index, "sparse") && !mongodb_is_true(q->index, "hidden")) {
+        BSON_APPEND_UTF8(command, "hint", mongodb_text(q->index, "name"));
     }
     BSON_APPEND_DOCUMENT(command, "filter", filter);
-    if (mg_document(q->index, "collation", &part)) {
+    if (mongodb_document(q->index, "collation", &part)) {
         BSON_APPEND_DOCUMENT(command, "collation", &part);
     } else {
         BCON_APPEND(command, "collation", "{", "locale", "simple", "}");
@@ -224,18 +229,18 @@ static bson_t *make_find(const struct question *q, const bson_t *clauses)
 static enum dr_code ask(const struct question *q, uint32_t from, uint32_t upto, bool *has_fault_out,
                         struct dr_err *err)
 {
-    struct mg_store *s = q->r->s;
+    struct mongodb_store *s = q->r->s;
     bson_t clauses = BSON_INITIALIZER, reply;
     enum dr_code rc = DR_OK;
     *has_fault_out = false;
     append_clauses(q, from, upto, &clauses);
     if (!bson_empty(&clauses)) {
         bson_t *command = make_find(q, &clauses);
-        rc = mg_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
-        *has_fault_out = q->geometry != NULL ? mg_reply_code(&reply) == BAD_VALUE
+        rc = mongodb_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
+        *has_fault_out = q->geometry != NULL ? mongodb_reply_code(&reply) == BAD_VALUE
                                              : bson_has_field(&reply, "cursor.firstBatch.0");
-        if (rc == DR_OK && !*has_fault_out && !mg_is_true(&reply, "ok")) {
-            rc = mg_fail(s, NULL, &reply, false, s->coll.ns, err);
+        if (rc == DR_OK && !*has_fault_out && !mongodb_is_true(&reply, "ok")) {
+            rc = mongodb_fail(s, NULL, &reply, false, s->coll.ns, err);
         }
         bson_destroy(&reply);
         bson_destroy(command);
@@ -257,34 +262,35 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
         rc = find_faults(q, from, middle, err);
         return rc == DR_OK ? find_faults(q, middle, upto, err) : rc;
     }
-    return q->geometry != NULL
-               ? reject_as(q->r, from, MG_BAD_GEOMETRY, err)
-               : mg_restorer_reject_taken(q->r, from, !mg_is_true(q->index, "unique"), err);
+    return q->geometry != NULL ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
+                               : mongodb_restorer_reject_taken(
+                                     q->r, from, !mongodb_is_true(q->index, "unique"), err);
 }
 
-static enum dr_code predict_index(struct mg_restorer *r, const bson_t *index, struct dr_err *err)
+static enum dr_code predict_index(struct mongodb_restorer *r, const bson_t *index,
+                                  struct dr_err *err)
 {
     bson_iter_t part;
     enum dr_code rc = pick_indexed(r, index, err);
     if (rc == DR_OK) {
         rc = predict_arrays(r, index, err);
     }
-    bool has_key = mg_list(index, "key", &part);
+    bool has_key = mongodb_list(index, "key", &part);
     while (rc == DR_OK && has_key && bson_iter_next(&part)) {
         const struct question q = {.r = r, .index = index, .geometry = bson_iter_key(&part)};
         rc = is_of_type(&part, "2dsphere") ? find_faults(&q, 0, r->count, err) : DR_OK;
     }
     /* The lookup by _id has compared bytes, so it has missed ids that a collation calls equal. */
     bool is_collated_id =
-        strcmp(mg_text(index, "name"), "_id_") == 0 && bson_has_field(index, "collation");
-    if (rc == DR_OK && (mg_is_true(index, "unique") || is_collated_id)) {
+        strcmp(mongodb_text(index, "name"), "_id_") == 0 && bson_has_field(index, "collation");
+    if (rc == DR_OK && (mongodb_is_true(index, "unique") || is_collated_id)) {
         rc = find_faults(&(struct question){.r = r, .index = index}, 0, r->count, err);
     }
-    mg_restorer_sweep(r, false);
+    mongodb_restorer_sweep(r, false);
     return rc;
 }
 
-enum dr_code mg_predict_refusals(struct mg_restorer *r, struct dr_err *err)
+enum dr_code mongodb_predict_refusals(struct mongodb_restorer *r, struct dr_err *err)
 {
     bson_iter_t it;
     bson_t index;
@@ -293,7 +299,7 @@ enum dr_code mg_predict_refusals(struct mg_restorer *r, struct dr_err *err)
         rc = predict_validator(r, err);
     }
     (void)bson_iter_init(&it, r->indexes);
-    while (rc == DR_OK && r->count > 0 && mg_next_document(&it, &index)) {
+    while (rc == DR_OK && r->count > 0 && mongodb_next_document(&it, &index)) {
         rc = predict_index(r, &index, err);
     }
     return rc;

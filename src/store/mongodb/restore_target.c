@@ -7,9 +7,10 @@
 #include "base/json_build.h"
 #include "store/mongodb/series_private.h"
 
-enum dr_code mg_describe_batch(const struct mg_coll *c, struct dr_batch *batch, struct dr_err *err)
+enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batch *batch,
+                                    struct dr_err *err)
 {
-    char uuid[MG_UUID_TEXT_BYTES];
+    char uuid[MONGODB_UUID_TEXT_BYTES];
     json_t *key = json_pack("[s]", "_id");
     for (uint32_t i = 0; i < c->key_count; i++) {
         if (strcmp(c->key[i], "_id") != 0) {
@@ -19,7 +20,7 @@ enum dr_code mg_describe_batch(const struct mg_coll *c, struct dr_batch *batch, 
     json_t *schema =
         json_pack("{s:s, s:s, s:[{s:s, s:s, s:o, s:[], s:s*}]}", "engine", "mongodb", "encoding",
                   "bson", "tables", "schema", c->database, "table", c->name, "key", key, "columns",
-                  "uuid", mg_uuid_text(&c->uuid, uuid));
+                  "uuid", mongodb_uuid_text(&c->uuid, uuid));
     char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
     dr_free(text);
@@ -29,14 +30,14 @@ enum dr_code mg_describe_batch(const struct mg_coll *c, struct dr_batch *batch, 
 
 static bool has_uuid(const bson_t *listed, const char *wanted)
 {
-    char uuid[MG_UUID_TEXT_BYTES];
+    char uuid[MONGODB_UUID_TEXT_BYTES];
     bson_iter_t it;
-    return mg_find_path(listed, "info.uuid", &it) &&
-           mg_uuid_text(bson_iter_value(&it), uuid) != NULL && strcmp(uuid, wanted) == 0;
+    return mongodb_find_path(listed, "info.uuid", &it) &&
+           mongodb_uuid_text(bson_iter_value(&it), uuid) != NULL && strcmp(uuid, wanted) == 0;
 }
 
 /* A renamed collection keeps its UUID. `name` stays "" if none has the archived one. */
-static void find_renamed(const struct mg_restorer *r, char name[MG_NS_BYTES])
+static void find_renamed(const struct mongodb_restorer *r, char name[MONGODB_NS_BYTES])
 {
     const bson_t *listed = NULL;
     json_t *schema = r->batch->schema == NULL ? NULL : json_loads(r->batch->schema, 0, NULL);
@@ -46,7 +47,8 @@ static void find_renamed(const struct mg_restorer *r, char name[MG_NS_BYTES])
         mongoc_database_t *d = mongoc_client_get_database(r->s->client, r->s->coll.database);
         mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
         while (name[0] == '\0' && mongoc_cursor_next(cursor, &listed)) {
-            dr_copy_text(name, MG_NS_BYTES, has_uuid(listed, uuid) ? mg_text(listed, "name") : "");
+            dr_copy_text(name, MONGODB_NS_BYTES,
+                         has_uuid(listed, uuid) ? mongodb_text(listed, "name") : "");
         }
         mongoc_cursor_destroy(cursor);
         mongoc_database_destroy(d);
@@ -54,59 +56,60 @@ static void find_renamed(const struct mg_restorer *r, char name[MG_NS_BYTES])
     json_decref(schema);
 }
 
-static bool is_built_in(const struct mg_coll *c)
+static bool is_built_in(const struct mongodb_coll *c)
 {
     return strcmp(c->database, "admin") == 0 || strcmp(c->database, "config") == 0 ||
            strcmp(c->database, "local") == 0;
 }
 
 /* The result points into `ns` and `database`. */
-static struct dr_fit_place place_of(const char *ns, const json_t *fit, char database[MG_NS_BYTES])
+static struct dr_fit_place place_of(const char *ns, const json_t *fit,
+                                    char database[MONGODB_NS_BYTES])
 {
     const char *dot = strchr(ns, '.');
-    (void)snprintf(database, MG_NS_BYTES, "%.*s", (int)strcspn(ns, "."), ns);
+    (void)snprintf(database, MONGODB_NS_BYTES, "%.*s", (int)strcspn(ns, "."), ns);
     return (struct dr_fit_place){
         .fit = fit, .schema = database, .table = dot == NULL ? ns : dot + 1};
 }
 
-enum dr_code mg_coll_use_renamed(struct mg_store *s, const char *ns, const json_t *fit,
-                                 struct dr_err *err)
+enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns, const json_t *fit,
+                                      struct dr_err *err)
 {
-    char database[MG_NS_BYTES], renamed[2 * MG_NS_BYTES];
+    char database[MONGODB_NS_BYTES], renamed[2 * MONGODB_NS_BYTES];
     const struct dr_fit_place place = place_of(ns, fit, database);
     const char *name = dr_fit_table_name(&place);
     if (name == NULL) {
-        return mg_coll_use(s, ns, err);
+        return mongodb_coll_use(s, ns, err);
     }
     /* Names of collections may contain dots, so "a.b" is first looked for in the same database. */
     (void)snprintf(renamed, sizeof renamed, "%s.%s", database, name);
-    enum dr_code rc = mg_coll_use(s, renamed, err);
+    enum dr_code rc = mongodb_coll_use(s, renamed, err);
     if (rc != DR_OK || s->coll.is_there || strchr(name, '.') == NULL) {
         return rc;
     }
-    rc = mg_coll_use(s, name, err);
+    rc = mongodb_coll_use(s, name, err);
     if (rc == DR_OK && is_built_in(&s->coll)) {
         return dr_fail(err, DR_REFUSED, "--rename-table: the database %s belongs to the server",
                        s->coll.database);
     }
     return rc != DR_OK || s->coll.is_there || strcmp(s->coll.database, database) == 0
                ? rc
-               : mg_coll_use(s, renamed, err);
+               : mongodb_coll_use(s, renamed, err);
 }
 
-static enum dr_code report_missing(struct mg_restorer *r, const struct dr_range *range,
-                                   char why_not[MG_REASON_BYTES], struct dr_err *err)
+static enum dr_code report_missing(struct mongodb_restorer *r, const struct dr_range *range,
+                                   char why_not[MONGODB_REASON_BYTES], struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     struct dr_difference d = {.kind = DR_TABLE_MISSING, .table = range->collection};
-    char name[MG_NS_BYTES] = "";
-    if (c->is_there && r->batch->count > 0 && mg_is_measurement(&r->batch->item[0])) {
-        (void)snprintf(why_not, MG_REASON_BYTES,
+    char name[MONGODB_NS_BYTES] = "";
+    if (c->is_there && r->batch->count > 0 && mongodb_is_measurement(&r->batch->item[0])) {
+        (void)snprintf(why_not, MONGODB_REASON_BYTES,
                        "measurements need a time series, and %s is not one", c->ns);
         return dr_restore_differ(range->restore, &d, err);
     }
     if (c->is_there) {
-        (void)snprintf(why_not, MG_REASON_BYTES,
+        (void)snprintf(why_not, MONGODB_REASON_BYTES,
                        "%s is a view, a time series or a system collection now; name an ordinary "
                        "collection with --rename-table",
                        c->ns);
@@ -117,10 +120,10 @@ static enum dr_code report_missing(struct mg_restorer *r, const struct dr_range 
         d.kind = DR_TABLE_RENAMED;
         d.from = range->collection;
         d.to = name;
-        (void)snprintf(why_not, MG_REASON_BYTES, "it was renamed; use --rename-table %.300s=%s",
-                       range->collection, name);
+        (void)snprintf(why_not, MONGODB_REASON_BYTES,
+                       "it was renamed; use --rename-table %.300s=%s", range->collection, name);
     } else {
-        (void)snprintf(why_not, MG_REASON_BYTES,
+        (void)snprintf(why_not, MONGODB_REASON_BYTES,
                        "there is no collection %s; create it with its indexes, or name another one "
                        "with --rename-table",
                        c->ns);
@@ -128,23 +131,24 @@ static enum dr_code report_missing(struct mg_restorer *r, const struct dr_range 
     return dr_restore_differ(range->restore, &d, err);
 }
 
-enum dr_code mg_restorer_aim(struct mg_restorer *r, const struct dr_range *range,
-                             char why_not[MG_REASON_BYTES], struct dr_err *err)
+enum dr_code mongodb_restorer_aim(struct mongodb_restorer *r, const struct dr_range *range,
+                                  char why_not[MONGODB_REASON_BYTES], struct dr_err *err)
 {
-    const struct mg_coll *c = &r->s->coll;
+    const struct mongodb_coll *c = &r->s->coll;
     const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
     why_not[0] = '\0';
     r->place = place_of(range->collection, fit, r->database);
-    enum dr_code rc = mg_node_use(r->s, range->node, err);
+    enum dr_code rc = mongodb_node_use(r->s, range->node, err);
     if (rc == DR_OK) {
-        rc = mg_coll_use_renamed(r->s, range->collection, fit, err);
+        rc = mongodb_coll_use_renamed(r->s, range->collection, fit, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    bool fits = r->batch->count > 0 && mg_is_measurement(&r->batch->item[0])
-                    ? c->kind == MG_TIMESERIES
-                    : c->kind == MG_PLAIN || c->kind == MG_SHARDED || c->kind == MG_CAPPED;
+    bool fits =
+        r->batch->count > 0 && mongodb_is_measurement(&r->batch->item[0])
+            ? c->kind == MONGODB_TIMESERIES
+            : c->kind == MONGODB_PLAIN || c->kind == MONGODB_SHARDED || c->kind == MONGODB_CAPPED;
     if (!c->is_there || !fits) {
         return report_missing(r, range, why_not, err);
     }
@@ -156,5 +160,5 @@ enum dr_code mg_restorer_aim(struct mg_restorer *r, const struct dr_range *range
                                         .is_settled = true};
         rc = dr_restore_differ(range->restore, &d, err);
     }
-    return rc == DR_OK ? mg_read_definition(r->s, &r->listed, &r->indexes, err) : rc;
+    return rc == DR_OK ? mongodb_read_definition(r->s, &r->listed, &r->indexes, err) : rc;
 }

@@ -8,7 +8,7 @@
 #include "store/mongodb/select_private.h"
 
 struct selector {
-    struct mg_store *s;
+    struct mongodb_store *s;
     const json_t *job;
     struct dr_arena *arena;
     const char *database;
@@ -16,11 +16,11 @@ struct selector {
     int64_t now_s;
     char **names; /* of all collections, ending with NULL */
     json_t *queries, *facts;
-    uint32_t fitting;         /* collections in which the tenant's value can occur */
-    char misfit[MG_NS_BYTES]; /* one in which it cannot */
+    uint32_t fitting;              /* collections in which the tenant's value can occur */
+    char misfit[MONGODB_NS_BYTES]; /* one in which it cannot */
 };
 
-bool mg_is_purge(const json_t *job)
+bool mongodb_is_purge(const json_t *job)
 {
     return json_object_get(job, "selections") != NULL;
 }
@@ -37,19 +37,19 @@ static enum dr_code append_to(json_t *object, const char *key, json_t *value, st
                                                                            : dr_fail_nomem(err);
 }
 
-enum dr_code mg_scope_require(struct mg_scope *c, json_t *query, struct dr_err *err)
+enum dr_code mongodb_scope_require(struct mongodb_scope *c, json_t *query, struct dr_err *err)
 {
     return append_to(c->query, "$and", query, err);
 }
 
-enum dr_code mg_scope_note(struct mg_scope *c, json_t *text, struct dr_err *err)
+enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr_err *err)
 {
     return append_to(c->facts, "notes", text, err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */
-enum dr_code mg_scope_compare(struct mg_scope *c, const char *field, json_t *condition,
-                              struct dr_err *err)
+enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, json_t *condition,
+                                   struct dr_err *err)
 {
     json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
     bool is_ok = no_array != NULL && condition != NULL &&
@@ -58,23 +58,24 @@ enum dr_code mg_scope_compare(struct mg_scope *c, const char *field, json_t *con
     enum dr_code rc = is_ok ? DR_OK : dr_fail_nomem(err);
     for (const char *dot = strchr(field, '.'); rc == DR_OK && dot != NULL;
          dot = strchr(dot + 1, '.')) {
-        rc = mg_scope_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array), err);
+        rc = mongodb_scope_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array),
+                                   err);
     }
     json_decref(condition);
     json_decref(no_array);
     return rc;
 }
 
-static enum dr_code add_filter(struct selector *w, struct mg_scope *c, const json_t *filter,
+static enum dr_code add_filter(struct selector *w, struct mongodb_scope *c, const json_t *filter,
                                struct dr_err *err)
 {
     struct dr_collection fitted = {.name = w->s->coll.ns};
     bson_t *unused = NULL;
     json_t *query = NULL;
     if (json_is_true(json_object_get(w->job, "exact_types"))) {
-        return mg_scope_require(c, json_deep_copy(filter), err);
+        return mongodb_scope_require(c, json_deep_copy(filter), err);
     }
-    enum dr_code rc = mg_fit_native(w->s, filter, w->arena, &fitted, &unused, err);
+    enum dr_code rc = mongodb_fit_native(w->s, filter, w->arena, &fitted, &unused, err);
     bson_destroy(unused);
     if (rc == DR_OK && fitted.filter_error != NULL) {
         rc = dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
@@ -82,7 +83,7 @@ static enum dr_code add_filter(struct selector *w, struct mg_scope *c, const jso
     if (rc == DR_OK) {
         rc = dr_json_parse("filter", fitted.filter_text, strlen(fitted.filter_text), &query, err);
     }
-    return rc == DR_OK ? mg_scope_require(c, query, err) : rc;
+    return rc == DR_OK ? mongodb_scope_require(c, query, err) : rc;
 }
 
 /* ---- the collections ---- */
@@ -96,12 +97,12 @@ static bool is_there(const struct selector *w, const char *name)
     return *one != NULL;
 }
 
-static enum dr_code add_conditions(struct selector *w, struct mg_scope *c, struct dr_err *err)
+static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, struct dr_err *err)
 {
     const json_t *filter = json_object_get(w->job, "filter");
     enum dr_code rc = DR_OK;
     if (json_object_get(w->job, "tenant_field") != NULL) {
-        rc = mg_scope_tenant(c, err);
+        rc = mongodb_scope_tenant(c, err);
     }
     if (rc != DR_OK || c->is_left_out) {
         return rc;
@@ -115,18 +116,18 @@ static enum dr_code add_conditions(struct selector *w, struct mg_scope *c, struc
      * for a temporary index. */
     const bool is_ranked = w->age != NULL && w->age->newest.count > 0;
     if (w->age != NULL && !is_ranked) {
-        rc = mg_scope_age(c, err);
+        rc = mongodb_scope_age(c, err);
     }
     if (rc == DR_OK && filter != NULL) {
         rc = add_filter(w, c, filter, err);
     }
     if (rc == DR_OK && is_ranked) {
-        rc = mg_scope_newest(c, err);
+        rc = mongodb_scope_newest(c, err);
     }
-    return rc == DR_OK && is_ranked && w->age->has_limit ? mg_scope_age(c, err) : rc;
+    return rc == DR_OK && is_ranked && w->age->has_limit ? mongodb_scope_age(c, err) : rc;
 }
 
-static json_t *shown_query(const struct mg_scope *c)
+static json_t *shown_query(const struct mongodb_scope *c)
 {
     const json_t *terms = json_object_get(c->query, "$and");
     json_t *shown = json_deep_copy(c->query);
@@ -141,15 +142,15 @@ static json_t *shown_query(const struct mg_scope *c)
 
 static enum dr_code choose(struct selector *w, const char *name, bool is_named, struct dr_err *err)
 {
-    char chunks[MG_NS_BYTES];
-    struct mg_scope c = {.s = w->s,
-                         .job = w->job,
-                         .arena = w->arena,
-                         .age = w->age,
-                         .now_s = w->now_s,
-                         .is_named = is_named,
-                         .query = json_object(),
-                         .facts = json_object()};
+    char chunks[MONGODB_NS_BYTES];
+    struct mongodb_scope c = {.s = w->s,
+                              .job = w->job,
+                              .arena = w->arena,
+                              .age = w->age,
+                              .now_s = w->now_s,
+                              .is_named = is_named,
+                              .query = json_object(),
+                              .facts = json_object()};
     enum dr_code rc = c.query == NULL || json_object_set(w->facts, name, c.facts) != 0
                           ? dr_fail_nomem(err)
                           : add_conditions(w, &c, err);
@@ -167,9 +168,9 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
     }
     if (json_object_get(w->job, "mask") != NULL) {
         rc = mongodb_mask_scope(&c, w->arena, err);
-    } else if (mg_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
+    } else if (mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
         json_t *query = NULL;
-        rc = mg_gridfs_choose(&c, &query, err);
+        rc = mongodb_gridfs_choose(&c, &query, err);
         if (query != NULL &&
             (json_object_set_new(w->queries, chunks, query) != 0 ||
              json_object_set_new(w->facts, chunks, json_pack("{s:s}", "chunks_of", name)) != 0)) {
@@ -184,21 +185,21 @@ out:
 
 static enum dr_code visit(struct selector *w, const char *name, bool is_named, struct dr_err *err)
 {
-    char ns[2 * MG_NS_BYTES], files[MG_NS_BYTES];
-    const struct mg_coll *c = &w->s->coll;
+    char ns[2 * MONGODB_NS_BYTES], files[MONGODB_NS_BYTES];
+    const struct mongodb_coll *c = &w->s->coll;
     (void)snprintf(ns, sizeof ns, "%s.%s", w->database, name);
-    if (mg_gridfs_sibling(name, ".chunks", ".files", files) && is_there(w, files)) {
+    if (mongodb_gridfs_sibling(name, ".chunks", ".files", files) && is_there(w, files)) {
         return !is_named ? DR_OK
                          : dr_fail(err, DR_REFUSED,
                                    "%s holds the contents of GridFS files; name only %s, and their "
                                    "chunks go with them",
                                    ns, files);
     }
-    enum dr_code rc = mg_coll_use(w->s, ns, err);
+    enum dr_code rc = mongodb_coll_use(w->s, ns, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (c->is_there && c->kind != MG_VIEW && c->kind != MG_SYSTEM) {
+    if (c->is_there && c->kind != MONGODB_VIEW && c->kind != MONGODB_SYSTEM) {
         return choose(w, name, is_named, err);
     }
     if (!is_named) {
@@ -206,7 +207,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     }
     return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns)
                         : dr_fail(err, DR_REFUSED, "%s is %s and cannot be purged", ns,
-                                  c->kind == MG_VIEW ? "a view" : "a system collection");
+                                  c->kind == MONGODB_VIEW ? "a view" : "a system collection");
 }
 
 static enum dr_code visit_all(struct selector *w, struct dr_err *err)
@@ -235,7 +236,7 @@ static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
 {
     bson_t reply;
     bson_iter_t it;
-    enum dr_code rc = mg_ask(w->s, "isMaster", &reply, err);
+    enum dr_code rc = mongodb_ask(w->s, "isMaster", &reply, err);
     if (rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime")) {
         w->now_s = bson_iter_date_time(&it) / 1000;
     }
@@ -256,7 +257,7 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
     w->names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
     mongoc_database_destroy(d);
     if (w->names == NULL) {
-        return mg_fail(w->s, &e, NULL, false, "list collections", err);
+        return mongodb_fail(w->s, &e, NULL, false, "list collections", err);
     }
     return w->names[0] != NULL
                ? DR_OK
@@ -264,8 +265,8 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
                          "mongodb: there is no database %s, or it has no collections", w->database);
 }
 
-enum dr_code mg_select(struct mg_store *s, const json_t *job, struct dr_arena *a, json_t **out,
-                       struct dr_err *err)
+enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct dr_arena *a,
+                            json_t **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct selector *,
                                           struct dr_err *) = {fix_cutoff, list_names, visit_all};
@@ -289,8 +290,9 @@ enum dr_code mg_select(struct mg_store *s, const json_t *job, struct dr_arena *a
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
-enum dr_code mg_selection_use(const struct mg_store *s, const json_t *selection, struct dr_arena *a,
-                              struct dr_collection *c, bson_t **query_out, struct dr_err *err)
+enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
+                                   struct dr_arena *a, struct dr_collection *c, bson_t **query_out,
+                                   struct dr_err *err)
 {
     const json_t *query = json_object_get(json_object_get(selection, "queries"), s->coll.name);
     const json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
@@ -298,20 +300,21 @@ enum dr_code mg_selection_use(const struct mg_store *s, const json_t *selection,
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     c->has_reference = json_object_get(facts, "chunks_of") != NULL;
     dr_free(text);
-    return c->filter_text == NULL ? dr_fail_nomem(err) : mg_filter_from_json(query, query_out, err);
+    return c->filter_text == NULL ? dr_fail_nomem(err)
+                                  : mongodb_filter_from_json(query, query_out, err);
 }
 
-bool mg_selection_describe(const json_t *selection, json_t *extra)
+bool mongodb_selection_describe(const json_t *selection, json_t *extra)
 {
     return json_object_set_new(extra, "selection",
                                json_pack("{s:O, s:O}", "facts", json_object_get(selection, "facts"),
                                          "now_ms", json_object_get(selection, "now_ms"))) == 0;
 }
 
-enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char *ns, bson_t **out,
-                               struct dr_err *err)
+enum dr_code mongodb_selected_query(struct mongodb_store *s, const json_t *job, const char *ns,
+                                    bson_t **out, struct dr_err *err)
 {
-    char files[MG_NS_BYTES];
+    char files[MONGODB_NS_BYTES];
     const json_t *all = json_object_get(job, "selections");
     size_t prefix = ns == NULL ? 0 : strcspn(ns, ".");
     const json_t *query =
@@ -319,11 +322,11 @@ enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char
     if (json_object_size(query) == 0) {
         return dr_fail(err, DR_CORRUPT, "the stored job selects nothing in this collection");
     }
-    enum dr_code rc = mg_filter_from_json(query, out, err);
+    enum dr_code rc = mongodb_filter_from_json(query, out, err);
     /* While planning, the files are still there. */
-    if (rc == DR_OK && !s->is_planning && mg_gridfs_sibling(ns, ".chunks", ".files", files) &&
+    if (rc == DR_OK && !s->is_planning && mongodb_gridfs_sibling(ns, ".chunks", ".files", files) &&
         json_object_get(all, files + prefix + 1) != NULL) {
-        rc = mg_gridfs_spare(s, files, *out, err);
+        rc = mongodb_gridfs_spare(s, files, *out, err);
     }
     if (rc != DR_OK) {
         bson_destroy(*out);

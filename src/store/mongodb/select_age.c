@@ -15,47 +15,47 @@ enum {
 
 /* ---- how the field is read ---- */
 
-static uint32_t count_of(const struct mg_sample *sample, enum dr_time_type type)
+static uint32_t count_of(const struct mongodb_sample *sample, enum dr_time_type type)
 {
     const uint32_t counts[DR_TIME_TYPES] = {
-        [DR_TIME_DATE] = sample->count[MG_IS_DATE],
+        [DR_TIME_DATE] = sample->count[MONGODB_IS_DATE],
         [DR_TIME_TEXT] = sample->times_in_text,
-        [DR_TIME_OBJECT_ID] = sample->count[MG_IS_OBJECT_ID],
-        [DR_TIME_SECONDS] = sample->count[MG_IS_SECONDS],
-        [DR_TIME_MILLISECONDS] = sample->count[MG_IS_MILLISECONDS],
+        [DR_TIME_OBJECT_ID] = sample->count[MONGODB_IS_OBJECT_ID],
+        [DR_TIME_SECONDS] = sample->count[MONGODB_IS_SECONDS],
+        [DR_TIME_MILLISECONDS] = sample->count[MONGODB_IS_MILLISECONDS],
         [DR_TIME_MICROSECONDS] = sample->microseconds,
     };
     return counts[type];
 }
 
 /* DR_TIME_UNKNOWN if the sample is not clear. */
-static enum dr_time_type detect(const struct mg_sample *sample, bool is_id)
+static enum dr_time_type detect(const struct mongodb_sample *sample, bool is_id)
 {
     const uint32_t *n = sample->count;
-    uint32_t times = n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS];
-    if (n[MG_IS_DATE] > 0 && n[MG_IS_DATE] >= times + n[MG_IS_OBJECT_ID]) {
+    uint32_t times = n[MONGODB_IS_SECONDS] + n[MONGODB_IS_MILLISECONDS];
+    if (n[MONGODB_IS_DATE] > 0 && n[MONGODB_IS_DATE] >= times + n[MONGODB_IS_OBJECT_ID]) {
         return DR_TIME_DATE;
     }
-    if (n[MG_IS_OBJECT_ID] > times) {
-        return n[MG_IS_RANDOM_ID] <= n[MG_IS_OBJECT_ID] / UNCLEAR_PART ? DR_TIME_OBJECT_ID
-                                                                       : DR_TIME_UNKNOWN;
+    if (n[MONGODB_IS_OBJECT_ID] > times) {
+        return n[MONGODB_IS_RANDOM_ID] <= n[MONGODB_IS_OBJECT_ID] / UNCLEAR_PART ? DR_TIME_OBJECT_ID
+                                                                                 : DR_TIME_UNKNOWN;
     }
     /* A number in _id may be a counter, however much it looks like a time. */
-    if (is_id || times == 0 || (n[MG_IS_SECONDS] > 0 && n[MG_IS_MILLISECONDS] > 0) ||
-        n[MG_IS_NUMBER] > times / UNCLEAR_PART) {
+    if (is_id || times == 0 || (n[MONGODB_IS_SECONDS] > 0 && n[MONGODB_IS_MILLISECONDS] > 0) ||
+        n[MONGODB_IS_NUMBER] > times / UNCLEAR_PART) {
         return DR_TIME_UNKNOWN;
     }
-    return n[MG_IS_SECONDS] > 0 ? DR_TIME_SECONDS : DR_TIME_MILLISECONDS;
+    return n[MONGODB_IS_SECONDS] > 0 ? DR_TIME_SECONDS : DR_TIME_MILLISECONDS;
 }
 
 /* The types that a job with "field" beside "older_than" has to name. */
-static enum dr_time_type detect_further(const struct mg_sample *sample)
+static enum dr_time_type detect_further(const struct mongodb_sample *sample)
 {
-    const uint32_t most = sample->total - sample->count[MG_IS_ZERO];
+    const uint32_t most = sample->total - sample->count[MONGODB_IS_ZERO];
     if (most == 0) {
         return DR_TIME_DATE; /* any type selects nothing */
     }
-    if (sample->count[MG_IS_SECONDS] + sample->count[MG_IS_MILLISECONDS] > 0) {
+    if (sample->count[MONGODB_IS_SECONDS] + sample->count[MONGODB_IS_MILLISECONDS] > 0) {
         return DR_TIME_UNKNOWN;
     }
     if (sample->microseconds >= most - most / UNCLEAR_PART) {
@@ -64,16 +64,16 @@ static enum dr_time_type detect_further(const struct mg_sample *sample)
     return sample->times_in_text > 0 && sample->microseconds == 0 ? DR_TIME_TEXT : DR_TIME_UNKNOWN;
 }
 
-static bool may_hold(const struct mg_sample *sample, enum dr_time_type type)
+static bool may_hold(const struct mongodb_sample *sample, enum dr_time_type type)
 {
     const uint32_t *n = sample->count;
-    return count_of(sample, type) > 0 || sample->total == n[MG_IS_ZERO] ||
-           (type >= DR_TIME_SECONDS && n[MG_IS_NUMBER] > sample->microseconds &&
-            n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS] == 0) ||
-           (type == DR_TIME_OBJECT_ID && n[MG_IS_RANDOM_ID] > 0);
+    return count_of(sample, type) > 0 || sample->total == n[MONGODB_IS_ZERO] ||
+           (type >= DR_TIME_SECONDS && n[MONGODB_IS_NUMBER] > sample->microseconds &&
+            n[MONGODB_IS_SECONDS] + n[MONGODB_IS_MILLISECONDS] == 0) ||
+           (type == DR_TIME_OBJECT_ID && n[MONGODB_IS_RANDOM_ID] > 0);
 }
 
-static enum dr_code settle(const struct mg_scope *c, const struct mg_sample *sample,
+static enum dr_code settle(const struct mongodb_scope *c, const struct mongodb_sample *sample,
                            enum dr_time_type *out, struct dr_err *err)
 {
     char seen[256];
@@ -82,7 +82,7 @@ static enum dr_code settle(const struct mg_scope *c, const struct mg_sample *sam
     const bool is_separate = json_object_get(c->job, "field") != NULL;
     const char *key = is_separate ? "field_type" : "older_than.type";
     bool is_id = strcmp(field, "_id") == 0;
-    mg_sample_print(sample, seen, sizeof seen);
+    mongodb_sample_print(sample, seen, sizeof seen);
     *out = c->age->type;
     if (*out != DR_TIME_UNKNOWN) {
         return *out != DR_TIME_JULIAN && may_hold(sample, *out)
@@ -158,12 +158,13 @@ static void add_branch(const struct dr_age *age, enum dr_time_type type, struct 
 }
 
 /* A tenant that is not recognised would get the default age, which may be shorter. */
-static enum dr_code guard_tenants(const struct mg_scope *c, const struct mg_sample *sample,
-                                  bool can_match, struct dr_err *err)
+static enum dr_code guard_tenants(const struct mongodb_scope *c,
+                                  const struct mongodb_sample *sample, bool can_match,
+                                  struct dr_err *err)
 {
     char seen[256];
-    mg_sample_print(sample, seen, sizeof seen);
-    if (sample->is_empty || (can_match && sample->count[MG_IS_OTHER] == 0)) {
+    mongodb_sample_print(sample, seen, sizeof seen);
+    if (sample->is_empty || (can_match && sample->count[MONGODB_IS_OTHER] == 0)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -172,13 +173,13 @@ static enum dr_code guard_tenants(const struct mg_scope *c, const struct mg_samp
                    c->s->coll.ns, c->age->tenant, sample->total == 0 ? "no values" : seen);
 }
 
-static enum dr_code add_tenants(struct mg_scope *c, enum dr_time_type type, struct dr_err *err)
+static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type, struct dr_err *err)
 {
     const struct dr_age *age = c->age;
-    struct mg_sample sample;
-    struct mg_scope part = {0};
+    struct mongodb_sample sample;
+    struct mongodb_scope part = {0};
     bool can_match = false;
-    enum dr_code rc = mg_sample_field(c->s, age->tenant, c->now_s, &sample, err);
+    enum dr_code rc = mongodb_sample_field(c->s, age->tenant, c->now_s, &sample, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -188,7 +189,7 @@ static enum dr_code add_tenants(struct mg_scope *c, enum dr_time_type type, stru
         json_t *values = json_array();
         for (size_t i = 0; rc == DR_OK && i < age->group[g].count; i++) {
             uint32_t fitting = 0;
-            json_t *forms = mg_tenant_values(age->group[g].tenant[i], &sample, &fitting);
+            json_t *forms = mongodb_tenant_values(age->group[g].tenant[i], &sample, &fitting);
             rc = json_array_extend(values, forms) == 0 && json_array_extend(all, forms) == 0
                      ? DR_OK
                      : dr_fail_nomem(err);
@@ -205,11 +206,11 @@ static enum dr_code add_tenants(struct mg_scope *c, enum dr_time_type type, stru
         rc = guard_tenants(c, &sample, can_match, err);
     }
     if (rc == DR_OK) {
-        rc = mg_scope_compare(&part, age->tenant, json_object(), err);
+        rc = mongodb_scope_compare(&part, age->tenant, json_object(), err);
     }
     if (rc == DR_OK) {
         c->unshown = part.query;
-        rc = mg_scope_require(c, json_incref(part.query), err);
+        rc = mongodb_scope_require(c, json_incref(part.query), err);
     }
     json_decref(part.query);
     return rc;
@@ -224,7 +225,7 @@ static int64_t first_s(const struct dr_age *age, enum dr_time_type type)
     return type == DR_TIME_DATE || type == DR_TIME_OBJECT_ID ? 1 : dr_age_first_s(age, type);
 }
 
-static enum dr_code add_range(struct mg_scope *c, enum dr_time_type type, struct dr_err *err)
+static enum dr_code add_range(struct mongodb_scope *c, enum dr_time_type type, struct dr_err *err)
 {
     const struct dr_age *age = c->age;
     const int64_t cutoff_s = age->cutoff < 0 ? 0 : age->cutoff / DR_SECOND_MS;
@@ -232,51 +233,56 @@ static enum dr_code add_range(struct mg_scope *c, enum dr_time_type type, struct
     json_t *earlier = json_object_get(c->query, age->column);
     enum dr_code rc = earlier == NULL
                           ? DR_OK
-                          : mg_scope_require(c, json_pack("{s:O}", age->column, earlier), err);
+                          : mongodb_scope_require(c, json_pack("{s:O}", age->column, earlier), err);
     if (rc == DR_OK) {
-        rc = mg_scope_compare(c, age->column,
-                              json_pack("{s:o, s:o}", "$gte", time_json(type, first_s(age, type)),
-                                        "$lt", time_json(type, cutoff_s + slack_s)),
-                              err);
+        rc = mongodb_scope_compare(c, age->column,
+                                   json_pack("{s:o, s:o}", "$gte",
+                                             time_json(type, first_s(age, type)), "$lt",
+                                             time_json(type, cutoff_s + slack_s)),
+                                   err);
     }
     if (rc != DR_OK || (age->group_count == 0 && type != DR_TIME_TEXT)) {
         return rc;
     }
     return age->group_count > 0 ? add_tenants(c, type, err)
-                                : mg_scope_require(c, query_before(age, type, cutoff_s), err);
+                                : mongodb_scope_require(c, query_before(age, type, cutoff_s), err);
 }
 
-static enum dr_code note_others(struct mg_scope *c, struct mg_sample *sample,
+static enum dr_code note_others(struct mongodb_scope *c, struct mongodb_sample *sample,
                                 enum dr_time_type type, struct dr_err *err)
 {
-    static const enum mg_shape shapes[DR_TIME_TYPES] = {
-        [DR_TIME_DATE] = MG_IS_DATE,           [DR_TIME_TEXT] = MG_IS_TEXT,
-        [DR_TIME_OBJECT_ID] = MG_IS_OBJECT_ID, [DR_TIME_JULIAN] = MG_IS_NUMBER,
-        [DR_TIME_SECONDS] = MG_IS_SECONDS,     [DR_TIME_MILLISECONDS] = MG_IS_MILLISECONDS,
-        [DR_TIME_MICROSECONDS] = MG_IS_NUMBER, [DR_TIME_NANOSECONDS] = MG_IS_NUMBER};
+    static const enum mongodb_shape shapes[DR_TIME_TYPES] = {
+        [DR_TIME_DATE] = MONGODB_IS_DATE,
+        [DR_TIME_TEXT] = MONGODB_IS_TEXT,
+        [DR_TIME_OBJECT_ID] = MONGODB_IS_OBJECT_ID,
+        [DR_TIME_JULIAN] = MONGODB_IS_NUMBER,
+        [DR_TIME_SECONDS] = MONGODB_IS_SECONDS,
+        [DR_TIME_MILLISECONDS] = MONGODB_IS_MILLISECONDS,
+        [DR_TIME_MICROSECONDS] = MONGODB_IS_NUMBER,
+        [DR_TIME_NANOSECONDS] = MONGODB_IS_NUMBER};
     char seen[256];
     sample->count[shapes[type]] -= count_of(sample, type);
-    sample->count[MG_IS_ZERO] = 0;
+    sample->count[MONGODB_IS_ZERO] = 0;
     if (type == DR_TIME_OBJECT_ID) {
-        sample->count[MG_IS_RANDOM_ID] = 0;
+        sample->count[MONGODB_IS_RANDOM_ID] = 0;
     } else if (type >= DR_TIME_SECONDS) {
-        sample->count[MG_IS_NUMBER] = 0;
+        sample->count[MONGODB_IS_NUMBER] = 0;
     }
-    mg_sample_print(sample, seen, sizeof seen);
+    mongodb_sample_print(sample, seen, sizeof seen);
     return seen[0] == '\0'
                ? DR_OK
-               : mg_scope_note(
+               : mongodb_scope_note(
                      c,
                      json_sprintf("documents stay unless %s holds %s (in a sample of %u, %s)",
                                   c->age->column, dr_time_type_words(type), sample->total, seen),
                      err);
 }
 
-enum dr_code mg_scope_age(struct mg_scope *c, struct dr_err *err)
+enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
 {
-    struct mg_sample sample;
+    struct mongodb_sample sample;
     enum dr_time_type type = DR_TIME_UNKNOWN;
-    enum dr_code rc = mg_sample_field(c->s, c->age->column, c->now_s, &sample, err);
+    enum dr_code rc = mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err);
     if (rc == DR_OK) {
         rc = settle(c, &sample, &type, err);
     }

@@ -32,7 +32,7 @@ static struct dr_age_span span_of(const struct dr_age *age, const bson_t *doc)
     char buf[TENANT_BYTES] = "";
     const char *tenant = buf;
     bson_iter_t v;
-    if (age->group_count == 0 || !mg_find_path(doc, age->tenant, &v)) {
+    if (age->group_count == 0 || !mongodb_find_path(doc, age->tenant, &v)) {
         return age->span;
     }
     if (BSON_ITER_HOLDS_UTF8(&v)) {
@@ -53,7 +53,7 @@ static struct dr_age_span span_of(const struct dr_age *age, const bson_t *doc)
 }
 
 /* A search that fails or takes too long leaves it unknown. */
-static void find_oldest(struct mg_store *s, struct dr_age *age, enum dr_time_type type,
+static void find_oldest(struct mongodb_store *s, struct dr_age *age, enum dr_time_type type,
                         const bson_t *query)
 {
     struct dr_err ignored = {0};
@@ -61,23 +61,25 @@ static void find_oldest(struct mg_store *s, struct dr_age *age, enum dr_time_typ
     bson_iter_t v;
     bson_t *opts = BCON_NEW("sort", "{", age->column, BCON_INT32(1), "}", "maxTimeMS",
                             BCON_INT32(OLDEST_MS_MAX));
-    mg_append_collation(&s->coll, opts);
-    if (mg_find_one(s, s->coll.database, s->coll.name, query, opts, &doc, &ignored) == DR_OK &&
-        doc != NULL && mg_find_path(doc, age->column, &v)) {
+    mongodb_append_collation(&s->coll, opts);
+    if (mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, &doc, &ignored) == DR_OK &&
+        doc != NULL && mongodb_find_path(doc, age->column, &v)) {
         dr_age_note_oldest(age, time_of(age, type, &v), span_of(age, doc));
     }
     bson_destroy(doc);
     bson_destroy(opts);
 }
 
-static enum dr_code count_outranked(struct mg_store *s, struct dr_age *age, const json_t *facts,
-                                    const bson_t *query, uint64_t *count_out, struct dr_err *err)
+static enum dr_code count_outranked(struct mongodb_store *s, struct dr_age *age,
+                                    const json_t *facts, const bson_t *query, uint64_t *count_out,
+                                    struct dr_err *err)
 {
     bson_t reply;
     bson_iter_t v;
     double count = 0;
-    enum dr_code rc = mg_newest_count(s, age, json_object_get(facts, "among"), query, &reply, err);
-    (void)mg_number(&reply, "cursor.firstBatch.0.n", &count);
+    enum dr_code rc =
+        mongodb_newest_count(s, age, json_object_get(facts, "among"), query, &reply, err);
+    (void)mongodb_number(&reply, "cursor.firstBatch.0.n", &count);
     *count_out = (uint64_t)count;
     age->oldest_overdue = 0;
     if (age->has_limit && bson_iter_init(&v, &reply) &&
@@ -90,9 +92,10 @@ static enum dr_code count_outranked(struct mg_store *s, struct dr_age *age, cons
 }
 
 /* The survey has counted all candidates, and all held ones. `unheld` is the query without those. */
-static enum dr_code correct_counts(struct mg_store *s, struct dr_age *age, const json_t *facts,
-                                   const bson_t *query, const bson_t *unheld, struct mg_use *use,
-                                   struct dr_collection *c, struct dr_err *err)
+static enum dr_code correct_counts(struct mongodb_store *s, struct dr_age *age, const json_t *facts,
+                                   const bson_t *query, const bson_t *unheld,
+                                   struct mongodb_use *use, struct dr_collection *c,
+                                   struct dr_err *err)
 {
     uint64_t all = 0;
     enum dr_code rc = c->rows_held == 0 ? DR_OK : count_outranked(s, age, facts, query, &all, err);
@@ -105,9 +108,10 @@ static enum dr_code correct_counts(struct mg_store *s, struct dr_age *age, const
     return rc;
 }
 
-enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection, struct dr_arena *a,
-                                  const bson_t *query, bool may_scan, struct mg_use *use,
-                                  struct dr_collection *c, struct dr_err *err)
+enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *selection,
+                                       struct dr_arena *a, const bson_t *query, bool may_scan,
+                                       struct mongodb_use *use, struct dr_collection *c,
+                                       struct dr_err *err)
 {
     json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
     struct dr_age *age = NULL;
@@ -120,7 +124,7 @@ enum dr_code mg_selection_measure(struct mg_store *s, const json_t *selection, s
     }
     dr_age_fix(age, json_integer_value(json_object_get(selection, "now_ms")), 0);
     bson_t *unheld = bson_copy(query);
-    rc = mg_legal_narrow(s, s->coll.ns, &unheld, err);
+    rc = mongodb_legal_narrow(s, s->coll.ns, &unheld, err);
     if (rc == DR_OK && age->newest.count > 0) {
         rc = correct_counts(s, age, facts, query, unheld, use, c, err);
     } else if (rc == DR_OK && use->matched > 0 && (use->has_index || may_scan)) {

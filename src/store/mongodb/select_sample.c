@@ -14,16 +14,16 @@ enum {
     CLOCK_SLACK_S = 366 * 86400,
 };
 
-static enum mg_shape shape_of_number(double n)
+static enum mongodb_shape shape_of_number(double n)
 {
     const enum dr_time_type unit = dr_time_guess(n);
-    return unit == DR_TIME_SECONDS        ? MG_IS_SECONDS
-           : unit == DR_TIME_MILLISECONDS ? MG_IS_MILLISECONDS
-           : n > 0                        ? MG_IS_NUMBER
-                                          : MG_IS_ZERO;
+    return unit == DR_TIME_SECONDS        ? MONGODB_IS_SECONDS
+           : unit == DR_TIME_MILLISECONDS ? MONGODB_IS_MILLISECONDS
+           : n > 0                        ? MONGODB_IS_NUMBER
+                                          : MONGODB_IS_ZERO;
 }
 
-static enum mg_shape shape_of(const bson_iter_t *v, int64_t now_s)
+static enum mongodb_shape shape_of(const bson_iter_t *v, int64_t now_s)
 {
     bson_decimal128_t decimal;
     char text[BSON_DECIMAL128_STRING];
@@ -37,26 +37,26 @@ static enum mg_shape shape_of(const bson_iter_t *v, int64_t now_s)
     if (BSON_ITER_HOLDS_OID(v)) {
         int64_t made_s = (int64_t)bson_oid_get_time_t(bson_iter_oid(v));
         return made_s >= DR_TIME_PLAUSIBLE_FROM_S && made_s <= now_s + CLOCK_SLACK_S
-                   ? MG_IS_OBJECT_ID
-                   : MG_IS_RANDOM_ID;
+                   ? MONGODB_IS_OBJECT_ID
+                   : MONGODB_IS_RANDOM_ID;
     }
     if (BSON_ITER_HOLDS_BINARY(v)) {
         bson_iter_t copy = *v;
         bool is_uuid = bson_iter_value(&copy)->value.v_binary.subtype == BSON_SUBTYPE_UUID;
-        return is_uuid ? MG_IS_UUID : MG_IS_OTHER;
+        return is_uuid ? MONGODB_IS_UUID : MONGODB_IS_OTHER;
     }
-    return BSON_ITER_HOLDS_DATE_TIME(v) ? MG_IS_DATE
-           : BSON_ITER_HOLDS_UTF8(v)    ? MG_IS_TEXT
-           : BSON_ITER_HOLDS_ARRAY(v)   ? MG_IS_ARRAY
-                                        : MG_IS_OTHER;
+    return BSON_ITER_HOLDS_DATE_TIME(v) ? MONGODB_IS_DATE
+           : BSON_ITER_HOLDS_UTF8(v)    ? MONGODB_IS_TEXT
+           : BSON_ITER_HOLDS_ARRAY(v)   ? MONGODB_IS_ARRAY
+                                        : MONGODB_IS_OTHER;
 }
 
 /* Counts the field's values in the documents that the stage `first` gives, which it takes. Long
  * values stay on the server. */
-static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *field,
-                                 int64_t now_s, struct mg_sample *out, struct dr_err *err)
+static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const char *field,
+                                 int64_t now_s, struct mongodb_sample *out, struct dr_err *err)
 {
-    char path[MG_NS_BYTES];
+    char path[MONGODB_NS_BYTES];
     bson_t reply, doc;
     bson_iter_t it, v;
     (void)snprintf(path, sizeof path, "$%s", field);
@@ -74,9 +74,9 @@ static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *
                  BCON_DOCUMENT(value), "}", "}", "]", "allowDiskUse", BCON_BOOL(true), "cursor",
                  "{", "batchSize", BCON_INT32(SAMPLE_DOCUMENTS + 1), "}");
     enum dr_code rc =
-        mg_run(s, s->coll.database, command, false, false, &reply, "sample a field", err);
-    bool has_list = rc == DR_OK && mg_list(&reply, "cursor.firstBatch", &it);
-    while (has_list && mg_next_document(&it, &doc)) {
+        mongodb_run(s, s->coll.database, command, false, false, &reply, "sample a field", err);
+    bool has_list = rc == DR_OK && mongodb_list(&reply, "cursor.firstBatch", &it);
+    while (has_list && mongodb_next_document(&it, &doc)) {
         if (bson_iter_init_find(&v, &doc, "v")) {
             out->count[shape_of(&v, now_s)]++;
             out->total++;
@@ -93,51 +93,52 @@ static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *
     return rc;
 }
 
-static enum dr_code has_more_than(struct mg_store *s, int32_t count, bool *has_out,
+static enum dr_code has_more_than(struct mongodb_store *s, int32_t count, bool *has_out,
                                   struct dr_err *err)
 {
     bson_t all = BSON_INITIALIZER;
     bson_t *found = NULL;
     bson_t *opts =
         BCON_NEW("skip", BCON_INT64(count), "projection", "{", "_id", BCON_INT32(1), "}");
-    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, &all, opts, &found, err);
+    enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, &all, opts, &found, err);
     *has_out = found != NULL;
     bson_destroy(found);
     bson_destroy(opts);
     return rc;
 }
 
-enum dr_code mg_is_indexed(struct mg_store *s, const char *field, bool *is_out, struct dr_err *err)
+enum dr_code mongodb_is_indexed(struct mongodb_store *s, const char *field, bool *is_out,
+                                struct dr_err *err)
 {
     bson_t indexes = BSON_INITIALIZER, index;
     bson_iter_t it, key;
-    enum dr_code rc = mg_read_indexes(s, &indexes, err);
+    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
     *is_out = false;
     (void)bson_iter_init(&it, &indexes);
-    while (rc == DR_OK && !*is_out && mg_next_document(&it, &index)) {
-        *is_out = mg_list(&index, "key", &key) && bson_iter_next(&key) &&
+    while (rc == DR_OK && !*is_out && mongodb_next_document(&it, &index)) {
+        *is_out = mongodb_list(&index, "key", &key) && bson_iter_next(&key) &&
                   strcmp(bson_iter_key(&key), field) == 0;
     }
     bson_destroy(&indexes);
     return rc;
 }
 
-enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_s,
-                             struct mg_sample *out, struct dr_err *err)
+enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, int64_t now_s,
+                                  struct mongodb_sample *out, struct dr_err *err)
 {
     bool has_index = false;
-    *out = (struct mg_sample){0};
+    *out = (struct mongodb_sample){0};
     enum dr_code rc =
         count_values(s, BCON_NEW("$sample", "{", "size", BCON_INT32(SAMPLE_DOCUMENTS), "}"), field,
                      now_s, out, err);
     if (rc != DR_OK || out->total > 0) {
         return rc;
     }
-    rc = mg_is_empty(s, &out->is_empty, err);
+    rc = mongodb_is_empty(s, &out->is_empty, err);
     if (rc != DR_OK || out->is_empty) {
         return rc;
     }
-    rc = mg_is_indexed(s, field, &has_index, err);
+    rc = mongodb_is_indexed(s, field, &has_index, err);
     if (rc == DR_OK) {
         rc = count_values(s,
                           has_index ? BCON_NEW("$match", "{", "}")
@@ -149,18 +150,20 @@ enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_
                : rc;
 }
 
-enum dr_code mg_search_field(struct mg_store *s, const char *field, int64_t now_s,
-                             struct mg_sample *sample, struct dr_err *err)
+enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, int64_t now_s,
+                                  struct mongodb_sample *sample, struct dr_err *err)
 {
     bson_t *found = NULL;
     bson_iter_t v;
     bson_t *query = BCON_NEW(field, "{", "$ne", BCON_NULL, "}");
-    enum dr_code rc = s->coll.kind == MG_TIMESERIES
-                          ? mg_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
-                          : mg_find_match(s, query, true, &found, err);
+    enum dr_code rc =
+        s->coll.kind == MONGODB_TIMESERIES
+            ? mongodb_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
+            : mongodb_find_match(s, query, true, &found, err);
     sample->is_partial = false;
     if (found != NULL) {
-        sample->count[mg_find_path(found, field, &v) ? shape_of(&v, now_s) : MG_IS_ARRAY]++;
+        sample
+            ->count[mongodb_find_path(found, field, &v) ? shape_of(&v, now_s) : MONGODB_IS_ARRAY]++;
         sample->total++;
     }
     bson_destroy(found);
@@ -168,23 +171,23 @@ enum dr_code mg_search_field(struct mg_store *s, const char *field, int64_t now_
     return rc;
 }
 
-void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes)
+void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t to_bytes)
 {
-    static const char *const names[MG_SHAPES] = {
-        [MG_IS_DATE] = "dates",
-        [MG_IS_SECONDS] = "numbers like epoch seconds",
-        [MG_IS_MILLISECONDS] = "numbers like epoch milliseconds",
-        [MG_IS_OBJECT_ID] = "ObjectIds",
-        [MG_IS_NUMBER] = "plain numbers",
-        [MG_IS_ZERO] = "numbers up to 0",
-        [MG_IS_RANDOM_ID] = "ObjectIds without a plausible time",
-        [MG_IS_TEXT] = "strings",
-        [MG_IS_UUID] = "UUIDs",
-        [MG_IS_ARRAY] = "arrays",
-        [MG_IS_OTHER] = "other types",
+    static const char *const names[MONGODB_SHAPES] = {
+        [MONGODB_IS_DATE] = "dates",
+        [MONGODB_IS_SECONDS] = "numbers like epoch seconds",
+        [MONGODB_IS_MILLISECONDS] = "numbers like epoch milliseconds",
+        [MONGODB_IS_OBJECT_ID] = "ObjectIds",
+        [MONGODB_IS_NUMBER] = "plain numbers",
+        [MONGODB_IS_ZERO] = "numbers up to 0",
+        [MONGODB_IS_RANDOM_ID] = "ObjectIds without a plausible time",
+        [MONGODB_IS_TEXT] = "strings",
+        [MONGODB_IS_UUID] = "UUIDs",
+        [MONGODB_IS_ARRAY] = "arrays",
+        [MONGODB_IS_OTHER] = "other types",
     };
     to[0] = '\0';
-    for (size_t i = 0; i < MG_SHAPES; i++) {
+    for (size_t i = 0; i < MONGODB_SHAPES; i++) {
         size_t used = strlen(to);
         if (sample->count[i] > 0) {
             (void)snprintf(to + used, to_bytes - used, "%s%s: %u", used > 0 ? ", " : "", names[i],

@@ -29,48 +29,50 @@ static bool is_hex(const char *text, const char *pattern)
     return is_ok;
 }
 
-json_t *mg_tenant_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out)
+json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sample,
+                              uint32_t *fitting_out)
 {
     const uint32_t *n = sample->count;
     json_int_t number = 0;
     json_t *list = json_pack("[s]", text);
-    *fitting_out = n[MG_IS_TEXT];
+    *fitting_out = n[MONGODB_IS_TEXT];
     if (read_integer(text, &number)) {
         dr_json_push(&list, json_integer(number));
-        *fitting_out += n[MG_IS_NUMBER] + n[MG_IS_ZERO] + n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS];
+        *fitting_out += n[MONGODB_IS_NUMBER] + n[MONGODB_IS_ZERO] + n[MONGODB_IS_SECONDS] +
+                        n[MONGODB_IS_MILLISECONDS];
     } else if (is_hex(text, "xxxxxxxxxxxxxxxxxxxxxxxx")) {
         dr_json_push(&list, json_pack("{s:s}", "$oid", text));
-        *fitting_out += n[MG_IS_OBJECT_ID] + n[MG_IS_RANDOM_ID];
+        *fitting_out += n[MONGODB_IS_OBJECT_ID] + n[MONGODB_IS_RANDOM_ID];
     } else if (is_hex(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")) {
         dr_json_push(&list, json_pack("{s:s}", "$uuid", text));
-        *fitting_out += n[MG_IS_UUID];
+        *fitting_out += n[MONGODB_IS_UUID];
     }
     return list;
 }
 
-static enum dr_code leave_out(struct mg_scope *c, const char *field, const struct mg_sample *sample,
-                              struct dr_err *err)
+static enum dr_code leave_out(struct mongodb_scope *c, const char *field,
+                              const struct mongodb_sample *sample, struct dr_err *err)
 {
     c->is_left_out = true;
     return !sample->is_partial
                ? DR_OK
-               : mg_scope_note(c,
-                               json_sprintf("left out, because no sampled document has %s; "
-                                            "--allow-scan searches all of it",
-                                            field),
-                               err);
+               : mongodb_scope_note(c,
+                                    json_sprintf("left out, because no sampled document has %s; "
+                                                 "--allow-scan searches all of it",
+                                                 field),
+                                    err);
 }
 
-enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err)
+enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
 {
     char seen[256];
-    struct mg_sample sample;
+    struct mongodb_sample sample;
     uint32_t fitting = 0;
     const char *field = json_string_value(json_object_get(c->job, "tenant_field"));
     const char *text = json_string_value(json_object_get(c->job, "tenant"));
-    enum dr_code rc = mg_sample_field(c->s, field, c->now_s, &sample, err);
+    enum dr_code rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
     if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "allow_scan"))) {
-        rc = mg_search_field(c->s, field, c->now_s, &sample, err);
+        rc = mongodb_search_field(c->s, field, c->now_s, &sample, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -82,15 +84,16 @@ enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err)
         return dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
                        c->s->coll.ns, field);
     }
-    rc = mg_scope_compare(
-        c, field, json_pack("{s:o}", "$in", mg_tenant_values(text, &sample, &fitting)), err);
+    rc = mongodb_scope_compare(
+        c, field, json_pack("{s:o}", "$in", mongodb_tenant_values(text, &sample, &fitting)), err);
     c->is_misfit = sample.total > 0 && fitting == 0;
-    mg_sample_print(&sample, seen, sizeof seen);
+    mongodb_sample_print(&sample, seen, sizeof seen);
     return rc != DR_OK || fitting == sample.total
                ? rc
-               : mg_scope_note(c,
-                               json_sprintf("documents stay if %s has a type that cannot be %s (in "
-                                            "a sample, %s)",
-                                            field, text, seen),
-                               err);
+               : mongodb_scope_note(
+                     c,
+                     json_sprintf("documents stay if %s has a type that cannot be %s (in "
+                                  "a sample, %s)",
+                                  field, text, seen),
+                     err);
 }

@@ -10,7 +10,7 @@
 enum { SLICE_BYTES = 4 * 1024 * 1024 };
 
 /* A sum over the fields, so that their order does not matter. */
-static void hash_document(const bson_t *doc, uint8_t out[MG_SERIES_HASH_BYTES])
+static void hash_document(const bson_t *doc, uint8_t out[MONGODB_SERIES_HASH_BYTES])
 {
     XXH128_hash_t sum = {0};
     XXH128_canonical_t bytes;
@@ -22,7 +22,7 @@ static void hash_document(const bson_t *doc, uint8_t out[MG_SERIES_HASH_BYTES])
         sum.high64 += one.high64;
     }
     XXH128_canonicalFromHash(&bytes, sum);
-    memcpy(out, bytes.digest, MG_SERIES_HASH_BYTES);
+    memcpy(out, bytes.digest, MONGODB_SERIES_HASH_BYTES);
 }
 
 static bool find_part(const struct dr_item *item, const char *name, bson_iter_t *out)
@@ -31,33 +31,33 @@ static bool find_part(const struct dr_item *item, const char *name, bson_iter_t 
            bson_iter_find(out, name);
 }
 
-bool mg_is_measurement(const struct dr_item *item)
+bool mongodb_is_measurement(const struct dr_item *item)
 {
     bson_iter_t it;
     return find_part(item, "$hash", &it);
 }
 
-enum dr_code mg_series_create(struct mg_store *s, const struct dr_batch *batch,
-                              struct mg_series **out, struct dr_err *err)
+enum dr_code mongodb_series_create(struct mongodb_store *s, const struct dr_batch *batch,
+                                   struct mongodb_series **out, struct dr_err *err)
 {
-    struct mg_series *t = *out = dr_calloc(1, sizeof *t);
+    struct mongodb_series *t = *out = dr_calloc(1, sizeof *t);
     if (t == NULL) {
         return dr_fail_nomem(err);
     }
     t->s = s;
     t->batch = batch;
-    enum dr_code rc = mg_read_definition(s, &t->listed, NULL, err);
+    enum dr_code rc = mongodb_read_definition(s, &t->listed, NULL, err);
     if (rc != DR_OK) {
         return rc;
     }
-    t->time_field = mg_text(t->listed, "options.timeseries.timeField");
-    t->meta_field = mg_text(t->listed, "options.timeseries.metaField");
+    t->time_field = mongodb_text(t->listed, "options.timeseries.timeField");
+    t->meta_field = mongodb_text(t->listed, "options.timeseries.metaField");
     return t->time_field[0] != '\0'
                ? DR_OK
                : dr_fail(err, DR_STALE, "%s is no longer a time series", s->coll.ns);
 }
 
-static void forget_found(struct mg_series *t)
+static void forget_found(struct mongodb_series *t)
 {
     for (uint32_t k = 0; k < t->count; k++) {
         bson_destroy(t->item[k].found);
@@ -68,7 +68,7 @@ static void forget_found(struct mg_series *t)
     t->other_fields = NULL;
 }
 
-void mg_series_destroy(struct mg_series *t)
+void mongodb_series_destroy(struct mongodb_series *t)
 {
     if (t != NULL) {
         forget_found(t);
@@ -78,7 +78,7 @@ void mg_series_destroy(struct mg_series *t)
     }
 }
 
-void mg_series_append_collation(const struct mg_series *t, bson_t *to)
+void mongodb_series_append_collation(const struct mongodb_series *t, bson_t *to)
 {
     if (bson_has_field(t->listed, "options.collation")) {
         BCON_APPEND(to, "collation", "{", "locale", "simple", "}");
@@ -89,12 +89,12 @@ void mg_series_append_collation(const struct mg_series *t, bson_t *to)
 
 static int order_by_hash(const void *a, const void *b)
 {
-    const struct mg_measurement *x = a, *y = b;
+    const struct mongodb_measurement *x = a, *y = b;
     int order = memcmp(x->hash, y->hash, sizeof x->hash);
     return order != 0 ? order : (x->copy > y->copy) - (x->copy < y->copy);
 }
 
-static void note_other(struct mg_series *t, const bson_t *doc)
+static void note_other(struct mongodb_series *t, const bson_t *doc)
 {
     bson_iter_t it;
     t->other_fields = t->other_fields == NULL ? bson_new() : t->other_fields;
@@ -107,9 +107,9 @@ static void note_other(struct mg_series *t, const bson_t *doc)
     }
 }
 
-static void note_document(struct mg_series *t, const bson_t *doc)
+static void note_document(struct mongodb_series *t, const bson_t *doc)
 {
-    uint8_t hash[MG_SERIES_HASH_BYTES];
+    uint8_t hash[MONGODB_SERIES_HASH_BYTES];
     uint32_t low = 0, high = t->count;
     hash_document(doc, hash);
     while (low < high) {
@@ -121,7 +121,7 @@ static void note_document(struct mg_series *t, const bson_t *doc)
         }
     }
     for (; high < t->count && memcmp(t->item[high].hash, hash, sizeof hash) == 0; high++) {
-        struct mg_measurement *m = &t->item[high];
+        struct mongodb_measurement *m = &t->item[high];
         m->found = m->copies++ == 0 ? bson_copy(doc) : m->found;
     }
     if (high == low || t->item[low].copies > 1 || t->item[low].copy > 1) {
@@ -129,13 +129,13 @@ static void note_document(struct mg_series *t, const bson_t *doc)
     }
 }
 
-enum dr_code mg_series_look(struct mg_series *t, struct dr_err *err)
+enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
 {
-    const struct mg_coll *c = &t->s->coll;
+    const struct mongodb_coll *c = &t->s->coll;
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
     bson_t *opts = BCON_NEW("readConcern", "{", "level", "local", "}");
-    mg_series_append_collation(t, opts);
+    mongodb_series_append_collation(t, opts);
     forget_found(t);
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     mongoc_collection_t *series = mongoc_client_get_collection(t->s->client, c->database, c->name);
@@ -144,7 +144,7 @@ enum dr_code mg_series_look(struct mg_series *t, struct dr_err *err)
         note_document(t, doc);
     }
     enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mg_fail(t->s, &e, reply, false, c->ns, err)
+                          ? mongodb_fail(t->s, &e, reply, false, c->ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(series);
@@ -155,7 +155,7 @@ enum dr_code mg_series_look(struct mg_series *t, struct dr_err *err)
 
 /* Appends {field: {op: [...]}}, unless an item lacks the part or a list would not take it
  * literally. */
-static void append_list(const struct mg_series *t, uint64_t from, const char *part,
+static void append_list(const struct mongodb_series *t, uint64_t from, const char *part,
                         const char *field, const char *op, bson_t *to)
 {
     bson_t list = BSON_INITIALIZER;
@@ -166,7 +166,7 @@ static void append_list(const struct mg_series *t, uint64_t from, const char *pa
          k++) {
         char digits[16];
         const char *name = NULL;
-        if (k == 0 || mg_compare(&it, &last) != 0) {
+        if (k == 0 || mongodb_compare(&it, &last) != 0) {
             (void)bson_uint32_to_string(n++, &name, digits, sizeof digits);
             (void)bson_append_iter(&list, name, -1, &it);
         }
@@ -187,11 +187,11 @@ static bool may_follow(const struct dr_item *before, const struct dr_item *item)
         return false;
     }
     bool has_meta = find_part(before, "$meta", &a);
-    return has_id ||
-           (has_meta == find_part(item, "$meta", &b) && (!has_meta || mg_compare(&a, &b) == 0));
+    return has_id || (has_meta == find_part(item, "$meta", &b) &&
+                      (!has_meta || mongodb_compare(&a, &b) == 0));
 }
 
-static bool read_key(const struct dr_item *item, struct mg_measurement *out, int64_t *ms_out)
+static bool read_key(const struct dr_item *item, struct mongodb_measurement *out, int64_t *ms_out)
 {
     bson_iter_t hash, copy, time;
     const uint8_t *bytes = NULL;
@@ -211,15 +211,15 @@ static bool read_key(const struct dr_item *item, struct mg_measurement *out, int
     return true;
 }
 
-enum dr_code mg_series_open(struct mg_series *t, uint64_t from, struct dr_err *err)
+enum dr_code mongodb_series_open(struct mongodb_series *t, uint64_t from, struct dr_err *err)
 {
     const struct dr_item *item = t->batch->item;
-    uint64_t upto = mg_slice_end(t->batch, from, MG_SERIES_ITEMS, SLICE_BYTES);
+    uint64_t upto = mongodb_slice_end(t->batch, from, MONGODB_SERIES_ITEMS, SLICE_BYTES);
     int64_t first_ms = INT64_MAX, last_ms = INT64_MIN, ms = 0;
     forget_found(t);
     t->count = 0;
     for (uint64_t i = from; i < upto && (i == from || may_follow(&item[i - 1], &item[i])); i++) {
-        t->item[t->count] = (struct mg_measurement){.at = (uint32_t)i};
+        t->item[t->count] = (struct mongodb_measurement){.at = (uint32_t)i};
         if (!read_key(&item[i], &t->item[t->count++], &ms)) {
             return dr_fail(err, DR_CORRUPT, "%s: an item's key is not that of a measurement",
                            t->s->coll.ns);
@@ -242,7 +242,7 @@ enum dr_code mg_series_open(struct mg_series *t, uint64_t from, struct dr_err *e
                 BCON_DOCUMENT(bson_empty(&other_ids) ? &other_times : &other_ids), "]");
     bson_destroy(&other_times);
     bson_destroy(&other_ids);
-    return mg_series_look(t, err);
+    return mongodb_series_look(t, err);
 }
 
 /* ---- naming ---- */
@@ -255,11 +255,11 @@ static void copy_field(const bson_t *doc, const char *field, const char *name, b
     }
 }
 
-static enum dr_code set_key(const struct mg_series *t, struct dr_batch *batch, uint64_t at,
+static enum dr_code set_key(const struct mongodb_series *t, struct dr_batch *batch, uint64_t at,
                             uint32_t copy, struct dr_err *err)
 {
     struct dr_item *item = &batch->item[at];
-    uint8_t hash[MG_SERIES_HASH_BYTES];
+    uint8_t hash[MONGODB_SERIES_HASH_BYTES];
     bson_t doc, key = BSON_INITIALIZER;
     (void)bson_init_static(&doc, item->value, item->value_len);
     hash_document(&doc, hash);
@@ -277,11 +277,13 @@ static enum dr_code set_key(const struct mg_series *t, struct dr_batch *batch, u
 
 /* Equal measurements get the highest numbers that exist, in the order of the batch, which is the
  * order in which they are deleted. */
-static enum dr_code number_copies(struct mg_series *t, struct dr_batch *batch, struct dr_err *err)
+static enum dr_code number_copies(struct mongodb_series *t, struct dr_batch *batch,
+                                  struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (const struct mg_measurement *m = t->item; rc == DR_OK && m < t->item + t->count; m++) {
-        struct mg_measurement other;
+    for (const struct mongodb_measurement *m = t->item; rc == DR_OK && m < t->item + t->count;
+         m++) {
+        struct mongodb_measurement other;
         int64_t ms = 0;
         uint32_t copy = m->copies;
         for (uint32_t i = 0; copy > 1 && i < m->at; i++) {
@@ -293,16 +295,16 @@ static enum dr_code number_copies(struct mg_series *t, struct dr_batch *batch, s
     return rc;
 }
 
-enum dr_code mg_series_name(struct mg_store *s, struct dr_batch *batch, bool keeps_values,
-                            struct dr_err *err)
+enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch, bool keeps_values,
+                                 struct dr_err *err)
 {
-    struct mg_series *t = NULL;
-    enum dr_code rc = mg_series_create(s, batch, &t, err);
+    struct mongodb_series *t = NULL;
+    enum dr_code rc = mongodb_series_create(s, batch, &t, err);
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = set_key(t, batch, i, 1, err);
     }
     for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mg_series_open(t, from, err);
+        rc = mongodb_series_open(t, from, err);
         if (rc == DR_OK) {
             rc = number_copies(t, batch, err);
         }
@@ -312,6 +314,6 @@ enum dr_code mg_series_name(struct mg_store *s, struct dr_batch *batch, bool kee
         batch->item[i].value = NULL;
         batch->item[i].value_len = 0;
     }
-    mg_series_destroy(t);
+    mongodb_series_destroy(t);
     return rc;
 }

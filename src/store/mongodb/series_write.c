@@ -8,29 +8,30 @@
 
 enum { COPIES_MAX = 10000 }; /* of one measurement that a single item may bring back */
 
-static bool is_there(const struct mg_measurement *m)
+static bool is_there(const struct mongodb_measurement *m)
 {
     return m->copies >= m->copy;
 }
 
-static enum dr_code use_series(struct mg_store *s, const struct dr_range *range, struct dr_err *err)
+static enum dr_code use_series(struct mongodb_store *s, const struct dr_range *range,
+                               struct dr_err *err)
 {
-    enum dr_code rc = mg_node_use(s, range->node, err);
-    return rc == DR_OK ? mg_coll_use(s, range->collection, err) : rc;
+    enum dr_code rc = mongodb_node_use(s, range->node, err);
+    return rc == DR_OK ? mongodb_coll_use(s, range->collection, err) : rc;
 }
 
 /* Takes the command, and adds the reply's count to *count. */
-static enum dr_code send_write(struct mg_store *s, bson_t *command, uint64_t *count,
+static enum dr_code send_write(struct mongodb_store *s, bson_t *command, uint64_t *count,
                                struct dr_err *err)
 {
     bson_t reply;
     double n = 0;
-    mg_append_write_concern(s, command);
-    enum dr_code rc =
-        mg_run(s, s->coll.database, command, true, false, &reply, mg_command_name(command), err);
-    *count += mg_number(&reply, "n", &n) && n > 0 ? (uint64_t)n : 0;
+    mongodb_append_write_concern(s, command);
+    enum dr_code rc = mongodb_run(s, s->coll.database, command, true, false, &reply,
+                                  mongodb_command_name(command), err);
+    *count += mongodb_number(&reply, "n", &n) && n > 0 ? (uint64_t)n : 0;
     if (rc != DR_OK) {
-        mg_doubt_writes();
+        mongodb_doubt_writes();
     }
     bson_destroy(&reply);
     bson_destroy(command);
@@ -39,11 +40,11 @@ static enum dr_code send_write(struct mg_store *s, bson_t *command, uint64_t *co
 
 /* ---- deleting ---- */
 
-static enum dr_code send_delete(const struct mg_series *t, const bson_t *query, int32_t limit,
+static enum dr_code send_delete(const struct mongodb_series *t, const bson_t *query, int32_t limit,
                                 uint64_t *erased, struct dr_err *err)
 {
     bson_t *statement = BCON_NEW("q", BCON_DOCUMENT(query), "limit", BCON_INT32(limit));
-    mg_series_append_collation(t, statement);
+    mongodb_series_append_collation(t, statement);
     bson_t *command = BCON_NEW("delete", BCON_UTF8(t->s->coll.name), "deletes", "[",
                                BCON_DOCUMENT(statement), "]");
     bson_destroy(statement);
@@ -52,7 +53,7 @@ static enum dr_code send_delete(const struct mg_series *t, const bson_t *query, 
 
 /* Requires the field to be as in `doc`, where it may be missing. False if a query cannot name it.
  */
-static bool require_field(const struct mg_series *t, const bson_t *doc, const char *field,
+static bool require_field(const struct mongodb_series *t, const bson_t *doc, const char *field,
                           bson_t *list)
 {
     char digits[16];
@@ -76,7 +77,7 @@ static bool require_field(const struct mg_series *t, const bson_t *doc, const ch
 }
 
 /* Tells the measurement from the others at its time by every field that one of them has. */
-static enum dr_code delete_one(const struct mg_series *t, const bson_t *doc, uint64_t *erased,
+static enum dr_code delete_one(const struct mongodb_series *t, const bson_t *doc, uint64_t *erased,
                                struct dr_err *err)
 {
     const bson_t *const sources[] = {doc, t->other_fields};
@@ -100,10 +101,10 @@ static enum dr_code delete_one(const struct mg_series *t, const bson_t *doc, uin
     return rc;
 }
 
-static enum dr_code erase_slice(struct mg_series *t, uint64_t *erased, struct dr_tally *tally,
+static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, struct dr_tally *tally,
                                 struct dr_err *err)
 {
-    bool was_there[MG_SERIES_ITEMS] = {false};
+    bool was_there[MONGODB_SERIES_ITEMS] = {false};
     uint64_t present = 0, before = *erased;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; k < t->count; k++) {
@@ -124,7 +125,7 @@ static enum dr_code erase_slice(struct mg_series *t, uint64_t *erased, struct dr
     }
     bool is_short = *erased - before < present;
     if (rc == DR_OK && is_short) {
-        rc = mg_series_look(t, err);
+        rc = mongodb_series_look(t, err);
     }
     for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
         bool is_left = is_short && is_there(&t->item[k]);
@@ -134,11 +135,11 @@ static enum dr_code erase_slice(struct mg_series *t, uint64_t *erased, struct dr
     return rc;
 }
 
-enum dr_code mg_series_erase(struct mg_store *s, const struct dr_range *range,
-                             const struct dr_batch *batch, struct dr_tally *tally,
-                             struct dr_err *err)
+enum dr_code mongodb_series_erase(struct mongodb_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err)
 {
-    struct mg_series *t = NULL;
+    struct mongodb_series *t = NULL;
     struct dr_tally sum = {0};
     uint64_t erased = 0;
     enum dr_code rc = use_series(s, range, err);
@@ -146,54 +147,54 @@ enum dr_code mg_series_erase(struct mg_store *s, const struct dr_range *range,
         rc = dr_fail(err, DR_STALE, "%s has changed; nothing was erased", range->collection);
     }
     if (rc == DR_OK) {
-        rc = mg_series_create(s, batch, &t, err);
+        rc = mongodb_series_create(s, batch, &t, err);
     }
     for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mg_series_open(t, from, err);
+        rc = mongodb_series_open(t, from, err);
         if (rc == DR_OK) {
             rc = erase_slice(t, &erased, &sum, err);
         }
     }
-    mg_series_destroy(t);
+    mongodb_series_destroy(t);
     if (rc != DR_OK) {
-        return mg_fail_partly(rc, erased, err);
+        return mongodb_fail_partly(rc, erased, err);
     }
     *tally = sum;
     return DR_OK;
 }
 
-enum dr_code mg_series_probe(struct mg_store *s, const struct dr_range *range,
-                             const struct dr_batch *batch, struct dr_tally *tally,
-                             struct dr_err *err)
+enum dr_code mongodb_series_probe(struct mongodb_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err)
 {
-    struct mg_series *t = NULL;
+    struct mongodb_series *t = NULL;
     enum dr_code rc = use_series(s, range, err);
-    if (rc == DR_OK && s->coll.kind != MG_TIMESERIES) {
+    if (rc == DR_OK && s->coll.kind != MONGODB_TIMESERIES) {
         tally->absent = batch->count;
         return DR_OK;
     }
     if (rc == DR_OK && batch->item[0].value != NULL) {
-        rc = mg_confirm_writes(s, err);
+        rc = mongodb_confirm_writes(s, err);
     }
     if (rc == DR_OK) {
-        rc = mg_series_create(s, batch, &t, err);
+        rc = mongodb_series_create(s, batch, &t, err);
     }
     for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mg_series_open(t, from, err);
+        rc = mongodb_series_open(t, from, err);
         for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
             batch->item[t->item[k].at].has_stayed = is_there(&t->item[k]);
             *(is_there(&t->item[k]) ? &tally->same : &tally->absent) += 1;
         }
     }
-    mg_series_destroy(t);
+    mongodb_series_destroy(t);
     return rc;
 }
 
 /* ---- restoring ---- */
 
 /* Why the measurement must not be inserted, or NULL. */
-static const char *find_obstacle(const struct mg_series *t, const struct mg_measurement *m,
-                                 bson_t *doc)
+static const char *find_obstacle(const struct mongodb_series *t,
+                                 const struct mongodb_measurement *m, bson_t *doc)
 {
     const struct dr_item *item = &t->batch->item[m->at];
     double expiry_s = 0;
@@ -205,14 +206,15 @@ static const char *find_obstacle(const struct mg_series *t, const struct mg_meas
     if (!bson_iter_init_find(&it, doc, t->time_field) || !BSON_ITER_HOLDS_DATE_TIME(&it)) {
         return "the time series has another timeField now";
     }
-    return mg_number(t->listed, "options.expireAfterSeconds", &expiry_s) &&
+    return mongodb_number(t->listed, "options.expireAfterSeconds", &expiry_s) &&
                    (double)bson_iter_date_time(&it) < (double)dr_wall_now() - expiry_s * 1000
                ? "it has expired, and the time series would delete it again; raise "
                  "expireAfterSeconds with collMod, then run the rollback again"
                : NULL;
 }
 
-static enum dr_code insert(const struct mg_series *t, const bson_t *documents, struct dr_err *err)
+static enum dr_code insert(const struct mongodb_series *t, const bson_t *documents,
+                           struct dr_err *err)
 {
     uint64_t inserted = 0;
     return send_write(t->s,
@@ -221,19 +223,20 @@ static enum dr_code insert(const struct mg_series *t, const bson_t *documents, s
                       &inserted, err);
 }
 
-static enum dr_code restore_slice(struct mg_restorer *r, struct mg_series *t, struct dr_err *err)
+static enum dr_code restore_slice(struct mongodb_restorer *r, struct mongodb_series *t,
+                                  struct dr_err *err)
 {
-    bool is_sent[MG_SERIES_ITEMS] = {false};
+    bool is_sent[MONGODB_SERIES_ITEMS] = {false};
     bson_t documents = BSON_INITIALIZER, doc;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0, n = 0, copies = 0; rc == DR_OK && k < t->count; k++) {
-        const struct mg_measurement *m = &t->item[k];
+        const struct mongodb_measurement *m = &t->item[k];
         const char *why_not = is_there(m) ? NULL : find_obstacle(t, m, &doc);
         copies = k > 0 && memcmp(m->hash, m[-1].hash, sizeof m->hash) == 0 ? copies : m->copies;
         r->tally.same += is_there(m);
         is_sent[k] = !is_there(m) && why_not == NULL;
-        rc =
-            why_not == NULL ? DR_OK : mg_restorer_reject(r, m->at, DR_REJECT_REFUSED, why_not, err);
+        rc = why_not == NULL ? DR_OK
+                             : mongodb_restorer_reject(r, m->at, DR_REJECT_REFUSED, why_not, err);
         for (; is_sent[k] && copies < m->copy; copies++) {
             char digits[16];
             const char *name = NULL;
@@ -244,14 +247,14 @@ static enum dr_code restore_slice(struct mg_restorer *r, struct mg_series *t, st
     if (rc == DR_OK && !r->is_dry && !bson_empty(&documents)) {
         rc = insert(t, &documents, err);
         if (rc == DR_OK) {
-            rc = mg_series_look(t, err);
+            rc = mongodb_series_look(t, err);
         }
     }
     for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
         if (is_sent[k] && (r->is_dry || is_there(&t->item[k]))) {
             r->tally.restored++;
         } else if (is_sent[k]) {
-            rc = mg_restorer_reject(
+            rc = mongodb_restorer_reject(
                 r, t->item[k].at, DR_REJECT_ALTERED,
                 "it was inserted, but changed or deleted before it could be read back", err);
         }
@@ -260,16 +263,16 @@ static enum dr_code restore_slice(struct mg_restorer *r, struct mg_series *t, st
     return rc;
 }
 
-enum dr_code mg_series_restore(struct mg_restorer *r, struct dr_err *err)
+enum dr_code mongodb_series_restore(struct mongodb_restorer *r, struct dr_err *err)
 {
-    struct mg_series *t = NULL;
-    enum dr_code rc = mg_series_create(r->s, r->batch, &t, err);
+    struct mongodb_series *t = NULL;
+    enum dr_code rc = mongodb_series_create(r->s, r->batch, &t, err);
     for (uint64_t from = 0; rc == DR_OK && from < r->batch->count; from += t->count) {
-        rc = mg_series_open(t, from, err);
+        rc = mongodb_series_open(t, from, err);
         if (rc == DR_OK) {
             rc = restore_slice(r, t, err);
         }
     }
-    mg_series_destroy(t);
+    mongodb_series_destroy(t);
     return rc;
 }

@@ -20,14 +20,14 @@ struct listed {
 };
 
 struct work {
-    struct mg_store *s;
+    struct mongodb_store *s;
     struct dr_survey *survey;
     const bson_t *query;             /* NULL: everything */
     const struct dr_filter *neutral; /* the query's source: this, or */
     const json_t *native;
     bson_t *fitted;     /* owns `query` once it is fitted to a collection */
     const json_t *only; /* names, NULL: all */
-    json_t *selection;  /* of a purge, from mg_select: it replaces `only` and `native` */
+    json_t *selection;  /* of a purge, from mongodb_select: it replaces `only` and `native` */
     bool wants_sizes;
     bool insists_on_sizes;
     bool may_drop;
@@ -82,7 +82,7 @@ static int compare_listed(const void *a, const void *b)
 {
     const struct listed *x = a;
     const struct listed *y = b;
-    return strcmp(mg_text(x->doc, "name"), mg_text(y->doc, "name"));
+    return strcmp(mongodb_text(x->doc, "name"), mongodb_text(y->doc, "name"));
 }
 
 static enum dr_code list_collections(struct work *w, struct dr_err *err)
@@ -96,12 +96,12 @@ static enum dr_code list_collections(struct work *w, struct dr_err *err)
     mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &entry)) {
         is_any = true;
-        if (is_wanted(w, mg_text(entry, "name"))) {
+        if (is_wanted(w, mongodb_text(entry, "name"))) {
             rc = add_listed(w, entry, err);
         }
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(w->s, &e, reply, false, "list collections", err);
+        rc = mongodb_fail(w->s, &e, reply, false, "list collections", err);
     } else if (rc == DR_OK && !is_any) {
         rc =
             dr_fail(err, DR_NOT_FOUND, "mongodb: there is no database %s, or it has no collections",
@@ -120,16 +120,17 @@ static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct d
 {
     bson_t key;
     bson_iter_t it;
-    *to = (struct dr_index){.name = dr_arena_strdup(a, mg_text(index, "name"))};
-    to->is_unique = mg_is_true(index, "unique") || strcmp(mg_text(index, "name"), "_id_") == 0;
+    *to = (struct dr_index){.name = dr_arena_strdup(a, mongodb_text(index, "name"))};
+    to->is_unique =
+        mongodb_is_true(index, "unique") || strcmp(mongodb_text(index, "name"), "_id_") == 0;
     /* An index counts as partial unless it holds each document exactly once. */
     to->is_partial = bson_has_field(index, "partialFilterExpression") ||
-                     mg_is_true(index, "sparse") || mg_is_true(index, "hidden") ||
+                     mongodb_is_true(index, "sparse") || mongodb_is_true(index, "hidden") ||
                      bson_has_field(index, "collation");
     if (to->name == NULL) {
         return dr_fail_nomem(err);
     }
-    if (!mg_document(index, "key", &key) || !bson_iter_init(&it, &key)) {
+    if (!mongodb_document(index, "key", &key) || !bson_iter_init(&it, &key)) {
         return DR_OK;
     }
     while (bson_iter_next(&it) && to->field_count < DR_KEY_PARTS_MAX) {
@@ -157,12 +158,12 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
         return dr_fail_nomem(err);
     }
     (void)bson_iter_init(&it, indexes);
-    while (rc == DR_OK && mg_next_document(&it, &index)) {
+    while (rc == DR_OK && mongodb_next_document(&it, &index)) {
         struct dr_index *x = &list[to->index_count++];
         bool serves = false;
         rc = fill_index(&index, a, x, err);
         if (rc == DR_OK && x->is_partial && w->neutral != NULL) {
-            rc = mg_index_narrows(w->s, w->query, &index, &serves, err);
+            rc = mongodb_index_narrows(w->s, w->query, &index, &serves, err);
             x->is_partial = !serves;
         }
     }
@@ -170,39 +171,42 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
     return rc;
 }
 
-static const char *why_not(const struct mg_store *s, const bson_t *indexes)
+static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
 {
     bson_t key;
     switch (s->coll.kind) {
-    case MG_VIEW:
+    case MONGODB_VIEW:
         return "a view holds no documents of its own";
-    case MG_SYSTEM:
+    case MONGODB_SYSTEM:
         return "a system collection is never erased";
-    case MG_TIMESERIES:
-        return mg_dialect(s)->deletes_from_time_series
+    case MONGODB_TIMESERIES:
+        return mongodb_dialect(s)->deletes_from_time_series
                    ? "a time series is erased only with --time-series"
                    : "a time series erases no single documents before MongoDB 7.0; drop it, or let "
                      "it expire (collMod expireAfterSeconds)";
-    case MG_CAPPED:
-        return !mg_dialect(s)->deletes_from_capped
+    case MONGODB_CAPPED:
+        return !mongodb_dialect(s)->deletes_from_capped
                    ? "a capped collection erases no documents before MongoDB 5.0.7; drop it"
                    : NULL;
-    case MG_SHARDED:
-        return mg_find_key_index(&s->coll, indexes, &key) != NULL
+    case MONGODB_SHARDED:
+        return mongodb_find_key_index(&s->coll, indexes, &key) != NULL
                    ? NULL
                    : "no complete index begins with the shard key, so chunks cannot be walked; "
                      "create an index on the shard key";
-    case MG_PLAIN:
+    case MONGODB_PLAIN:
         break;
     }
     return NULL;
 }
 
-static const char *kind_name(enum mg_kind kind)
+static const char *kind_name(enum mongodb_kind kind)
 {
-    static const char *const names[] = {
-        [MG_PLAIN] = "plain",   [MG_SHARDED] = "sharded",       [MG_VIEW] = "view",
-        [MG_SYSTEM] = "system", [MG_TIMESERIES] = "timeseries", [MG_CAPPED] = "capped"};
+    static const char *const names[] = {[MONGODB_PLAIN] = "plain",
+                                        [MONGODB_SHARDED] = "sharded",
+                                        [MONGODB_VIEW] = "view",
+                                        [MONGODB_SYSTEM] = "system",
+                                        [MONGODB_TIMESERIES] = "timeseries",
+                                        [MONGODB_CAPPED] = "capped"};
     return names[kind];
 }
 
@@ -210,15 +214,16 @@ static const char *kind_name(enum mg_kind kind)
 
 static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, struct dr_err *err)
 {
-    struct mg_store *s = w->s;
+    struct mongodb_store *s = w->s;
     bson_t reply;
     double n = 0;
     bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
-    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
-    *rows = rc == DR_OK && mg_number(&reply, "count", &n) && n > 0 ? (uint64_t)n : 0;
-    *bytes = rc == DR_OK && mg_number(&reply, "size", &n) && n > 0 ? (uint64_t)n : 0;
-    w->storage_bytes = mg_number(&reply, "storageSize", &n) && n > 0 ? (uint64_t)n : 0;
-    w->storage_bytes += mg_number(&reply, "totalIndexSize", &n) && n > 0 ? (uint64_t)n : 0;
+    enum dr_code rc =
+        mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
+    *rows = rc == DR_OK && mongodb_number(&reply, "count", &n) && n > 0 ? (uint64_t)n : 0;
+    *bytes = rc == DR_OK && mongodb_number(&reply, "size", &n) && n > 0 ? (uint64_t)n : 0;
+    w->storage_bytes = mongodb_number(&reply, "storageSize", &n) && n > 0 ? (uint64_t)n : 0;
+    w->storage_bytes += mongodb_number(&reply, "totalIndexSize", &n) && n > 0 ? (uint64_t)n : 0;
     bson_destroy(command);
     bson_destroy(&reply);
     return rc;
@@ -232,7 +237,7 @@ static void add_warning(struct dr_str *warning, const char *text)
     }
 }
 
-static void warn_of_estimate(const struct mg_use *use, struct dr_str *warning)
+static void warn_of_estimate(const struct mongodb_use *use, struct dr_str *warning)
 {
     char hits[32], sampled[32];
     if (use->sampled > 0) {
@@ -243,7 +248,7 @@ static void warn_of_estimate(const struct mg_use *use, struct dr_str *warning)
     }
 }
 
-static enum dr_code fill_unsharded(struct work *w, const struct mg_use *use,
+static enum dr_code fill_unsharded(struct work *w, const struct mongodb_use *use,
                                    struct dr_collection *to, struct dr_err *err)
 {
     struct dr_arena *a = w->survey->arena;
@@ -283,17 +288,17 @@ static void sum_chunks(struct dr_collection *to)
     to->bytes_total = bytes;
 }
 
-static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool has_collation,
+static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, bool has_collation,
                                  struct dr_collection *to, struct dr_str *warning,
                                  struct dr_err *err)
 {
-    struct mg_coll *c = &w->s->coll;
-    struct mg_chunk_wish wish = {
-        .query = w->query,
-        .is_pruned = use != NULL && (use->use == MG_USE_RANGE || use->use == MG_USE_HASHED),
-        .has_collation = has_collation,
-        .wants_sizes = use == NULL && w->wants_sizes,
-        .is_patient = w->insists_on_sizes};
+    struct mongodb_coll *c = &w->s->coll;
+    struct mongodb_chunk_wish wish = {.query = w->query,
+                                      .is_pruned = use != NULL && (use->use == MONGODB_USE_RANGE ||
+                                                                   use->use == MONGODB_USE_HASHED),
+                                      .has_collation = has_collation,
+                                      .wants_sizes = use == NULL && w->wants_sizes,
+                                      .is_patient = w->insists_on_sizes};
     to->sharding = c->sharding;
     to->key_count = c->key_count;
     for (uint32_t i = 0; i < c->key_count; i++) {
@@ -302,11 +307,11 @@ static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool 
             return dr_fail_nomem(err);
         }
     }
-    enum dr_code rc = mg_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err);
+    enum dr_code rc = mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (w->may_drop && to->chunk_count > MG_PLACED_CHUNKS_MAX) {
+    if (w->may_drop && to->chunk_count > MONGODB_PLACED_CHUNKS_MAX) {
         add_warning(warning, "it has too many chunks for a rollback to restore chunks and zones");
     }
     if (use == NULL) {
@@ -325,9 +330,9 @@ static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool 
 /* ---- one collection ---- */
 
 static enum dr_code add_extra(struct work *w, const char *name, const char *not_why,
-                              const struct mg_use *use, struct dr_err *err)
+                              const struct mongodb_use *use, struct dr_err *err)
 {
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     json_t *entry =
         json_pack("{s:s, s:b}", "kind", kind_name(c->kind), "no_balance", (int)c->is_no_balance);
     bool is_ok = entry != NULL;
@@ -340,8 +345,8 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
     }
     if (is_ok && use != NULL) {
         json_t *filter =
-            json_pack("{s:s, s:s, s:b, s:I}", "use", mg_use_name(use), "why", use->why, "has_index",
-                      (int)use->has_index, "matched", (json_int_t)use->matched);
+            json_pack("{s:s, s:s, s:b, s:I}", "use", mongodb_use_name(use), "why", use->why,
+                      "has_index", (int)use->has_index, "matched", (json_int_t)use->matched);
         is_ok =
             filter != NULL && (use->index[0] == '\0' ||
                                json_object_set_new(filter, "index", json_string(use->index)) == 0);
@@ -358,10 +363,10 @@ static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct d
 {
     struct dr_arena *a = w->survey->arena;
     bson_t *query = NULL;
-    enum dr_code rc = w->selection != NULL
-                          ? mg_selection_use(w->s, w->selection, a, to, &query, err)
-                      : w->neutral != NULL ? mg_fit_neutral(w->s, w->neutral, a, to, &query, err)
-                                           : mg_fit_native(w->s, w->native, a, to, &query, err);
+    enum dr_code rc =
+        w->selection != NULL ? mongodb_selection_use(w->s, w->selection, a, to, &query, err)
+        : w->neutral != NULL ? mongodb_fit_neutral(w->s, w->neutral, a, to, &query, err)
+                             : mongodb_fit_native(w->s, w->native, a, to, &query, err);
     if (rc == DR_OK) {
         bson_destroy(w->fitted);
         w->query = w->fitted = query;
@@ -370,13 +375,13 @@ static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct d
 }
 
 static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t *indexes,
-                              struct mg_use *use, struct dr_collection *to, struct dr_str *warning,
-                              struct dr_err *err)
+                              struct mongodb_use *use, struct dr_collection *to,
+                              struct dr_str *warning, struct dr_err *err)
 {
     bson_t options;
     struct dr_err own = {0};
     bool has_collation =
-        mg_document(listed, "options", &options) && bson_has_field(&options, "collation");
+        mongodb_document(listed, "options", &options) && bson_has_field(&options, "collation");
     enum dr_code rc = read_stats(w, &to->rows_total, &to->bytes_total, &own);
     if (rc != DR_OK) { /* the job can run without a total */
         add_warning(warning, own.msg);
@@ -385,35 +390,35 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     if (w->query != NULL || w->selection != NULL) {
         rc = fit_query(w, to, err);
     }
-    if (rc == DR_OK && w->s->coll.kind == MG_TIMESERIES) {
-        rc = mg_series_count(w->s, w->query, to, use, err);
+    if (rc == DR_OK && w->s->coll.kind == MONGODB_TIMESERIES) {
+        rc = mongodb_series_count(w->s, w->query, to, use, err);
     } else if (rc == DR_OK && w->query != NULL) {
-        const struct mg_count_wish wish = {.query = w->query,
-                                           .indexes = indexes,
-                                           .has_collation = has_collation,
-                                           .may_scan = w->may_scan,
-                                           .total = to->rows_total};
-        rc = mg_use_choose(w->s, &wish, use, err);
+        const struct mongodb_count_wish wish = {.query = w->query,
+                                                .indexes = indexes,
+                                                .has_collation = has_collation,
+                                                .may_scan = w->may_scan,
+                                                .total = to->rows_total};
+        rc = mongodb_use_choose(w->s, &wish, use, err);
         to->is_counted = use->sampled == 0;
         warn_of_estimate(use, warning);
-        rc = rc != DR_OK ? rc : mg_warn_of_missing(w->s, &wish, warning, err);
+        rc = rc != DR_OK ? rc : mongodb_warn_of_missing(w->s, &wish, warning, err);
     }
     if (use->depends_on_collation) {
         to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
                            "matches a different number of documents under the collection's "
                            "collation; list each spelling with $in or $nin, or use $regex";
     }
-    const struct mg_use *chosen = w->query == NULL ? NULL : use;
+    const struct mongodb_use *chosen = w->query == NULL ? NULL : use;
     if (rc == DR_OK) {
-        rc = mg_legal_survey(w->s, w->query, to, err);
+        rc = mongodb_legal_survey(w->s, w->query, to, err);
         use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
     }
     if (rc == DR_OK && w->selection != NULL) {
-        rc = mg_selection_measure(w->s, w->selection, w->survey->arena, w->query, w->may_scan, use,
-                                  to, err);
+        rc = mongodb_selection_measure(w->s, w->selection, w->survey->arena, w->query, w->may_scan,
+                                       use, to, err);
     }
     if (rc == DR_OK) {
-        rc = w->s->coll.kind == MG_SHARDED
+        rc = w->s->coll.kind == MONGODB_SHARDED
                  ? fill_sharded(w, chosen, has_collation, to, warning, err)
                  : fill_unsharded(w, chosen, to, err);
     }
@@ -427,9 +432,9 @@ static const char *find_ttl_index(const bson_t *indexes)
     bson_iter_t it;
     bson_t index;
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
+    while (mongodb_next_document(&it, &index)) {
         if (bson_has_field(&index, "expireAfterSeconds")) {
-            return mg_text(&index, "name");
+            return mongodb_text(&index, "name");
         }
     }
     return NULL;
@@ -442,10 +447,10 @@ static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr
     int bad = json_object_update_new(entry, json_pack("{s:I, s:s*}", "storage_bytes",
                                                       (json_int_t)w->storage_bytes, "ttl_index",
                                                       find_ttl_index(indexes)));
-    if (w->s->coll.kind == MG_SHARDED && w->query == NULL && !w->may_drop) {
+    if (w->s->coll.kind == MONGODB_SHARDED && w->query == NULL && !w->may_drop) {
         struct dr_err why = {.msg = "chunks are not measured"};
         uint64_t orphans = 0;
-        bool is_counted = w->wants_sizes && mg_count_orphans(w->s, &orphans, &why) == DR_OK;
+        bool is_counted = w->wants_sizes && mongodb_count_orphans(w->s, &orphans, &why) == DR_OK;
         bad |= json_object_set_new(entry, "orphans",
                                    is_counted ? json_integer((json_int_t)orphans)
                                               : json_string(why.msg));
@@ -456,13 +461,14 @@ static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr
 static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_t *indexes,
                                struct dr_collection *to, struct dr_err *err)
 {
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     struct dr_arena *a = w->survey->arena;
-    bool with_layout = w->may_drop && to->chunk_count <= MG_PLACED_CHUNKS_MAX;
-    enum dr_code rc = mg_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
+    bool with_layout = w->may_drop && to->chunk_count <= MONGODB_PLACED_CHUNKS_MAX;
+    enum dr_code rc =
+        mongodb_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
     struct dr_str fingerprints = {0};
     if (w->may_drop && w->is_undoable) {
-        mg_print_fingerprints(c, listed, indexes, &fingerprints);
+        mongodb_print_fingerprints(c, listed, indexes, &fingerprints);
     }
     const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE,
                                           .schema = c->database,
@@ -474,10 +480,10 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
 }
 
 static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *indexes,
-                                  struct mg_use *use, struct dr_collection *to,
+                                  struct mongodb_use *use, struct dr_collection *to,
                                   struct dr_str *warning, struct dr_err *err)
 {
-    enum dr_code rc = mg_read_indexes(w->s, indexes, err);
+    enum dr_code rc = mongodb_read_indexes(w->s, indexes, err);
     if (rc == DR_OK) {
         rc = fill_rows(w, listed, indexes, use, to, warning, err);
     }
@@ -495,21 +501,21 @@ static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *
 static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_collection *to,
                                struct dr_err *err)
 {
-    struct mg_store *s = w->s;
+    struct mongodb_store *s = w->s;
     struct dr_arena *a = w->survey->arena;
-    struct mg_use use = {0};
+    struct mongodb_use use = {0};
     struct dr_str warning;
     bson_t indexes = BSON_INITIALIZER;
-    bool is_series =
-        s->coll.kind == MG_TIMESERIES && w->takes_series && mg_dialect(s)->deletes_from_time_series;
-    bool has_documents = is_series || s->coll.kind == MG_PLAIN || s->coll.kind == MG_SHARDED ||
-                         s->coll.kind == MG_CAPPED;
+    bool is_series = s->coll.kind == MONGODB_TIMESERIES && w->takes_series &&
+                     mongodb_dialect(s)->deletes_from_time_series;
+    bool has_documents = is_series || s->coll.kind == MONGODB_PLAIN ||
+                         s->coll.kind == MONGODB_SHARDED || s->coll.kind == MONGODB_CAPPED;
     enum dr_code rc = DR_OK;
     dr_str_init(&warning);
     *to = (struct dr_collection){.epoch = s->coll.epoch,
-                                 .is_view = s->coll.kind == MG_VIEW ||
-                                            (s->coll.kind == MG_TIMESERIES && !is_series),
-                                 .is_system = s->coll.kind == MG_SYSTEM};
+                                 .is_view = s->coll.kind == MONGODB_VIEW ||
+                                            (s->coll.kind == MONGODB_TIMESERIES && !is_series),
+                                 .is_system = s->coll.kind == MONGODB_SYSTEM};
     to->name = dr_arena_strdup(a, s->coll.ns);
     if (has_documents) {
         rc = fill_contents(w, listed, &indexes, &use, to, &warning, err);
@@ -522,7 +528,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (rc == DR_OK && has_documents) {
         rc = add_remains(w, &indexes, err);
     }
-    if (s->coll.kind != MG_VIEW && s->coll.kind != MG_SYSTEM) {
+    if (s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
         add_warning(&warning, not_why);
     }
     if (rc == DR_OK && warning.len > 0) {
@@ -539,7 +545,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
 
 static enum dr_code survey_all(struct work *w, struct dr_err *err)
 {
-    char ns[MG_NS_BYTES];
+    char ns[MONGODB_NS_BYTES];
     struct dr_survey *survey = w->survey;
     enum dr_code rc = DR_OK;
     survey->collection =
@@ -548,12 +554,12 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < w->listed_count; i++) {
-        int bytes =
-            snprintf(ns, sizeof ns, "%s.%s", survey->database, mg_text(w->listed[i].doc, "name"));
+        int bytes = snprintf(ns, sizeof ns, "%s.%s", survey->database,
+                             mongodb_text(w->listed[i].doc, "name"));
         if (bytes < 0 || (size_t)bytes >= sizeof ns) {
             return dr_fail(err, DR_UNSUPPORTED, "mongodb: a collection's name is too long");
         }
-        rc = mg_coll_use(w->s, ns, err);
+        rc = mongodb_coll_use(w->s, ns, err);
         if (rc == DR_OK && w->s->coll.is_there) {
             rc =
                 survey_one(w, w->listed[i].doc, &survey->collection[survey->collection_count], err);
@@ -567,8 +573,8 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
 
 static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
 {
-    struct mg_store *s = w->s;
-    enum dr_code rc = mg_learn_shards(s, err);
+    struct mongodb_store *s = w->s;
+    enum dr_code rc = mongodb_learn_shards(s, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -580,7 +586,7 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
             return dr_fail_nomem(err);
         }
         w->survey->node_count++;
-        mg_shard_health(s, &s->shard[i], &unused);
+        mongodb_shard_health(s, &s->shard[i], &unused);
         if (s->shard[i].why_unreadable[0] != '\0') {
             dr_str_addf(&w->unreadable, "%s%s",
                         w->unreadable.len > 0 ? "; " : "health (lag and load) is not watched: ",
@@ -608,16 +614,16 @@ static enum dr_code check_concerns(struct work *w, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < w->s->shard_count; i++) {
         if (holds_data(w->survey, w->s->shard[i].name)) {
-            rc = mg_check_concern(w->s, &w->s->shard[i], err);
+            rc = mongodb_check_concern(w->s, &w->s->shard[i], err);
         }
     }
     return rc;
 }
 
-static enum dr_code note_move(void *arg, const struct mg_move *move, struct dr_err *err)
+static enum dr_code note_move(void *arg, const struct mongodb_move *move, struct dr_err *err)
 {
     char text[400];
-    mg_move_print(move, text, sizeof text);
+    mongodb_move_print(move, text, sizeof text);
     return json_array_append_new(arg, json_string(text)) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -631,24 +637,25 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
     enum dr_code rc = moving == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = NULL;
     if (rc == DR_OK) {
-        rc = mg_each_move(w->s, note_move, moving, note, sizeof note, err);
+        rc = mongodb_each_move(w->s, note_move, moving, note, sizeof note, err);
     }
     if (rc == DR_OK && w->s->is_router) {
         bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
         bson_destroy(&reply);
-        if (mg_run(w->s, "admin", command, false, false, &reply, "balancerStatus", &own) != DR_OK) {
+        if (mongodb_run(w->s, "admin", command, false, false, &reply, "balancerStatus", &own) !=
+            DR_OK) {
             bson_reinit(&reply);
         }
         bson_destroy(command);
     }
     if (rc == DR_OK) {
-        const char *mode = mg_text(&reply, "mode");
-        *out =
-            json_pack("{s:s, s:b, s:O}", "mode",
-                      mode[0] != '\0'   ? mode
-                      : w->s->is_router ? "unknown"
-                                        : "off",
-                      "is_running", (int)mg_is_true(&reply, "inBalancerRound"), "moving", moving);
+        const char *mode = mongodb_text(&reply, "mode");
+        *out = json_pack("{s:s, s:b, s:O}", "mode",
+                         mode[0] != '\0'   ? mode
+                         : w->s->is_router ? "unknown"
+                                           : "off",
+                         "is_running", (int)mongodb_is_true(&reply, "inBalancerRound"), "moving",
+                         moving);
         const char *said = own.msg[0] != '\0' ? own.msg : note;
         rc = *out == NULL ||
                      (said[0] != '\0' && json_object_set_new(*out, "note", json_string(said)) != 0)
@@ -666,9 +673,9 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
                               w->s->wire, "is_router", (int)w->s->is_router, "balancer", balancer,
                               "collections", w->collections);
     bool is_ok =
-        extra != NULL && (w->selection == NULL || mg_selection_describe(w->selection, extra));
+        extra != NULL && (w->selection == NULL || mongodb_selection_describe(w->selection, extra));
     for (uint32_t i = 0; is_ok && i < w->s->shard_count; i++) {
-        const struct mg_shard *shard = &w->s->shard[i];
+        const struct mongodb_shard *shard = &w->s->shard[i];
         json_t *all = json_object_get(extra, "unreadable");
         if (shard->why_unreadable[0] == '\0') {
             continue;
@@ -714,8 +721,8 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter *filter,
-                       struct dr_survey *survey, struct dr_err *err)
+enum dr_code mongodb_survey(void *impl, const char *database, const struct dr_filter *filter,
+                            struct dr_survey *survey, struct dr_err *err)
 {
     bson_t *query = NULL;
     struct work w = {.s = impl,
@@ -729,7 +736,7 @@ enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter 
         rc = survey->database == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK && filter != NULL) {
-        rc = mg_query_from_filter(filter, &query, err);
+        rc = mongodb_query_from_filter(filter, &query, err);
     }
     w.query = query;
     if (rc == DR_OK) {
@@ -739,8 +746,8 @@ enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter 
     return rc;
 }
 
-enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                 struct dr_err *err)
 {
     struct work w = {.s = impl, .survey = survey};
     const struct dr_range whole = {.spec = spec};
@@ -759,15 +766,15 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.may_scan = json_is_true(json_object_get(job, "allow_scan")) ||
                      json_is_true(json_object_get(job, "temp_index"));
         w.is_undoable = !json_is_true(json_object_get(job, "irreversible"));
-        w.takes_series = mg_is_purge(job) || json_is_true(json_object_get(job, "time_series"));
+        w.takes_series = mongodb_is_purge(job) || json_is_true(json_object_get(job, "time_series"));
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)
-             : mg_is_purge(job)         ? mg_select(impl, job, survey->arena, &w.selection, err)
-                                        : mg_filter_use(impl, &whole, &w.query, err);
+             : mongodb_is_purge(job) ? mongodb_select(impl, job, survey->arena, &w.selection, err)
+                                     : mongodb_filter_use(impl, &whole, &w.query, err);
     }
     if (rc == DR_OK) {
-        rc = mg_completed(w.s, spec, completed, err);
+        rc = mongodb_completed(w.s, spec, completed, err);
     }
     if (rc == DR_OK) {
         rc = run_survey(&w, err);

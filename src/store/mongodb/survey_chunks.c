@@ -16,8 +16,8 @@ enum {
 };
 
 struct table {
-    struct mg_store *s;
-    const struct mg_chunk_wish *wish;
+    struct mongodb_store *s;
+    const struct mongodb_chunk_wish *wish;
     struct dr_arena *a;
     struct dr_chunk *chunk;
     uint64_t count;
@@ -53,10 +53,11 @@ static const char *node_name(struct table *t, const char *shard)
 static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
 {
     struct table *t = arg;
-    const struct mg_coll *c = &t->s->coll;
+    const struct mongodb_coll *c = &t->s->coll;
     bson_t min;
     bson_t max;
-    if (t->wish->is_pruned && !mg_chunk_can_match(c, t->wish->query, t->wish->has_collation, doc)) {
+    if (t->wish->is_pruned &&
+        !mongodb_chunk_can_match(c, t->wish->query, t->wish->has_collation, doc)) {
         return DR_OK;
     }
     enum dr_code rc = grow(t, err);
@@ -64,18 +65,19 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
         return rc;
     }
     struct dr_chunk *to = &t->chunk[t->count];
-    *to = (struct dr_chunk){.node = node_name(t, mg_text(doc, "shard"))};
+    *to = (struct dr_chunk){.node = node_name(t, mongodb_text(doc, "shard"))};
     if (to->node == NULL) {
         return dr_fail_nomem(err);
     }
-    if (to->node[0] == '\0' || !mg_document(doc, "min", &min) || !mg_document(doc, "max", &max)) {
+    if (to->node[0] == '\0' || !mongodb_document(doc, "min", &min) ||
+        !mongodb_document(doc, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk without shard or bounds", c->ns);
     }
-    rc = mg_bound_from(&min, c, t->a, &to->from, err);
+    rc = mongodb_bound_from(&min, c, t->a, &to->from, err);
     if (rc == DR_OK) {
-        rc = mg_bound_from(&max, c, t->a, &to->upto, err);
+        rc = mongodb_bound_from(&max, c, t->a, &to->upto, err);
     }
-    t->jumbo += mg_is_true(doc, "jumbo") ? 1 : 0;
+    t->jumbo += mongodb_is_true(doc, "jumbo") ? 1 : 0;
     t->count++;
     return rc;
 }
@@ -89,7 +91,7 @@ static enum dr_code fail_large(struct dr_err *err)
  * document would load the shards. */
 static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_err *err)
 {
-    const struct mg_coll *c = &t->s->coll;
+    const struct mongodb_coll *c = &t->s->coll;
     bson_t command = BSON_INITIALIZER;
     bson_t bound;
     bson_t reply;
@@ -101,10 +103,10 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
     BSON_APPEND_UTF8(&command, "dataSize", c->ns);
     BSON_APPEND_DOCUMENT(&command, "keyPattern", c->pattern);
     BSON_APPEND_DOCUMENT_BEGIN(&command, "min", &bound);
-    bool is_ok = mg_bound_to(&chunk->from, c, &bound);
+    bool is_ok = mongodb_bound_to(&chunk->from, c, &bound);
     bson_append_document_end(&command, &bound);
     BSON_APPEND_DOCUMENT_BEGIN(&command, "max", &bound);
-    is_ok = mg_bound_to(&chunk->upto, c, &bound) && is_ok;
+    is_ok = mongodb_bound_to(&chunk->upto, c, &bound) && is_ok;
     bson_append_document_end(&command, &bound);
     BSON_APPEND_BOOL(&command, "estimate", true);
     if (!t->wish->is_patient) {
@@ -114,15 +116,16 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
         bson_destroy(&command);
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk's bound cannot be read", c->ns);
     }
-    enum dr_code rc = mg_run(t->s, c->database, &command, false, false, &reply, "dataSize", err);
-    bool has_rows = rc == DR_OK && mg_number(&reply, "numObjects", &rows) && rows >= 0;
+    enum dr_code rc =
+        mongodb_run(t->s, c->database, &command, false, false, &reply, "dataSize", err);
+    bool has_rows = rc == DR_OK && mongodb_number(&reply, "numObjects", &rows) && rows >= 0;
     t->keys += has_rows ? (uint64_t)rows : 0;
     if (has_rows && !t->wish->is_patient && rows >= KEYS_MAX) {
         rc = fail_large(err);
     } else if (has_rows) {
         chunk->rows = (uint64_t)rows;
         chunk->is_rows_known = true;
-        chunk->bytes = mg_number(&reply, "size", &bytes) && bytes > 0 ? (uint64_t)bytes : 0;
+        chunk->bytes = mongodb_number(&reply, "size", &bytes) && bytes > 0 ? (uint64_t)bytes : 0;
     } else if (rc == DR_OK) {
         rc = dr_fail(err, DR_CORRUPT, "dataSize answers without numObjects");
     }
@@ -166,13 +169,13 @@ static void warn(const struct table *t, struct dr_str *warning)
     }
 }
 
-enum dr_code mg_survey_chunks(struct mg_store *s, const struct mg_chunk_wish *wish,
-                              struct dr_arena *a, struct dr_collection *to, struct dr_str *warning,
-                              struct dr_err *err)
+enum dr_code mongodb_survey_chunks(struct mongodb_store *s, const struct mongodb_chunk_wish *wish,
+                                   struct dr_arena *a, struct dr_collection *to,
+                                   struct dr_str *warning, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
     struct table t = {.s = s, .wish = wish, .a = a};
-    enum dr_code rc = mg_chunks(s, &open, &open, take_chunk, &t, err);
+    enum dr_code rc = mongodb_chunks(s, &open, &open, take_chunk, &t, err);
     if (rc == DR_OK && wish->wants_sizes) {
         rc = ask_sizes(&t, err);
     }

@@ -15,7 +15,7 @@ enum {
     SAMPLE_PART = 25, /* $sample reads everything if it is asked for a twentieth or more */
     SAMPLE_TRIES = 3, /* it fails if it draws duplicates too often */
     NEWEST_ITEMS = 1000,
-    GLANCE_ITEMS = MG_WINDOW_ITEMS / SAMPLE_PART,
+    GLANCE_ITEMS = MONGODB_WINDOW_ITEMS / SAMPLE_PART,
     /* Few hits may be far too few. With this margin, the default drift limit holds the true number
      * in 999 of 1,000 plans. */
     FEW_HITS = 50,
@@ -23,8 +23,8 @@ enum {
 };
 
 /* Runs `stages`, the filter and the stage `last`. Takes both. */
-static enum dr_code aggregate(struct mg_store *s, bson_t *stages, const bson_t *query, bson_t *last,
-                              bool is_as_walked, bson_t *reply, struct dr_err *err)
+static enum dr_code aggregate(struct mongodb_store *s, bson_t *stages, const bson_t *query,
+                              bson_t *last, bool is_as_walked, bson_t *reply, struct dr_err *err)
 {
     static const char *const place[] = {"0", "1", "2", "3"};
     uint32_t at = bson_count_keys(stages);
@@ -33,10 +33,10 @@ static enum dr_code aggregate(struct mg_store *s, bson_t *stages, const bson_t *
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", BCON_ARRAY(stages),
                                "cursor", "{", "}");
     if (is_as_walked) {
-        mg_append_collation(&s->coll, command);
+        mongodb_append_collation(&s->coll, command);
     }
-    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, reply,
-                             "see what the filter matches", err);
+    enum dr_code rc = mongodb_run(s, s->coll.database, command, false, false, reply,
+                                  "see what the filter matches", err);
     bson_destroy(command);
     bson_destroy(stages);
     bson_destroy(last);
@@ -44,22 +44,23 @@ static enum dr_code aggregate(struct mg_store *s, bson_t *stages, const bson_t *
 }
 
 /* By an aggregation, because the count command counts orphans too. */
-static enum dr_code count_among(struct mg_store *s, bson_t *stages, const bson_t *query,
+static enum dr_code count_among(struct mongodb_store *s, bson_t *stages, const bson_t *query,
                                 bool is_as_walked, uint64_t *out, struct dr_err *err)
 {
     bson_t reply;
     double n = 0;
     enum dr_code rc =
         aggregate(s, stages, query, BCON_NEW("$count", "n"), is_as_walked, &reply, err);
-    *out = rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
+    *out = rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
     bson_destroy(&reply);
     return rc;
 }
 
-static bool can_scan(const struct mg_store *s, const bson_t *indexes)
+static bool can_scan(const struct mongodb_store *s, const bson_t *indexes)
 {
     bson_t key;
-    return s->coll.kind != MG_SHARDED || mg_find_key_index(&s->coll, indexes, &key) != NULL;
+    return s->coll.kind != MONGODB_SHARDED ||
+           mongodb_find_key_index(&s->coll, indexes, &key) != NULL;
 }
 
 static bson_t *oldest_stages(uint64_t size)
@@ -79,39 +80,40 @@ static bson_t *sample_stages(uint64_t size)
 }
 
 /* Copies the first match among what `stages` yield, which it takes. */
-static enum dr_code find_among(struct mg_store *s, bson_t *stages, const bson_t *query,
+static enum dr_code find_among(struct mongodb_store *s, bson_t *stages, const bson_t *query,
                                bson_t **out, struct dr_err *err)
 {
     bson_t reply, doc;
     enum dr_code rc =
         aggregate(s, stages, query, BCON_NEW("$limit", BCON_INT32(1)), false, &reply, err);
-    *out = rc == DR_OK && mg_document(&reply, "cursor.firstBatch.0", &doc) ? bson_copy(&doc) : NULL;
+    *out = rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch.0", &doc) ? bson_copy(&doc)
+                                                                                : NULL;
     bson_destroy(&reply);
     return rc;
 }
 
 /* Walks to the first match. Without an index it does so only if it `may_scan`. */
-static enum dr_code search(struct mg_store *s, const bson_t *query, const bson_t *indexes,
-                           bool may_scan, struct mg_tally *t, struct dr_err *err)
+static enum dr_code search(struct mongodb_store *s, const bson_t *query, const bson_t *indexes,
+                           bool may_scan, struct mongodb_tally *t, struct dr_err *err)
 {
-    struct mg_choice choice;
-    enum dr_code rc = mg_index_choose(s, query, indexes, &choice, err);
+    struct mongodb_choice choice;
+    enum dr_code rc = mongodb_index_choose(s, query, indexes, &choice, err);
     t->items_max = 1;
     return rc == DR_OK && (choice.index != NULL || (may_scan && can_scan(s, indexes)))
-               ? mg_walk_tally(s, query, choice.index, t, err)
+               ? mongodb_walk_tally(s, query, choice.index, t, err)
                : rc;
 }
 
-enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thorough, bson_t **out,
-                           struct dr_err *err)
+enum dr_code mongodb_find_match(struct mongodb_store *s, const bson_t *query, bool is_thorough,
+                                bson_t **out, struct dr_err *err)
 {
-    enum dr_code rc = find_among(s, oldest_stages(MG_WINDOW_ITEMS), query, out, err);
-    if (rc != DR_OK || *out != NULL || s->coll.kind == MG_TIMESERIES) {
+    enum dr_code rc = find_among(s, oldest_stages(MONGODB_WINDOW_ITEMS), query, out, err);
+    if (rc != DR_OK || *out != NULL || s->coll.kind == MONGODB_TIMESERIES) {
         return rc;
     }
     bson_t indexes = BSON_INITIALIZER;
-    struct mg_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
-    rc = mg_read_indexes(s, &indexes, err);
+    struct mongodb_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
+    rc = mongodb_read_indexes(s, &indexes, err);
     if (rc == DR_OK) {
         rc = search(s, query, &indexes, is_thorough, &t, err);
     }
@@ -127,10 +129,10 @@ enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thor
 }
 
 /* Looks for a document that stays, first among the newest. */
-static enum dr_code find_survivor(struct mg_store *s, const struct mg_count_wish *wish,
+static enum dr_code find_survivor(struct mongodb_store *s, const struct mongodb_count_wish *wish,
                                   bool *is_found_out, struct dr_err *err)
 {
-    struct mg_tally t = {.until = dr_mono_now() + SEARCH_MS};
+    struct mongodb_tally t = {.until = dr_mono_now() + SEARCH_MS};
     bson_t *others = BCON_NEW("$nor", "[", BCON_DOCUMENT(wish->query), "]");
     enum dr_code rc = count_among(s, newest_stages(), others, false, &t.count, err);
     if (rc == DR_OK && t.count == 0) {
@@ -143,8 +145,8 @@ static enum dr_code find_survivor(struct mg_store *s, const struct mg_count_wish
 
 /* out->matched holds what was counted so far. It reaches the total only if no document is known to
  * stay, so that the guard against a filter that matches everything errs on the safe side. */
-static enum dr_code estimate(struct mg_store *s, const struct mg_count_wish *wish,
-                             struct mg_use *out, struct dr_err *err)
+static enum dr_code estimate(struct mongodb_store *s, const struct mongodb_count_wish *wish,
+                             struct mongodb_use *out, struct dr_err *err)
 {
     uint64_t part = wish->total / SAMPLE_PART;
     enum dr_code rc = DR_OK;
@@ -182,8 +184,8 @@ static bool has_text(const bson_iter_t *from)
 }
 
 /* No sample can show that a collation makes no difference, so both counts read all matches. */
-static enum dr_code count_both_ways(struct mg_store *s, const bson_t *query, struct mg_use *out,
-                                    struct dr_err *err)
+static enum dr_code count_both_ways(struct mongodb_store *s, const bson_t *query,
+                                    struct mongodb_use *out, struct dr_err *err)
 {
     uint64_t walked = 0;
     enum dr_code rc = count_among(s, bson_new(), query, false, &out->matched, err);
@@ -194,25 +196,25 @@ static enum dr_code count_both_ways(struct mg_store *s, const bson_t *query, str
     return rc;
 }
 
-enum dr_code mg_count_matches(struct mg_store *s, const struct mg_count_wish *wish,
-                              struct mg_use *out, struct dr_err *err)
+enum dr_code mongodb_count_matches(struct mongodb_store *s, const struct mongodb_count_wish *wish,
+                                   struct mongodb_use *out, struct dr_err *err)
 {
     bson_iter_t it;
-    if (wish->has_collation && s->coll.kind == MG_SHARDED && bson_iter_init(&it, wish->query) &&
-        has_text(&it)) {
+    if (wish->has_collation && s->coll.kind == MONGODB_SHARDED &&
+        bson_iter_init(&it, wish->query) && has_text(&it)) {
         return count_both_ways(s, wish->query, out, err);
     }
-    bool is_large = wish->total > MG_WINDOW_ITEMS;
+    bool is_large = wish->total > MONGODB_WINDOW_ITEMS;
     bool can_walk = out->has_index || can_scan(s, wish->indexes);
     if (!is_large && (wish->total > 0 || !can_walk)) {
         return count_among(s, bson_new(), wish->query, true, &out->matched, err);
     }
     /* A total of 0 may mean that it is unknown. Nothing can be estimated from that. */
-    struct mg_tally t = {.until = is_large ? dr_mono_now() + COUNT_MS : 0,
-                         .items_max = is_large ? COUNT_ITEMS_MAX : UINT64_MAX};
+    struct mongodb_tally t = {.until = is_large ? dr_mono_now() + COUNT_MS : 0,
+                              .items_max = is_large ? COUNT_ITEMS_MAX : UINT64_MAX};
     enum dr_code rc = DR_OK;
-    if (can_walk && (out->use != MG_USE_SCAN || wish->may_scan || !is_large)) {
-        rc = mg_walk_tally(s, wish->query, out->has_index ? out->index : NULL, &t, err);
+    if (can_walk && (out->use != MONGODB_USE_SCAN || wish->may_scan || !is_large)) {
+        rc = mongodb_walk_tally(s, wish->query, out->has_index ? out->index : NULL, &t, err);
     }
     out->matched = t.count;
     return rc != DR_OK || t.is_complete ? rc : estimate(s, wish, out, err);

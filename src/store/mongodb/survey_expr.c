@@ -42,8 +42,8 @@ static void find_paths(bson_iter_t *it, bool is_in_expr, unsigned depth, struct 
     }
 }
 
-enum dr_code mg_warn_of_missing(struct mg_store *s, const struct mg_count_wish *wish,
-                                struct dr_str *warning, struct dr_err *err)
+enum dr_code mongodb_warn_of_missing(struct mongodb_store *s, const struct mongodb_count_wish *wish,
+                                     struct dr_str *warning, struct dr_err *err)
 {
     struct fields f = {0};
     bson_iter_t it;
@@ -53,12 +53,12 @@ enum dr_code mg_warn_of_missing(struct mg_store *s, const struct mg_count_wish *
     }
     for (uint32_t i = 0; rc == DR_OK && i < f.count; i++) {
         char number[32];
-        struct mg_use use = {0};
-        struct mg_count_wish lacking = *wish;
+        struct mongodb_use use = {0};
+        struct mongodb_count_wish lacking = *wish;
         bson_t *query = BCON_NEW("$and", "[", BCON_DOCUMENT(wish->query), "{", f.name[i], "{",
                                  "$exists", BCON_BOOL(false), "}", "}", "]");
         lacking.query = query;
-        rc = mg_use_choose(s, &lacking, &use, err);
+        rc = mongodb_use_choose(s, &lacking, &use, err);
         if (rc == DR_OK && use.matched > 0) {
             dr_str_addf(
                 warning,

@@ -18,16 +18,16 @@ enum {
     CANONICAL_TIMESTAMP = 47,
 };
 
-const char *mg_use_name(const struct mg_use *u)
+const char *mongodb_use_name(const struct mongodb_use *u)
 {
     switch (u->use) {
-    case MG_USE_RANGE:
+    case MONGODB_USE_RANGE:
         return "shard-range";
-    case MG_USE_HASHED:
+    case MONGODB_USE_HASHED:
         return "shard-hashed";
-    case MG_USE_INDEXED:
+    case MONGODB_USE_INDEXED:
         return "indexed";
-    case MG_USE_SCAN:
+    case MONGODB_USE_SCAN:
         return "scan";
     }
     return "scan";
@@ -162,7 +162,7 @@ struct chunk_ends {
 /* Comparisons match values of their own type only; dates and timestamps count as one here. */
 static int bracket_of(const bson_iter_t *v)
 {
-    int class = mg_canonical(bson_iter_type(v));
+    int class = mongodb_canonical(bson_iter_type(v));
     return class == CANONICAL_TIMESTAMP ? CANONICAL_DATE : class;
 }
 
@@ -171,8 +171,8 @@ static int bracket_of(const bson_iter_t *v)
 static bool touches_ray(const struct chunk_ends *c, const bson_iter_t *v, const char *op)
 {
     bool is_with_value = op[3] == 'e';
-    int from = mg_compare(&c->from, v);
-    int upto = mg_compare(&c->upto, v);
+    int from = mongodb_compare(&c->from, v);
+    int upto = mongodb_compare(&c->upto, v);
     if (op[1] == 'g') {
         return (upto > 0 || (upto == 0 && is_with_value && !c->is_single)) &&
                bracket_of(&c->from) <= bracket_of(v);
@@ -182,8 +182,8 @@ static bool touches_ray(const struct chunk_ends *c, const bson_iter_t *v, const 
 
 static bool touches_point(const struct chunk_ends *c, const bson_iter_t *v)
 {
-    int end = mg_compare(&c->upto, v);
-    return mg_compare(&c->from, v) <= 0 && (c->is_single ? end > 0 : end >= 0);
+    int end = mongodb_compare(&c->upto, v);
+    return mongodb_compare(&c->from, v) <= 0 && (c->is_single ? end > 0 : end >= 0);
 }
 
 static bool holds_hash(const struct chunk_ends *c, int64_t hash)
@@ -199,7 +199,7 @@ static bool holds_hash(const struct chunk_ends *c, int64_t hash)
 /* A double equals a decimal of the same value, and decimals are rounded where doubles are cut. */
 static bool holds_hashed(const struct chunk_ends *c, const bson_iter_t *v)
 {
-    if (holds_hash(c, mg_hash(v))) {
+    if (holds_hash(c, mongodb_hash(v))) {
         return true;
     }
     if (bson_iter_type(v) != BSON_TYPE_DOUBLE) {
@@ -208,7 +208,7 @@ static bool holds_hashed(const struct chunk_ends *c, const bson_iter_t *v)
     bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
     BSON_APPEND_DOUBLE(&doc, "r", rint(bson_iter_double(v)));
-    bool is_in = bson_iter_init_find(&it, &doc, "r") && holds_hash(c, mg_hash(&it));
+    bool is_in = bson_iter_init_find(&it, &doc, "r") && holds_hash(c, mongodb_hash(&it));
     bson_destroy(&doc);
     return is_in;
 }
@@ -237,15 +237,16 @@ static bool narrow_chunk(void *arg, const char *op, const bson_iter_t *value)
     return c->may_match;
 }
 
-bool mg_chunk_can_match(const struct mg_coll *c, const bson_t *query, bool has_collation,
-                        const bson_t *chunk)
+bool mongodb_chunk_can_match(const struct mongodb_coll *c, const bson_t *query, bool has_collation,
+                             const bson_t *chunk)
 {
     bson_t from;
     bson_t upto;
     struct chunk_ends ends = {
         .is_single = c->key_count == 1, .is_hashed = c->is_hashed_part[0], .may_match = true};
-    if (c->key_count == 0 || !mg_document(chunk, "min", &from) ||
-        !mg_document(chunk, "max", &upto) || !bson_iter_init_find(&ends.from, &from, c->key[0]) ||
+    if (c->key_count == 0 || !mongodb_document(chunk, "min", &from) ||
+        !mongodb_document(chunk, "max", &upto) ||
+        !bson_iter_init_find(&ends.from, &from, c->key[0]) ||
         !bson_iter_init_find(&ends.upto, &upto, c->key[0])) {
         return true;
     }
@@ -269,41 +270,41 @@ static bool note_comparison(void *arg, const char *op, const bson_iter_t *value)
 
 /* ---- the strategy ---- */
 
-static void decide(const struct mg_coll *c, const struct found *f, const char *evidence,
-                   struct mg_use *out)
+static void decide(const struct mongodb_coll *c, const struct found *f, const char *evidence,
+                   struct mongodb_use *out)
 {
-    if (c->kind == MG_SHARDED && !c->is_hashed_part[0] && f->has_any) {
-        out->use = MG_USE_RANGE;
+    if (c->kind == MONGODB_SHARDED && !c->is_hashed_part[0] && f->has_any) {
+        out->use = MONGODB_USE_RANGE;
         (void)snprintf(out->why, sizeof out->why,
                        "the filter narrows %.100s, the first field of the shard key", c->key[0]);
-    } else if (c->kind == MG_SHARDED && c->is_hashed_part[0] && f->has_equality) {
-        out->use = MG_USE_HASHED;
+    } else if (c->kind == MONGODB_SHARDED && c->is_hashed_part[0] && f->has_equality) {
+        out->use = MONGODB_USE_HASHED;
         (void)snprintf(out->why, sizeof out->why,
                        "the filter names values of %.100s, the hashed shard key", c->key[0]);
     } else {
-        out->use = out->has_index ? MG_USE_INDEXED : MG_USE_SCAN;
+        out->use = out->has_index ? MONGODB_USE_INDEXED : MONGODB_USE_SCAN;
         (void)snprintf(out->why, sizeof out->why, "%s, and %s",
-                       c->kind == MG_SHARDED ? "the filter does not narrow the shard key"
-                                             : "not sharded",
+                       c->kind == MONGODB_SHARDED ? "the filter does not narrow the shard key"
+                                                  : "not sharded",
                        evidence);
     }
 }
 
-enum dr_code mg_use_choose(struct mg_store *s, const struct mg_count_wish *wish, struct mg_use *out,
-                           struct dr_err *err)
+enum dr_code mongodb_use_choose(struct mongodb_store *s, const struct mongodb_count_wish *wish,
+                                struct mongodb_use *out, struct dr_err *err)
 {
     struct found f = {0};
-    struct mg_choice choice;
-    *out = (struct mg_use){0};
-    enum dr_code rc = mg_index_choose(s, wish->query, wish->indexes, &choice, err);
+    struct mongodb_choice choice;
+    *out = (struct mongodb_use){0};
+    enum dr_code rc = mongodb_index_choose(s, wish->query, wish->indexes, &choice, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (s->coll.kind == MG_SHARDED) {
+    if (s->coll.kind == MONGODB_SHARDED) {
         look_at(wish->query, s->coll.key[0], wish->has_collation, note_comparison, &f);
     }
     out->has_index = choice.index != NULL;
     dr_copy_text(out->index, sizeof out->index, out->has_index ? choice.index : "");
     decide(&s->coll, &f, choice.why, out);
-    return mg_count_matches(s, wish, out, err);
+    return mongodb_count_matches(s, wish, out, err);
 }

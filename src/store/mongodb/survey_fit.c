@@ -43,10 +43,10 @@ struct field {
 };
 
 /* Takes the query. With `is_brief`, a search that takes too long finds nothing. */
-static enum dr_code find_one(struct mg_store *s, bson_t *query, bool is_brief, bson_t **out,
+static enum dr_code find_one(struct mongodb_store *s, bson_t *query, bool is_brief, bson_t **out,
                              struct dr_err *err)
 {
-    enum dr_code rc = mg_find_match(s, query, !is_brief, out, err);
+    enum dr_code rc = mongodb_find_match(s, query, !is_brief, out, err);
     bson_destroy(query);
     return rc;
 }
@@ -57,7 +57,7 @@ static bool disagrees(const struct field *f, struct dr_field_type own)
 }
 
 /* Learns as much about the field as a value of the type `own` needs. */
-static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_field_type own,
+static enum dr_code learn_type(struct mongodb_store *s, struct field *f, struct dr_field_type own,
                                bool is_brief, struct dr_err *err)
 {
     bson_t *doc = NULL;
@@ -65,7 +65,7 @@ static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_fi
     enum dr_code rc = DR_OK;
     if (!f->is_sampled && !(is_brief && f->is_searched)) {
         rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), is_brief, &doc, err);
-        if (doc != NULL && mg_find_path(doc, f->name, &it)) {
+        if (doc != NULL && mongodb_find_path(doc, f->name, &it)) {
             f->type = type_of(bson_iter_type(&it));
         }
         f->is_sampled = doc != NULL || !is_brief;
@@ -92,15 +92,15 @@ static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_fi
 
 /* For a string or number, which dr_filter_fit_value may convert. Under a negation, a value that is
  * not converted would select too much, so the search for the field is not cut short. */
-static enum dr_code learn_for_plain(struct mg_store *s, struct field *f, const struct dr_value *v,
-                                    bool is_negated, struct dr_err *err)
+static enum dr_code learn_for_plain(struct mongodb_store *s, struct field *f,
+                                    const struct dr_value *v, bool is_negated, struct dr_err *err)
 {
     return learn_type(s, f, type_of(v->type == DR_V_TEXT ? BSON_TYPE_UTF8 : BSON_TYPE_INT64),
                       !is_negated, err);
 }
 
 /* Refuses a value that states its type, if the field has another. Such a value is not converted. */
-static enum dr_code check_typed(struct mg_store *s, struct field *f, bson_type_t type,
+static enum dr_code check_typed(struct mongodb_store *s, struct field *f, bson_type_t type,
                                 struct dr_err *err)
 {
     struct dr_field_type own = type == BSON_TYPE_DOCUMENT
@@ -123,15 +123,15 @@ static enum dr_code check_typed(struct mg_store *s, struct field *f, bson_type_t
                                                 : "a value of the field's type");
 }
 
-static enum dr_code learn_for_neutral(struct mg_store *s, struct field *f, const struct dr_value *v,
-                                      bool is_negated, struct dr_err *err)
+static enum dr_code learn_for_neutral(struct mongodb_store *s, struct field *f,
+                                      const struct dr_value *v, bool is_negated, struct dr_err *err)
 {
     if (v->type != DR_V_TAGGED && v->type != DR_V_BLOB) {
         return learn_for_plain(s, f, v, is_negated, err);
     }
     bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mg_value_append(&doc, "v", v) && bson_iter_init_find(&it, &doc, "v")
+    enum dr_code rc = mongodb_value_append(&doc, "v", v) && bson_iter_init_find(&it, &doc, "v")
                           ? check_typed(s, f, bson_iter_type(&it), err)
                           : DR_OK;
     bson_destroy(&doc);
@@ -148,8 +148,9 @@ static bool has_only_binaries(const struct dr_term *t)
     return true;
 }
 
-enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struct dr_arena *a,
-                            struct dr_collection *c, bson_t **query_out, struct dr_err *err)
+enum dr_code mongodb_fit_neutral(struct mongodb_store *s, const struct dr_filter *f,
+                                 struct dr_arena *a, struct dr_collection *c, bson_t **query_out,
+                                 struct dr_err *err)
 {
     struct dr_field_type type[DR_FILTER_TERMS_MAX];
     enum dr_code rc = DR_OK;
@@ -169,13 +170,13 @@ enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struc
         c->filter = f;
         rc = dr_filter_keep_error(rc, a, c, err);
     }
-    return rc == DR_OK ? mg_query_from_filter(c->filter, query_out, err) : rc;
+    return rc == DR_OK ? mongodb_query_from_filter(c->filter, query_out, err) : rc;
 }
 
 /* ---- filters in extended JSON ---- */
 
 struct rewrite {
-    struct mg_store *store;
+    struct mongodb_store *store;
     struct dr_arena *arena;
     json_t *now; /* read at the first $$NOW */
 };
@@ -193,7 +194,8 @@ static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
     bson_t reply;
     bson_iter_t it;
     bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
-    enum dr_code rc = mg_run(w->store, "admin", command, false, false, &reply, "isMaster", err);
+    enum dr_code rc =
+        mongodb_run(w->store, "admin", command, false, false, &reply, "isMaster", err);
     int64_t ms =
         rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime") ? bson_iter_date_time(&it) : 0;
     bson_destroy(command);
@@ -252,7 +254,7 @@ static enum dr_code check_operand(struct rewrite *w, struct field *f, const json
 {
     bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mg_append_json(&doc, "v", j, err);
+    enum dr_code rc = mongodb_append_json(&doc, "v", j, err);
     if (rc == DR_OK && bson_iter_init_find(&it, &doc, "v")) {
         rc = check_typed(w->store, f, bson_iter_type(&it), err);
     }
@@ -339,8 +341,8 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
     return rc;
 }
 
-enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_arena *a,
-                           struct dr_collection *c, bson_t **query_out, struct dr_err *err)
+enum dr_code mongodb_fit_native(struct mongodb_store *s, const json_t *filter, struct dr_arena *a,
+                                struct dr_collection *c, bson_t **query_out, struct dr_err *err)
 {
     struct rewrite w = {.store = s, .arena = a};
     json_t *copy = json_deep_copy(filter);
@@ -354,8 +356,8 @@ enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_a
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     dr_free(text);
     if (rc == DR_OK) {
-        rc =
-            c->filter_text == NULL ? dr_fail_nomem(err) : mg_filter_from_json(copy, query_out, err);
+        rc = c->filter_text == NULL ? dr_fail_nomem(err)
+                                    : mongodb_filter_from_json(copy, query_out, err);
     }
     json_decref(copy);
     json_decref(w.now);

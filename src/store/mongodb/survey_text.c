@@ -23,17 +23,17 @@ static enum dr_code add_line(struct dr_str *to, const char *database, const bson
     return to->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code add_create(struct dr_str *to, const struct mg_coll *c, const bson_t *listed,
-                               struct dr_err *err)
+static enum dr_code add_create(struct dr_str *to, const struct mongodb_coll *c,
+                               const bson_t *listed, struct dr_err *err)
 {
     bson_t options;
     bson_t command = BSON_INITIALIZER;
     double version = 0;
     BSON_APPEND_UTF8(&command, "create", c->name);
-    if (mg_document(listed, "options", &options)) {
+    if (mongodb_document(listed, "options", &options)) {
         bson_copy_to_excluding_noinit(&options, &command, "uuid", "autoIndexId", "create", NULL);
     }
-    if (mg_number(listed, "idIndex.v", &version) && version < 2) {
+    if (mongodb_number(listed, "idIndex.v", &version) && version < 2) {
         BCON_APPEND(&command, "idIndex", "{", "v", BCON_INT32((int32_t)version), "key", "{", "_id",
                     BCON_INT32(1), "}", "name", "_id_", "}");
     }
@@ -58,8 +58,8 @@ static void append_index(bson_t *list, uint32_t number, const bson_t *index, boo
     bson_append_document_end(list, &one);
 }
 
-static enum dr_code add_indexes(struct dr_str *to, const struct mg_coll *c, const bson_t *listed,
-                                const bson_t *indexes, struct dr_err *err)
+static enum dr_code add_indexes(struct dr_str *to, const struct mongodb_coll *c,
+                                const bson_t *listed, const bson_t *indexes, struct dr_err *err)
 {
     bson_t command = BSON_INITIALIZER;
     bson_t list, index;
@@ -68,8 +68,8 @@ static enum dr_code add_indexes(struct dr_str *to, const struct mg_coll *c, cons
     BSON_APPEND_UTF8(&command, "createIndexes", c->name);
     BSON_APPEND_ARRAY_BEGIN(&command, "indexes", &list);
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        if (strcmp(mg_text(&index, "name"), "_id_") != 0) {
+    while (mongodb_next_document(&it, &index)) {
+        if (strcmp(mongodb_text(&index, "name"), "_id_") != 0) {
             append_index(&list, count++, &index, bson_has_field(listed, "options.collation"));
         }
     }
@@ -79,8 +79,8 @@ static enum dr_code add_indexes(struct dr_str *to, const struct mg_coll *c, cons
     return rc;
 }
 
-static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, const bson_t *listed,
-                                 bool is_unique, struct dr_err *err)
+static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c,
+                                 const bson_t *listed, bool is_unique, struct dr_err *err)
 {
     bson_t options;
     bson_t collation;
@@ -92,8 +92,8 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, con
     if (is_unique) {
         BSON_APPEND_BOOL(&command, "unique", true);
     }
-    if (mg_document(listed, "options", &options) &&
-        mg_document(&options, "collation", &collation)) {
+    if (mongodb_document(listed, "options", &options) &&
+        mongodb_document(&options, "collation", &collation)) {
         bson_t simple; /* a collection of another collation is sharded by the simple one only */
         BSON_APPEND_DOCUMENT_BEGIN(&command, "collation", &simple);
         BSON_APPEND_UTF8(&simple, "locale", "simple");
@@ -107,29 +107,30 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, con
     return rc;
 }
 
-bson_t *mg_no_balance_command(const char *ns)
+bson_t *mongodb_no_balance_command(const char *ns)
 {
     return BCON_NEW("update", "collections", "updates", "[", "{", "q", "{", "_id", BCON_UTF8(ns),
                     "}", "u", "{", "$set", "{", "noBalance", BCON_BOOL(true), "}", "}", "}", "]",
                     "writeConcern", "{", "w", "majority", "}");
 }
 
-static enum dr_code add_no_balance(struct dr_str *to, const struct mg_coll *c, struct dr_err *err)
+static enum dr_code add_no_balance(struct dr_str *to, const struct mongodb_coll *c,
+                                   struct dr_err *err)
 {
-    bson_t *command = mg_no_balance_command(c->ns);
+    bson_t *command = mongodb_no_balance_command(c->ns);
     enum dr_code rc = add_line(to, "config", command, err);
     bson_destroy(command);
     return rc;
 }
 
-static bool is_shard_key_unique(const bson_t *indexes, const struct mg_coll *c)
+static bool is_shard_key_unique(const bson_t *indexes, const struct mongodb_coll *c)
 {
     bson_iter_t it;
     bson_t index;
     bson_t key;
     (void)bson_iter_init(&it, indexes);
-    while (c->pattern != NULL && mg_next_document(&it, &index)) {
-        if (mg_is_true(&index, "unique") && mg_document(&index, "key", &key) &&
+    while (c->pattern != NULL && mongodb_next_document(&it, &index)) {
+        if (mongodb_is_true(&index, "unique") && mongodb_document(&index, "key", &key) &&
             bson_equal(&key, c->pattern)) {
             return true;
         }
@@ -147,7 +148,7 @@ static enum dr_code add_range(const struct layout_text *t, const char *name, con
                               const char *key, const char *value, struct dr_err *err)
 {
     bson_t min, max;
-    if (!mg_document(range, "min", &min) || !mg_document(range, "max", &max)) {
+    if (!mongodb_document(range, "min", &min) || !mongodb_document(range, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk or zone has no bounds", t->ns);
     }
     bson_t *command = BCON_NEW(name, BCON_UTF8(t->ns), "min", BCON_DOCUMENT(&min), "max",
@@ -159,25 +160,25 @@ static enum dr_code add_range(const struct layout_text *t, const char *name, con
 
 static enum dr_code add_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
 {
-    return add_range(arg, "moveRange", chunk, "toShard", mg_text(chunk, "shard"), err);
+    return add_range(arg, "moveRange", chunk, "toShard", mongodb_text(chunk, "shard"), err);
 }
 
 /* Zones come last, or the balancer would start moving the same chunks. */
-static enum dr_code add_layout(struct dr_str *to, struct mg_store *s, struct dr_err *err)
+static enum dr_code add_layout(struct dr_str *to, struct mongodb_store *s, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
     struct layout_text t = {.ns = s->coll.ns, .to = to};
     const bson_t *zone = NULL, *reply = NULL;
     bson_error_t e;
-    enum dr_code rc = mg_chunks(s, &open, &open, add_chunk, &t, err);
+    enum dr_code rc = mongodb_chunks(s, &open, &open, add_chunk, &t, err);
     bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
     mongoc_collection_t *tags = mongoc_client_get_collection(s->config, s->config_db, "tags");
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(tags, query, NULL, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &zone)) {
-        rc = add_range(&t, "updateZoneKeyRange", zone, "zone", mg_text(zone, "tag"), err);
+        rc = add_range(&t, "updateZoneKeyRange", zone, "zone", mongodb_text(zone, "tag"), err);
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "read the zones (config.tags)", err);
+        rc = mongodb_fail(s, &e, reply, false, "read the zones (config.tags)", err);
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(tags);
@@ -185,10 +186,10 @@ static enum dr_code add_layout(struct dr_str *to, struct mg_store *s, struct dr_
     return rc;
 }
 
-static enum dr_code add_database(struct dr_str *to, struct mg_store *s, struct dr_err *err)
+static enum dr_code add_database(struct dr_str *to, struct mongodb_store *s, struct dr_err *err)
 {
-    char primary[MG_NAME_BYTES];
-    enum dr_code rc = mg_read_primary(s, primary, sizeof primary, err);
+    char primary[MONGODB_NAME_BYTES];
+    enum dr_code rc = mongodb_read_primary(s, primary, sizeof primary, err);
     if (rc != DR_OK || primary[0] == '\0') {
         return rc;
     }
@@ -199,15 +200,16 @@ static enum dr_code add_database(struct dr_str *to, struct mg_store *s, struct d
     return rc;
 }
 
-enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson_t *indexes,
-                            bool with_layout, struct dr_arena *a, const char **out,
-                            struct dr_err *err)
+enum dr_code mongodb_create_text(struct mongodb_store *s, const bson_t *listed,
+                                 const bson_t *indexes, bool with_layout, struct dr_arena *a,
+                                 const char **out, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     struct dr_str text;
     enum dr_code rc = DR_OK;
     dr_str_init(&text);
-    if (with_layout && s->is_router && !s->is_config_hidden && mg_dialect(s)->has_primary_shard) {
+    if (with_layout && s->is_router && !s->is_config_hidden &&
+        mongodb_dialect(s)->has_primary_shard) {
         rc = add_database(&text, s, err);
     }
     if (rc == DR_OK) {
@@ -216,13 +218,13 @@ enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson
     if (rc == DR_OK) {
         rc = add_indexes(&text, c, listed, indexes, err);
     }
-    if (rc == DR_OK && c->kind == MG_SHARDED) {
+    if (rc == DR_OK && c->kind == MONGODB_SHARDED) {
         rc = add_sharding(&text, c, listed, is_shard_key_unique(indexes, c), err);
     }
-    if (rc == DR_OK && c->kind == MG_SHARDED && c->is_no_balance) {
+    if (rc == DR_OK && c->kind == MONGODB_SHARDED && c->is_no_balance) {
         rc = add_no_balance(&text, c, err);
     }
-    if (rc == DR_OK && c->kind == MG_SHARDED && with_layout) {
+    if (rc == DR_OK && c->kind == MONGODB_SHARDED && with_layout) {
         rc = add_layout(&text, s, err);
     }
     if (rc == DR_OK) {
@@ -241,7 +243,7 @@ static void print_fingerprint(const bson_t *definition, struct dr_str *out)
     (void)bson_iter_init(&it, definition);
     while (bson_iter_next(&it)) {
         size_t bytes = 0;
-        const uint8_t *value = mg_value_bytes(&it, &bytes);
+        const uint8_t *value = mongodb_value_bytes(&it, &bytes);
         const char *field = bson_iter_key(&it);
         if (strcmp(field, "ns") != 0 && strcmp(field, "background") != 0) {
             sum += dr_fnv1a(dr_fnv1a(DR_FNV_START, field, strlen(field) + 1), value, bytes);
@@ -250,19 +252,19 @@ static void print_fingerprint(const bson_t *definition, struct dr_str *out)
     dr_str_addf(out, "%s%016" PRIx64, out->len > 0 ? " " : "", sum);
 }
 
-void mg_print_fingerprints(const struct mg_coll *c, const bson_t *listed, const bson_t *indexes,
-                           struct dr_str *out)
+void mongodb_print_fingerprints(const struct mongodb_coll *c, const bson_t *listed,
+                                const bson_t *indexes, struct dr_str *out)
 {
     bson_iter_t it;
     bson_t part;
-    if (mg_document(listed, "options", &part)) {
+    if (mongodb_document(listed, "options", &part)) {
         print_fingerprint(&part, out);
     }
     if (c->pattern != NULL) {
         print_fingerprint(c->pattern, out);
     }
     (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &part)) {
+    while (mongodb_next_document(&it, &part)) {
         print_fingerprint(&part, out);
     }
 }

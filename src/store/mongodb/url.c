@@ -18,11 +18,12 @@ static bool is_mongodb_uri(const char *text)
 
 static bool is_database_name(const char *text)
 {
-    return text[0] != '\0' && strlen(text) < MG_NAME_BYTES && strpbrk(text, "/\\. \"$") == NULL;
+    return text[0] != '\0' && strlen(text) < MONGODB_NAME_BYTES &&
+           strpbrk(text, "/\\. \"$") == NULL;
 }
 
 /* Give `value` to the option `name` (behind "drover."). Takes over nothing. */
-static enum dr_code take_option(struct mg_url *u, const char *name, const char *value,
+static enum dr_code take_option(struct mongodb_url *u, const char *name, const char *value,
                                 struct dr_err *err)
 {
     char **text = strcmp(name, "configUri") == 0  ? &u->config_uri
@@ -59,8 +60,8 @@ static enum dr_code take_option(struct mg_url *u, const char *name, const char *
 }
 
 /* One "name=value" of the query: an option of drover's, or one for the driver. */
-static enum dr_code take_part(struct mg_url *u, const char *part, size_t bytes, struct dr_str *rest,
-                              bool *has_rest, struct dr_err *err)
+static enum dr_code take_part(struct mongodb_url *u, const char *part, size_t bytes,
+                              struct dr_str *rest, bool *has_rest, struct dr_err *err)
 {
     static const char prefix[] = "drover.";
     const size_t prefix_bytes = sizeof prefix - 1;
@@ -91,9 +92,9 @@ static enum dr_code take_part(struct mg_url *u, const char *part, size_t bytes, 
     return rc;
 }
 
-enum dr_code mg_url_parse(const char *url, struct mg_url *out, struct dr_err *err)
+enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct dr_err *err)
 {
-    *out = (struct mg_url){.rebalance_ms = MG_REBALANCE_S * UINT64_C(1000)};
+    *out = (struct mongodb_url){.rebalance_ms = MONGODB_REBALANCE_S * UINT64_C(1000)};
     struct dr_str rest;
     bool has_rest = false;
     enum dr_code rc = DR_OK;
@@ -118,17 +119,17 @@ enum dr_code mg_url_parse(const char *url, struct mg_url *out, struct dr_err *er
 out:
     dr_str_fini(&rest);
     if (rc != DR_OK) {
-        mg_url_fini(out);
+        mongodb_url_fini(out);
     }
     return rc;
 }
 
-void mg_url_fini(struct mg_url *u)
+void mongodb_url_fini(struct mongodb_url *u)
 {
     dr_free(u->uri);
     dr_free(u->config_uri);
     dr_free(u->config_db);
-    *u = (struct mg_url){0};
+    *u = (struct mongodb_url){0};
 }
 
 /* ---- password_env ---- */
@@ -175,7 +176,7 @@ static enum dr_code print_with_password(const char *uri, const char *name, struc
     return DR_OK;
 }
 
-enum dr_code mg_url_add_password(const char *uri, char **out, struct dr_err *err)
+enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err *err)
 {
     struct dr_str others = {0}, whole = {0};
     char *name = NULL;

@@ -8,7 +8,7 @@
 #define TICKETS "wiredTiger.concurrentTransactions.write"
 
 /* A row holds until the next one. */
-static const struct mg_dialect dialects[] = {
+static const struct mongodb_dialect dialects[] = {
     {.wire = 7, /* 4.0, 4.2 */
      .has_migration_locks = true,
      .cleanup_deletes = true,
@@ -57,13 +57,13 @@ static const struct mg_dialect dialects[] = {
      .write_queue = "queues.execution.write.normalPriority.queueLength"},
 };
 
-static bool is_newer(const struct mg_dialect *d, const struct mg_store *s)
+static bool is_newer(const struct mongodb_dialect *d, const struct mongodb_store *s)
 {
     return d->wire > s->wire ||
            (d->wire == s->wire && d->since != NULL && strverscmp(d->since, s->version) > 0);
 }
 
-const struct mg_dialect *mg_dialect(const struct mg_store *s)
+const struct mongodb_dialect *mongodb_dialect(const struct mongodb_store *s)
 {
     size_t row = sizeof dialects / sizeof dialects[0] - 1;
     while (row > 0 && is_newer(&dialects[row], s)) {

@@ -21,56 +21,56 @@
 
 enum { REPLY_ITEMS_MAX = 2000, COUNT_ITEMS_MAX = 10000, LIVE_TRIES = 2 };
 
-static void close_cursor(struct mg_walk *w)
+static void close_cursor(struct mongodb_walk *w)
 {
-    mg_reader_destroy(w->reader);
+    mongodb_reader_destroy(w->reader);
     w->reader = NULL;
-    mg_clear_doc(&w->leg_from);
-    mg_clear_doc(&w->leg_upto);
+    mongodb_clear_doc(&w->leg_from);
+    mongodb_clear_doc(&w->leg_upto);
     w->is_window = false;
 }
 
-static void walk_destroy(struct mg_walk *w)
+static void walk_destroy(struct mongodb_walk *w)
 {
     if (w != NULL) {
         close_cursor(w);
-        mg_sieve_destroy(w->sieve);
-        mg_newest_destroy(w->newest);
-        mg_clear_doc(&w->indexes);
-        mg_clear_doc(&w->pattern);
-        mg_position_fini(&w->at);
+        mongodb_sieve_destroy(w->sieve);
+        mongodb_newest_destroy(w->newest);
+        mongodb_clear_doc(&w->indexes);
+        mongodb_clear_doc(&w->pattern);
+        mongodb_position_fini(&w->at);
         dr_free(w);
     }
 }
 
-void mg_live_close(struct mg_store *s)
+void mongodb_live_close(struct mongodb_store *s)
 {
-    mg_reader_destroy(s->live.reader);
-    mg_sieve_destroy(s->live.sieve);
+    mongodb_reader_destroy(s->live.reader);
+    mongodb_sieve_destroy(s->live.sieve);
     s->live.sieve = NULL;
-    mg_clear_doc(&s->live.leg_from);
-    mg_clear_doc(&s->live.leg_upto);
+    mongodb_clear_doc(&s->live.leg_from);
+    mongodb_clear_doc(&s->live.leg_upto);
     dr_free(s->live.range_text);
     s->live.reader = NULL;
     s->live.range_text = NULL;
     s->live.after.len = 0;
 }
 
-static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
+static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (w->sieve != NULL) {
         close_cursor(w);
-        return mg_sieve_end_window(w, err);
+        return mongodb_sieve_end_window(w, err);
     }
-    bson_t *missed = mg_walk_missed_key(w);
+    bson_t *missed = mongodb_walk_missed_key(w);
     w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
-    w->looked += w->is_window ? MG_WINDOW_ITEMS : 0;
+    w->looked += w->is_window ? MONGODB_WINDOW_ITEMS : 0;
     /* An index with further fields may have returned some documents of the missed key. */
-    bool is_reached =
-        missed != NULL && w->at.kind == MG_AT_KEY && mg_key_compare(w->at.key, missed) == 0;
+    bool is_reached = missed != NULL && w->at.kind == MONGODB_AT_KEY &&
+                      mongodb_key_compare(w->at.key, missed) == 0;
     if (!w->is_end && !is_reached) {
-        rc = mg_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
+        rc = mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
     }
     bson_destroy(missed);
     close_cursor(w);
@@ -79,27 +79,27 @@ static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
 
 /* The next document of the range, borrowed until the next call; NULL at the end, and at the end of
  * a window when time is up. */
-static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_err *err)
+static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     *out = NULL;
     while (rc == DR_OK && !w->is_end) {
         if (w->reader == NULL) {
-            if (w->looked >= MG_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until &&
+            if (w->looked >= MONGODB_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until &&
                 !w->must_find) {
                 break;
             }
-            rc = mg_walk_open(w, err);
+            rc = mongodb_walk_open(w, err);
             if (rc != DR_OK || w->is_end) {
                 break;
             }
         }
-        *out = mg_reader_next(w->reader);
+        *out = mongodb_reader_next(w->reader);
         if (*out != NULL) {
             w->looked += w->sieve == NULL ? 1 : 0;
             return DR_OK;
         }
-        rc = mg_reader_status(w->reader, w->s, err);
+        rc = mongodb_reader_status(w->reader, w->s, err);
         if (rc == DR_OK) {
             rc = end_leg(w, err);
         }
@@ -109,7 +109,7 @@ static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_er
 
 /* ---- one document ---- */
 
-static enum dr_code fail_lying(const struct mg_walk *w, const bson_t *doc, const char *how,
+static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, const char *how,
                                struct dr_err *err)
 {
     bson_iter_t it;
@@ -129,14 +129,14 @@ static enum dr_code fail_lying(const struct mg_walk *w, const bson_t *doc, const
 }
 
 /* Checks that the document's key agrees with its place in the index. */
-static enum dr_code check_place(struct mg_walk *w, const bson_t *doc, const bson_t *key,
+static enum dr_code check_place(struct mongodb_walk *w, const bson_t *doc, const bson_t *key,
                                 struct dr_err *err)
 {
     if (!w->is_sharded) {
         return DR_OK;
     }
-    bool is_in = (w->leg_from == NULL || mg_key_compare(key, w->leg_from) >= 0) &&
-                 (w->leg_upto == NULL || mg_key_compare(key, w->leg_upto) < 0);
+    bool is_in = (w->leg_from == NULL || mongodb_key_compare(key, w->leg_from) >= 0) &&
+                 (w->leg_upto == NULL || mongodb_key_compare(key, w->leg_upto) < 0);
     if (!is_in) {
         return fail_lying(w, doc,
                           w->s->coll.sharding == DR_SHARDED_HASHED
@@ -144,24 +144,24 @@ static enum dr_code check_place(struct mg_walk *w, const bson_t *doc, const bson
                               : "was found in a range that its shard key does not belong to",
                           err);
     }
-    if (w->at.kind == MG_AT_KEY && mg_key_compare(key, w->at.key) < 0) {
+    if (w->at.kind == MONGODB_AT_KEY && mongodb_key_compare(key, w->at.key) < 0) {
         return fail_lying(w, doc, "comes in another order than its shard key says", err);
     }
     return DR_OK;
 }
 
-static void make_item_key(const struct mg_coll *c, const bson_t *doc, bson_t *out)
+static void make_item_key(const struct mongodb_coll *c, const bson_t *doc, bson_t *out)
 {
     bson_iter_t it;
     bson_init(out);
     if (bson_iter_init_find(&it, doc, "_id")) {
         (void)bson_append_iter(out, "_id", 3, &it);
     }
-    for (uint32_t i = 0; c->kind == MG_SHARDED && i < c->key_count; i++) {
+    for (uint32_t i = 0; c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
         if (strcmp(c->key[i], "_id") == 0) {
             continue;
         }
-        if (mg_find_path(doc, c->key[i], &it)) {
+        if (mongodb_find_path(doc, c->key[i], &it)) {
             (void)bson_append_iter(out, c->key[i], -1, &it);
         } else {
             (void)bson_append_null(out, c->key[i], -1);
@@ -170,45 +170,45 @@ static void make_item_key(const struct mg_coll *c, const bson_t *doc, bson_t *ou
 }
 
 /* Moves the position past this document. */
-static enum dr_code advance(struct mg_walk *w, const bson_t *key, bool is_single, uint64_t id_hash,
-                            struct dr_err *err)
+static enum dr_code advance(struct mongodb_walk *w, const bson_t *key, bool is_single,
+                            uint64_t id_hash, struct dr_err *err)
 {
     w->must_find = false;
     if (w->sieve != NULL) {
-        mg_sieve_advance(w, id_hash);
+        mongodb_sieve_advance(w, id_hash);
         return DR_OK;
     }
-    if (w->has_positions && is_single && w->at.kind != MG_AT_COUNT) {
-        return mg_position_move(&w->at, key, id_hash, err);
+    if (w->has_positions && is_single && w->at.kind != MONGODB_AT_COUNT) {
+        return mongodb_position_move(&w->at, key, id_hash, err);
     }
     uint64_t given = w->at.given + 1;
-    mg_position_fini(&w->at);
+    mongodb_position_fini(&w->at);
     w->has_positions = false;
-    w->at.kind = MG_AT_COUNT;
+    w->at.kind = MONGODB_AT_COUNT;
     w->at.given = given;
     return DR_OK;
 }
 
 /* Adds a document to the batch, unless it was returned before or the batch is full. With `batch`
  * NULL it is only counted. */
-static enum dr_code give_doc(struct mg_walk *w, const bson_t *doc, struct dr_batch *batch,
+static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct dr_batch *batch,
                              uint64_t bytes_max, bool *is_given_out, bool *is_full_out,
                              struct dr_err *err)
 {
     bson_t index_key = BSON_INITIALIZER, key = BSON_INITIALIZER;
     bool is_single = true, is_kept = false;
     enum dr_code rc = DR_OK;
-    uint64_t id_hash = mg_id_hash(doc);
+    uint64_t id_hash = mongodb_id_hash(doc);
     *is_given_out = *is_full_out = false;
-    if (w->pattern != NULL && !mg_walk_is_sieved(w)) {
+    if (w->pattern != NULL && !mongodb_walk_is_sieved(w)) {
         bson_destroy(&index_key);
-        is_single = mg_index_key(w->pattern, doc, false, &index_key);
+        is_single = mongodb_index_key(w->pattern, doc, false, &index_key);
         rc = check_place(w, doc, &index_key, err);
     }
-    if (rc != DR_OK || mg_position_has(&w->at, &index_key, id_hash)) {
+    if (rc != DR_OK || mongodb_position_has(&w->at, &index_key, id_hash)) {
         goto out;
     }
-    rc = mg_newest_keeps(w->s, w->newest, doc, &is_kept, err);
+    rc = mongodb_newest_keeps(w->s, w->newest, doc, &is_kept, err);
     if (rc != DR_OK) {
         goto out;
     }
@@ -241,7 +241,7 @@ out:
 
 /* ---- between two batches ---- */
 
-static char *range_text(const struct mg_walk *w)
+static char *range_text(const struct mongodb_walk *w)
 {
     json_t *j = dr_range_to_json(w->range);
     char *text = j == NULL ? NULL : dr_json_text(j);
@@ -254,9 +254,9 @@ static char *range_text(const struct mg_walk *w)
 }
 
 /* Keeps the cursor open for a scan that continues at exactly this position. */
-static void keep_live(struct mg_walk *w, const struct dr_cursor *after)
+static void keep_live(struct mongodb_walk *w, const struct dr_cursor *after)
 {
-    struct mg_live *live = &w->s->live;
+    struct mongodb_live *live = &w->s->live;
     char *text = (w->reader == NULL && w->sieve == NULL) || w->is_end ? NULL : range_text(w);
     if (text == NULL) {
         return;
@@ -274,16 +274,16 @@ static void keep_live(struct mg_walk *w, const struct dr_cursor *after)
     w->leg_from = w->leg_upto = NULL;
 }
 
-bool mg_live_is_at(const struct mg_store *s, const struct dr_cursor *position)
+bool mongodb_live_is_at(const struct mongodb_store *s, const struct dr_cursor *position)
 {
     return s->live.range_text != NULL && position != NULL && s->live.after.len == position->len &&
            memcmp(s->live.after.data, position->data, position->len) == 0;
 }
 
-static void take_live(struct mg_walk *w, const struct dr_cursor *from)
+static void take_live(struct mongodb_walk *w, const struct dr_cursor *from)
 {
-    struct mg_live *live = &w->s->live;
-    char *text = mg_live_is_at(w->s, from) ? range_text(w) : NULL;
+    struct mongodb_live *live = &w->s->live;
+    char *text = mongodb_live_is_at(w->s, from) ? range_text(w) : NULL;
     bool is_ours =
         text != NULL && strcmp(text, live->range_text) == 0 && live->epoch == w->s->coll.epoch;
     dr_free(text);
@@ -297,15 +297,15 @@ static void take_live(struct mg_walk *w, const struct dr_cursor *from)
         live->reader = NULL;
         live->leg_from = live->leg_upto = NULL;
     }
-    mg_live_close(w->s);
+    mongodb_live_close(w->s);
 }
 
 /* A position is valid only for its own index, and the shard key may have changed since. */
-static enum dr_code check_position(const struct mg_walk *w, struct dr_err *err)
+static enum dr_code check_position(const struct mongodb_walk *w, struct dr_err *err)
 {
     bson_iter_t part, it;
-    bool is_same = w->at.kind != MG_AT_KEY || w->pattern != NULL;
-    if (w->at.kind == MG_AT_KEY && is_same) {
+    bool is_same = w->at.kind != MONGODB_AT_KEY || w->pattern != NULL;
+    if (w->at.kind == MONGODB_AT_KEY && is_same) {
         is_same = bson_count_keys(w->pattern) == bson_count_keys(w->at.key);
         (void)bson_iter_init(&part, w->pattern);
         (void)bson_iter_init(&it, w->at.key);
@@ -320,37 +320,37 @@ static enum dr_code check_position(const struct mg_walk *w, struct dr_err *err)
                              w->range->collection);
 }
 
-static enum dr_code walk_create(struct mg_store *s, const struct dr_range *range, bool with_values,
-                                struct mg_walk **out, struct dr_err *err)
+static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *range,
+                                bool with_values, struct mongodb_walk **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = mg_node_use(s, range->node, err);
+    enum dr_code rc = mongodb_node_use(s, range->node, err);
     if (rc == DR_OK) {
-        rc = mg_coll_use(s, range->collection, err);
+        rc = mongodb_coll_use(s, range->collection, err);
     }
     if (rc == DR_OK && !s->coll.is_there) {
         rc = dr_fail(err, DR_NOT_FOUND, "there is no collection %s", range->collection);
     }
     if (rc == DR_OK) {
-        rc = mg_check_kind(s, &s->coll, err);
+        rc = mongodb_check_kind(s, &s->coll, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    struct mg_walk *w = dr_calloc(1, sizeof *w);
+    struct mongodb_walk *w = dr_calloc(1, sizeof *w);
     if (w == NULL) {
         return dr_fail_nomem(err);
     }
     w->s = s;
     w->range = range;
-    w->with_values = with_values || s->coll.kind == MG_TIMESERIES; /* its keys need them */
+    w->with_values = with_values || s->coll.kind == MONGODB_TIMESERIES; /* its keys need them */
     w->reply_items = REPLY_ITEMS_MAX;
-    rc = mg_filter_use(s, range, &w->query, err);
+    rc = mongodb_filter_use(s, range, &w->query, err);
     if (rc == DR_OK) {
-        rc = mg_newest_open(s, range, &w->newest, err);
+        rc = mongodb_newest_open(s, range, &w->newest, err);
     }
     if (rc == DR_OK) {
-        rc = mg_walk_choose(w, err);
+        rc = mongodb_walk_choose(w, err);
     }
     if (rc != DR_OK) {
         walk_destroy(w);
@@ -361,7 +361,7 @@ static enum dr_code walk_create(struct mg_store *s, const struct dr_range *range
     return DR_OK;
 }
 
-static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget,
+static enum dr_code fill_batch(struct mongodb_walk *w, const struct dr_budget *budget,
                                struct dr_batch *batch, struct dr_err *err)
 {
     dr_mono_ms begun = dr_mono_now();
@@ -376,11 +376,12 @@ static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget
         }
         rc = give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err);
         if (rc == DR_OK && is_full) {
-            mg_reader_unread(w->reader);
+            mongodb_reader_unread(w->reader);
             w->looked -= w->sieve == NULL ? 1 : 0;
         }
-        const bool has_moved = batch->count > 0 || (w->newest != NULL && !mg_walk_is_sieved(w) &&
-                                                    w->looked > w->at.id_count);
+        const bool has_moved =
+            batch->count > 0 ||
+            (w->newest != NULL && !mongodb_walk_is_sieved(w) && w->looked > w->at.id_count);
         if (has_moved && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
             break;
         }
@@ -389,58 +390,59 @@ static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget
 }
 
 /* Reads from the open cursor if it is at `from`, and from a new one otherwise. */
-static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
+static enum dr_code scan_once(struct mongodb_store *s, const struct dr_range *range,
                               const struct dr_budget *budget, const struct dr_cursor *from,
                               struct dr_batch *batch, bool *was_live_out, struct dr_err *err)
 {
-    struct mg_walk *w = NULL;
+    struct mongodb_walk *w = NULL;
     *was_live_out = false;
     enum dr_code rc = walk_create(s, range, budget->with_values, &w, err);
     if (rc != DR_OK) {
-        mg_live_close(s);
+        mongodb_live_close(s);
         return rc;
     }
     if (budget->items_max < REPLY_ITEMS_MAX) {
         w->reply_items = budget->items_max < 2 ? 2 : (uint32_t)budget->items_max;
     }
-    rc = mg_position_decode(from, &w->at, err);
-    if (rc == DR_OK && !mg_walk_is_sieved(w)) {
+    rc = mongodb_position_decode(from, &w->at, err);
+    if (rc == DR_OK && !mongodb_walk_is_sieved(w)) {
         rc = check_position(w, err);
     }
     if (rc == DR_OK) {
-        rc = mg_confirm_writes(s, err);
+        rc = mongodb_confirm_writes(s, err);
     }
     if (rc == DR_OK) {
         take_live(w, from);
         *was_live_out = w->reader != NULL || w->sieve != NULL;
-        w->must_find = mg_walk_is_sieved(w) && !*was_live_out && w->at.kind != MG_AT_START;
+        w->must_find =
+            mongodb_walk_is_sieved(w) && !*was_live_out && w->at.kind != MONGODB_AT_START;
         if (w->reader != NULL) {
-            mg_reader_resize(w->reader, w->reply_items);
+            mongodb_reader_resize(w->reader, w->reply_items);
         }
         w->reply_items += w->at.id_count; /* a new cursor returns these again */
         rc = fill_batch(w, budget, batch, err);
     }
-    if (rc == DR_OK && s->coll.kind == MG_TIMESERIES) {
-        rc = mg_series_name(s, batch, budget->with_values, err);
+    if (rc == DR_OK && s->coll.kind == MONGODB_TIMESERIES) {
+        rc = mongodb_series_name(s, batch, budget->with_values, err);
     }
     if (rc == DR_OK && budget->with_values) {
-        rc = mg_describe_batch(&s->coll, batch, err);
+        rc = mongodb_describe_batch(&s->coll, batch, err);
     }
     if (rc == DR_OK) {
         batch->is_end = w->is_end;
         batch->looked = w->looked;
         batch->read_mark = s->coll.epoch;
-        mg_position_encode(&w->at, &batch->after);
+        mongodb_position_encode(&w->at, &batch->after);
         keep_live(w, &batch->after);
     }
     walk_destroy(w);
     return rc;
 }
 
-enum dr_code mg_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
-                     const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+enum dr_code mongodb_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
+                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    struct mg_store *s = impl;
+    struct mongodb_store *s = impl;
     bool was_live = false;
     enum dr_code rc = DR_OK;
     for (int i = 0; i < LIVE_TRIES; i++) {
@@ -457,9 +459,9 @@ enum dr_code mg_scan(void *impl, const struct dr_range *range, const struct dr_b
 /* ---- count ---- */
 
 /* For a time series, which has no index to walk. */
-static enum dr_code count_by_server(struct mg_walk *w, uint64_t *rows_out, struct dr_err *err)
+static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, struct dr_err *err)
 {
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     static const bson_t everything = BSON_INITIALIZER;
     bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
@@ -467,8 +469,8 @@ static enum dr_code count_by_server(struct mg_walk *w, uint64_t *rows_out, struc
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(c->name), "pipeline", "[", "{", "$match",
                                BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
                                "{", "$sum", BCON_INT32(1), "}", "}", "}", "]", "cursor", "{", "}");
-    mg_append_collation(c, command);
-    enum dr_code rc = mg_run(w->s, c->database, command, false, false, &reply, "count", err);
+    mongodb_append_collation(c, command);
+    enum dr_code rc = mongodb_run(w->s, c->database, command, false, false, &reply, "count", err);
     *rows_out = 0;
     if (rc == DR_OK && bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0.n", &it)) {
@@ -479,7 +481,8 @@ static enum dr_code count_by_server(struct mg_walk *w, uint64_t *rows_out, struc
     return rc;
 }
 
-static enum dr_code count_by_walk(struct mg_walk *w, struct mg_tally *t, struct dr_err *err)
+static enum dr_code count_by_walk(struct mongodb_walk *w, struct mongodb_tally *t,
+                                  struct dr_err *err)
 {
     const bson_t *doc = NULL;
     bool is_given = false, is_full = false;
@@ -504,20 +507,20 @@ static enum dr_code count_by_walk(struct mg_walk *w, struct mg_tally *t, struct 
     return rc;
 }
 
-enum dr_code mg_walk_tally(struct mg_store *s, const bson_t *query, const char *index,
-                           struct mg_tally *t, struct dr_err *err)
+enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query, const char *index,
+                                struct mongodb_tally *t, struct dr_err *err)
 {
-    const struct mg_coll *c = &s->coll;
+    const struct mongodb_coll *c = &s->coll;
     struct dr_range range = {.collection = c->ns, .access = DR_BY_INDEX, .index = index};
     if (index == NULL) {
-        range.access = c->kind != MG_SHARDED              ? DR_BY_SCAN
+        range.access = c->kind != MONGODB_SHARDED         ? DR_BY_SCAN
                        : c->sharding == DR_SHARDED_HASHED ? DR_BY_SHARD_HASHED
                                                           : DR_BY_SHARD_RANGE;
         for (; range.key_count < c->key_count; range.key_count++) {
             range.key[range.key_count] = c->key[range.key_count];
         }
     }
-    struct mg_walk *w = dr_calloc(1, sizeof *w);
+    struct mongodb_walk *w = dr_calloc(1, sizeof *w);
     if (w == NULL) {
         return dr_fail_nomem(err);
     }
@@ -525,7 +528,7 @@ enum dr_code mg_walk_tally(struct mg_store *s, const bson_t *query, const char *
     w->range = &range;
     w->query = query;
     w->with_values = t->first != NULL;
-    enum dr_code rc = mg_walk_choose(w, err);
+    enum dr_code rc = mongodb_walk_choose(w, err);
     if (rc == DR_OK) {
         rc = count_by_walk(w, t, err);
     }
@@ -533,16 +536,16 @@ enum dr_code mg_walk_tally(struct mg_store *s, const bson_t *query, const char *
     return rc;
 }
 
-enum dr_code mg_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
-                      struct dr_err *err)
+enum dr_code mongodb_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
+                           struct dr_err *err)
 {
-    struct mg_walk *w = NULL;
+    struct mongodb_walk *w = NULL;
     *rows_out = 0;
     enum dr_code rc = walk_create(impl, range, false, &w, err);
     if (rc == DR_OK && w->pattern == NULL) {
         rc = count_by_server(w, rows_out, err);
     } else if (rc == DR_OK) {
-        struct mg_tally t = {.items_max = UINT64_MAX};
+        struct mongodb_tally t = {.items_max = UINT64_MAX};
         rc = count_by_walk(w, &t, err);
         *rows_out = t.count;
     }

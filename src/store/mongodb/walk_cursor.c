@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Positions of a walk: keys as the index has them, and their bytes in a dr_cursor.
  *
- * Bytes: version, kind, then for MG_AT_COUNT the count (8 bytes), for MG_AT_KEY the key's length
- * (4), the key (BSON), whether the list is short (1), its length (4) and 8 bytes for each id.
- * Integers are little-endian. A position that does not fit goes back to the start of the range:
+ * Bytes: version, kind, then for MONGODB_AT_COUNT the count (8 bytes), for MONGODB_AT_KEY the key's
+ * length (4), the key (BSON), whether the list is short (1), its length (4) and 8 bytes for each
+ * id. Integers are little-endian. A position that does not fit goes back to the start of the range:
  * items may come again then, none is skipped. */
 #include <string.h>
 
@@ -13,16 +13,16 @@
 
 enum { VERSION = 1, HEAD_BYTES = 2, KEY_BYTES_MAX = 3 * 1024 };
 
-_Static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MG_IDS_MAX <= DR_CURSOR_BYTES_MAX,
+_Static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CURSOR_BYTES_MAX,
                "the longest position fits a cursor");
 
-void mg_position_fini(struct mg_position *p)
+void mongodb_position_fini(struct mongodb_position *p)
 {
     if (p->key != NULL) {
         bson_destroy(p->key);
     }
     p->key = NULL;
-    p->kind = MG_AT_START;
+    p->kind = MONGODB_AT_START;
     p->id_count = 0;
     p->given = 0;
     p->is_list_short = false;
@@ -35,7 +35,7 @@ static enum dr_code fail_damaged(struct dr_err *err)
                    "its beginning");
 }
 
-static enum dr_code decode_key(const struct dr_cursor *from, struct mg_position *out,
+static enum dr_code decode_key(const struct dr_cursor *from, struct mongodb_position *out,
                                struct dr_err *err)
 {
     bson_t key;
@@ -51,7 +51,7 @@ static enum dr_code decode_key(const struct dr_cursor *from, struct mg_position 
     }
     at += key_bytes;
     uint64_t id_count = dr_get_le(from->data + at + 1, 4);
-    if (from->data[at] > 1 || id_count > MG_IDS_MAX || from->len != at + 5 + 8 * id_count) {
+    if (from->data[at] > 1 || id_count > MONGODB_IDS_MAX || from->len != at + 5 + 8 * id_count) {
         return fail_damaged(err);
     }
     out->is_list_short = from->data[at] == 1;
@@ -60,14 +60,14 @@ static enum dr_code decode_key(const struct dr_cursor *from, struct mg_position 
         out->id[i] = dr_get_le(from->data + at + 5 + 8 * (size_t)i, 8);
     }
     out->key = bson_copy(&key);
-    out->kind = MG_AT_KEY;
+    out->kind = MONGODB_AT_KEY;
     return DR_OK;
 }
 
-enum dr_code mg_position_decode(const struct dr_cursor *from, struct mg_position *out,
-                                struct dr_err *err)
+enum dr_code mongodb_position_decode(const struct dr_cursor *from, struct mongodb_position *out,
+                                     struct dr_err *err)
 {
-    mg_position_fini(out);
+    mongodb_position_fini(out);
     if (from == NULL || from->len == 0) {
         return DR_OK;
     }
@@ -75,13 +75,13 @@ enum dr_code mg_position_decode(const struct dr_cursor *from, struct mg_position
         return fail_damaged(err);
     }
     switch (from->data[1]) {
-    case MG_AT_KEY:
+    case MONGODB_AT_KEY:
         return decode_key(from, out, err);
-    case MG_AT_COUNT:
+    case MONGODB_AT_COUNT:
         if (from->len != HEAD_BYTES + 8) {
             return fail_damaged(err);
         }
-        out->kind = MG_AT_COUNT;
+        out->kind = MONGODB_AT_COUNT;
         out->given = dr_get_le(from->data + HEAD_BYTES, 8);
         return DR_OK;
     default:
@@ -92,24 +92,24 @@ enum dr_code mg_position_decode(const struct dr_cursor *from, struct mg_position
 static void encode_count(uint64_t given, struct dr_cursor *out)
 {
     out->data[0] = VERSION;
-    out->data[1] = MG_AT_COUNT;
+    out->data[1] = MONGODB_AT_COUNT;
     dr_put_le(out->data + HEAD_BYTES, given, 8);
     out->len = HEAD_BYTES + 8;
 }
 
-void mg_position_encode(const struct mg_position *p, struct dr_cursor *out)
+void mongodb_position_encode(const struct mongodb_position *p, struct dr_cursor *out)
 {
     out->len = 0;
-    if (p->kind == MG_AT_START) {
+    if (p->kind == MONGODB_AT_START) {
         return;
     }
-    if (p->kind == MG_AT_COUNT || p->key->len > KEY_BYTES_MAX) {
+    if (p->kind == MONGODB_AT_COUNT || p->key->len > KEY_BYTES_MAX) {
         encode_count(p->given, out);
         return;
     }
     size_t at = HEAD_BYTES + 4;
     out->data[0] = VERSION;
-    out->data[1] = MG_AT_KEY;
+    out->data[1] = MONGODB_AT_KEY;
     dr_put_le(out->data + HEAD_BYTES, p->key->len, 4);
     memcpy(out->data + at, bson_get_data(p->key), p->key->len);
     at += p->key->len;
@@ -123,7 +123,7 @@ void mg_position_encode(const struct mg_position *p, struct dr_cursor *out)
     out->len = (uint32_t)at;
 }
 
-uint64_t mg_id_hash(const bson_t *doc)
+uint64_t mongodb_id_hash(const bson_t *doc)
 {
     bson_iter_t it;
     uint64_t hash = DR_FNV_START;
@@ -135,7 +135,7 @@ uint64_t mg_id_hash(const bson_t *doc)
     return it.d1 < it.next_off ? dr_fnv1a(hash, it.raw + it.d1, it.next_off - it.d1) : hash;
 }
 
-int mg_key_compare(const bson_t *a, const bson_t *b)
+int mongodb_key_compare(const bson_t *a, const bson_t *b)
 {
     bson_iter_t left, right;
     (void)bson_iter_init(&left, a);
@@ -146,14 +146,15 @@ int mg_key_compare(const bson_t *a, const bson_t *b)
         if (!has_left || !has_right) {
             return (int)has_left - (int)has_right;
         }
-        int order = mg_compare(&left, &right);
+        int order = mongodb_compare(&left, &right);
         if (order != 0) {
             return order;
         }
     }
 }
 
-enum dr_code mg_position_jump(struct mg_position *p, const bson_t *key, struct dr_err *err)
+enum dr_code mongodb_position_jump(struct mongodb_position *p, const bson_t *key,
+                                   struct dr_err *err)
 {
     bson_t *copy = bson_copy(key);
     if (copy == NULL) {
@@ -163,23 +164,23 @@ enum dr_code mg_position_jump(struct mg_position *p, const bson_t *key, struct d
         bson_destroy(p->key);
     }
     p->key = copy;
-    p->kind = MG_AT_KEY;
+    p->kind = MONGODB_AT_KEY;
     p->id_count = 0;
     p->is_list_short = false;
     return DR_OK;
 }
 
-enum dr_code mg_position_move(struct mg_position *p, const bson_t *key, uint64_t id_hash,
-                              struct dr_err *err)
+enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key, uint64_t id_hash,
+                                   struct dr_err *err)
 {
     p->given++;
-    if (p->kind != MG_AT_KEY || mg_key_compare(p->key, key) != 0) {
-        enum dr_code rc = mg_position_jump(p, key, err);
+    if (p->kind != MONGODB_AT_KEY || mongodb_key_compare(p->key, key) != 0) {
+        enum dr_code rc = mongodb_position_jump(p, key, err);
         if (rc != DR_OK) {
             return rc;
         }
     }
-    if (p->id_count == MG_IDS_MAX) {
+    if (p->id_count == MONGODB_IDS_MAX) {
         p->is_list_short = true;
         p->id_count = 0;
     }
@@ -189,9 +190,9 @@ enum dr_code mg_position_move(struct mg_position *p, const bson_t *key, uint64_t
     return DR_OK;
 }
 
-bool mg_position_has(const struct mg_position *p, const bson_t *key, uint64_t id_hash)
+bool mongodb_position_has(const struct mongodb_position *p, const bson_t *key, uint64_t id_hash)
 {
-    if (p->kind != MG_AT_KEY || p->id_count == 0 || mg_key_compare(p->key, key) != 0) {
+    if (p->kind != MONGODB_AT_KEY || p->id_count == 0 || mongodb_key_compare(p->key, key) != 0) {
         return false;
     }
     for (uint32_t i = 0; i < p->id_count; i++) {
@@ -202,7 +203,7 @@ bool mg_position_has(const struct mg_position *p, const bson_t *key, uint64_t id
     return false;
 }
 
-bool mg_is_hashed(const bson_iter_t *pattern_part)
+bool mongodb_is_hashed(const bson_iter_t *pattern_part)
 {
     return BSON_ITER_HOLDS_UTF8(pattern_part) &&
            strcmp(bson_iter_utf8(pattern_part, NULL), "hashed") == 0;
@@ -233,7 +234,7 @@ static bool has_array(const bson_t *doc, const char *path)
     }
 }
 
-bool mg_index_key(const bson_t *pattern, const bson_t *doc, bool is_flat, bson_t *out)
+bool mongodb_index_key(const bson_t *pattern, const bson_t *doc, bool is_flat, bson_t *out)
 {
     bson_iter_t part, it;
     bool is_single = true;
@@ -242,12 +243,12 @@ bool mg_index_key(const bson_t *pattern, const bson_t *doc, bool is_flat, bson_t
     while (bson_iter_next(&part)) {
         const char *path = bson_iter_key(&part);
         bool is_there =
-            is_flat ? bson_iter_init_find(&it, doc, path) : mg_find_path(doc, path, &it);
+            is_flat ? bson_iter_init_find(&it, doc, path) : mongodb_find_path(doc, path, &it);
         if (is_there ? BSON_ITER_HOLDS_ARRAY(&it) : !is_flat && has_array(doc, path)) {
             is_single = false;
         }
-        if (mg_is_hashed(&part)) {
-            (void)bson_append_int64(out, path, -1, mg_hash(is_there ? &it : NULL));
+        if (mongodb_is_hashed(&part)) {
+            (void)bson_append_int64(out, path, -1, mongodb_hash(is_there ? &it : NULL));
         } else if (is_there) {
             (void)bson_append_iter(out, path, -1, &it);
         } else {
@@ -268,25 +269,25 @@ static bool is_open_end(const struct dr_bound *upto)
     return true;
 }
 
-enum dr_code mg_key_in_range(const struct mg_coll *c, const struct dr_range *r,
-                             const bson_t *index_key, bool *is_in_out, struct dr_err *err)
+enum dr_code mongodb_key_in_range(const struct mongodb_coll *c, const struct dr_range *r,
+                                  const bson_t *index_key, bool *is_in_out, struct dr_err *err)
 {
     bson_t bound = BSON_INITIALIZER;
     *is_in_out = true;
     if (r->from.parts > 0) {
-        if (!mg_bound_to(&r->from, c, &bound)) {
+        if (!mongodb_bound_to(&r->from, c, &bound)) {
             bson_destroy(&bound);
             return dr_fail(err, DR_INPUT, "%s: the range's lower bound is not valid", c->ns);
         }
-        *is_in_out = mg_key_compare(index_key, &bound) >= 0;
+        *is_in_out = mongodb_key_compare(index_key, &bound) >= 0;
         bson_reinit(&bound);
     }
     if (*is_in_out && !is_open_end(&r->upto)) {
-        if (!mg_bound_to(&r->upto, c, &bound)) {
+        if (!mongodb_bound_to(&r->upto, c, &bound)) {
             bson_destroy(&bound);
             return dr_fail(err, DR_INPUT, "%s: the range's upper bound is not valid", c->ns);
         }
-        *is_in_out = mg_key_compare(index_key, &bound) < 0;
+        *is_in_out = mongodb_key_compare(index_key, &bound) < 0;
     }
     bson_destroy(&bound);
     return DR_OK;

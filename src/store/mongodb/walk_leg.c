@@ -8,7 +8,7 @@
 
 enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
 
-void mg_clear_doc(bson_t **doc)
+void mongodb_clear_doc(bson_t **doc)
 {
     if (*doc != NULL) {
         bson_destroy(*doc);
@@ -18,37 +18,37 @@ void mg_clear_doc(bson_t **doc)
 
 /* ---- which index ---- */
 
-bool mg_walk_is_sieved(const struct mg_walk *w)
+bool mongodb_walk_is_sieved(const struct mongodb_walk *w)
 {
     return w->range->access == DR_BY_INDEX && w->query != NULL;
 }
 
 /* Whether an index with holes covers the filter is checked when a cursor is opened. */
-static enum dr_code find_index(struct mg_walk *w, struct dr_err *err)
+static enum dr_code find_index(struct mongodb_walk *w, struct dr_err *err)
 {
     const struct dr_range *r = w->range;
     bson_t index;
     w->indexes = bson_new();
-    enum dr_code rc = mg_read_indexes(w->s, w->indexes, err);
+    enum dr_code rc = mongodb_read_indexes(w->s, w->indexes, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (!mg_index_by_name(w->indexes, r->index, &index)) {
+    if (!mongodb_index_by_name(w->indexes, r->index, &index)) {
         return dr_fail(err, DR_NOT_FOUND, "%s has no index %s any more; plan again", r->collection,
                        r->index);
     }
-    if (!mg_index_is_ordered(&index)) {
+    if (!mongodb_index_is_ordered(&index)) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: the index %s is hidden, or has no order of values; plan again",
                        r->collection, r->index);
     }
-    if (mg_index_has_holes(&index) && w->query == NULL) {
+    if (mongodb_index_has_holes(&index) && w->query == NULL) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: the index %s is sparse or partial, so a walk over it would miss "
                        "documents; plan again",
                        r->collection, r->index);
     }
-    w->pattern = mg_copy_part(&index, "key");
+    w->pattern = mongodb_copy_part(&index, "key");
     /* An index with a collation holds sort keys, which positions cannot express. */
     w->has_positions = !bson_has_field(&index, "collation");
     return DR_OK;
@@ -71,16 +71,16 @@ static bool has_hashed_part(const bson_t *pattern)
     bson_iter_t part;
     (void)bson_iter_init(&part, pattern);
     while (bson_iter_next(&part)) {
-        if (mg_is_hashed(&part)) {
+        if (mongodb_is_hashed(&part)) {
             return true;
         }
     }
     return false;
 }
 
-enum dr_code mg_walk_choose(struct mg_walk *w, struct dr_err *err)
+enum dr_code mongodb_walk_choose(struct mongodb_walk *w, struct dr_err *err)
 {
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     bool is_by_key =
         w->range->access == DR_BY_SHARD_RANGE || w->range->access == DR_BY_SHARD_HASHED;
     if (w->range->access == DR_BY_INDEX) {
@@ -90,30 +90,30 @@ enum dr_code mg_walk_choose(struct mg_walk *w, struct dr_err *err)
         return rc;
     }
     if (is_by_key) {
-        enum dr_code rc = mg_check_key(c, w->range, err);
+        enum dr_code rc = mongodb_check_key(c, w->range, err);
         if (rc != DR_OK) {
             return rc;
         }
     }
-    if (c->kind == MG_TIMESERIES) {
+    if (c->kind == MONGODB_TIMESERIES) {
         return DR_OK;
     }
-    w->is_sharded = c->kind == MG_SHARDED && c->pattern != NULL;
+    w->is_sharded = c->kind == MONGODB_SHARDED && c->pattern != NULL;
     w->has_positions = true;
     w->pattern = w->is_sharded ? bson_copy(c->pattern) : BCON_NEW("_id", BCON_INT32(1));
     w->has_legs = w->is_sharded && (!is_by_key || has_hashed_part(w->pattern));
-    return mg_key_hint_use(w->s, err);
+    return mongodb_key_hint_use(w->s, err);
 }
 
 /* ---- legs ---- */
 
 struct leg_search {
-    const struct mg_walk *w;
+    const struct mongodb_walk *w;
     const bson_t *from; /* NULL: open */
     bson_t *min, *max;
 };
 
-bson_t *mg_copy_part(const bson_t *doc, const char *name)
+bson_t *mongodb_copy_part(const bson_t *doc, const char *name)
 {
     bson_iter_t it;
     bson_t part;
@@ -137,17 +137,17 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
     if (search->w->range->access == DR_BY_SCAN && strcmp(shard, search->w->range->node) != 0) {
         return DR_OK;
     }
-    search->min = mg_copy_part(chunk, "min");
-    search->max = mg_copy_part(chunk, "max");
+    search->min = mongodb_copy_part(chunk, "min");
+    search->max = mongodb_copy_part(chunk, "max");
     if (search->min == NULL || search->max == NULL) {
         return dr_fail(err, DR_CORRUPT, "%s: config.chunks has a chunk without bounds",
                        search->w->range->collection);
     }
-    if (search->from == NULL || mg_key_compare(search->max, search->from) > 0) {
+    if (search->from == NULL || mongodb_key_compare(search->max, search->from) > 0) {
         return DR_STOPPED;
     }
-    mg_clear_doc(&search->min);
-    mg_clear_doc(&search->max);
+    mongodb_clear_doc(&search->min);
+    mongodb_clear_doc(&search->max);
     return DR_OK;
 }
 
@@ -165,17 +165,17 @@ static bool is_all_of(const bson_t *bound, bson_type_t type)
 
 /* A find with min never gives the key that is MaxKey in every field, even without max. That key
  * has a last leg of its own, which is read by equality. */
-static bool is_top_leg(const struct mg_walk *w)
+static bool is_top_leg(const struct mongodb_walk *w)
 {
     return w->leg_from != NULL && is_all_of(w->leg_from, BSON_TYPE_MAXKEY);
 }
 
-static bool has_min(const struct mg_walk *w)
+static bool has_min(const struct mongodb_walk *w)
 {
     return w->leg_from != NULL && !is_all_of(w->leg_from, BSON_TYPE_MINKEY) && !is_top_leg(w);
 }
 
-bson_t *mg_walk_missed_key(const struct mg_walk *w)
+bson_t *mongodb_walk_missed_key(const struct mongodb_walk *w)
 {
     bson_iter_t it;
     if (w->leg_upto != NULL || !has_min(w) || !w->has_positions || has_hashed_part(w->pattern)) {
@@ -192,27 +192,27 @@ bson_t *mg_walk_missed_key(const struct mg_walk *w)
 /* The later of two lower bounds; takes both over. NULL is open. */
 static bson_t *later_of(bson_t *a, bson_t *b)
 {
-    bool is_a = b == NULL || (a != NULL && mg_key_compare(a, b) >= 0);
-    mg_clear_doc(is_a ? &b : &a);
+    bool is_a = b == NULL || (a != NULL && mongodb_key_compare(a, b) >= 0);
+    mongodb_clear_doc(is_a ? &b : &a);
     return is_a ? a : b;
 }
 
 static bson_t *earlier_of(bson_t *a, bson_t *b)
 {
-    bool is_a = b == NULL || (a != NULL && mg_key_compare(a, b) <= 0);
-    mg_clear_doc(is_a ? &b : &a);
+    bool is_a = b == NULL || (a != NULL && mongodb_key_compare(a, b) <= 0);
+    mongodb_clear_doc(is_a ? &b : &a);
     return is_a ? a : b;
 }
 
-static enum dr_code bound_doc(const struct mg_walk *w, const struct dr_bound *bound, bson_t **out,
-                              struct dr_err *err)
+static enum dr_code bound_doc(const struct mongodb_walk *w, const struct dr_bound *bound,
+                              bson_t **out, struct dr_err *err)
 {
     bson_t doc = BSON_INITIALIZER;
     *out = NULL;
     if (bound->parts == 0) {
         return DR_OK;
     }
-    if (!mg_bound_to(bound, &w->s->coll, &doc)) {
+    if (!mongodb_bound_to(bound, &w->s->coll, &doc)) {
         bson_destroy(&doc);
         return dr_fail(err, DR_INPUT, "%s: a bound of the range cannot be put into BSON",
                        w->range->collection);
@@ -223,16 +223,16 @@ static enum dr_code bound_doc(const struct mg_walk *w, const struct dr_bound *bo
 }
 
 /* Limits the leg to the first chunk that overlaps it. */
-static enum dr_code cut_leg(struct mg_walk *w, struct dr_err *err)
+static enum dr_code cut_leg(struct mongodb_walk *w, struct dr_err *err)
 {
     struct leg_search search = {.w = w, .from = w->leg_from};
     struct dr_bound from = w->range->from;
     enum dr_code rc = DR_OK;
-    if (w->at.kind == MG_AT_KEY) {
-        rc = mg_bound_from(w->leg_from, &w->s->coll, w->s->scratch, &from, err);
+    if (w->at.kind == MONGODB_AT_KEY) {
+        rc = mongodb_bound_from(w->leg_from, &w->s->coll, w->s->scratch, &from, err);
     }
     if (rc == DR_OK) {
-        rc = mg_chunks(w->s, &from, &w->range->upto, take_chunk, &search, err);
+        rc = mongodb_chunks(w->s, &from, &w->range->upto, take_chunk, &search, err);
     }
     if (rc == DR_OK) {
         w->is_end = true;
@@ -241,35 +241,35 @@ static enum dr_code cut_leg(struct mg_walk *w, struct dr_err *err)
         w->leg_from = later_of(w->leg_from, search.min);
         w->leg_upto = earlier_of(w->leg_upto, search.max);
         search.min = search.max = NULL;
-        w->is_end = w->leg_upto != NULL && mg_key_compare(w->leg_from, w->leg_upto) >= 0;
+        w->is_end = w->leg_upto != NULL && mongodb_key_compare(w->leg_from, w->leg_upto) >= 0;
     }
-    mg_clear_doc(&search.min);
-    mg_clear_doc(&search.max);
+    mongodb_clear_doc(&search.min);
+    mongodb_clear_doc(&search.max);
     return rc;
 }
 
 /* Where to read from here: the bounds of the range and the position, and of a chunk for a leg. */
-static enum dr_code set_leg(struct mg_walk *w, struct dr_err *err)
+static enum dr_code set_leg(struct mongodb_walk *w, struct dr_err *err)
 {
     bson_t *lowest = NULL;
     enum dr_code rc = DR_OK;
     bool is_bound = w->is_sharded && w->range->access != DR_BY_SCAN;
-    mg_clear_doc(&w->leg_from);
-    mg_clear_doc(&w->leg_upto);
+    mongodb_clear_doc(&w->leg_from);
+    mongodb_clear_doc(&w->leg_upto);
     if (is_bound) {
         rc = bound_doc(w, &w->range->from, &lowest, err);
     }
     if (rc == DR_OK && is_bound) {
         rc = bound_doc(w, &w->range->upto, &w->leg_upto, err);
     }
-    bson_t *reached = w->at.kind == MG_AT_KEY ? bson_copy(w->at.key) : NULL;
+    bson_t *reached = w->at.kind == MONGODB_AT_KEY ? bson_copy(w->at.key) : NULL;
     w->leg_from = later_of(reached, lowest);
     if (rc == DR_OK && w->has_legs && !is_top_leg(w)) {
         rc = cut_leg(w, err);
     }
     /* MaxKey belongs to the last chunk, but `max` is exclusive, so leave the end open. */
     if (w->leg_upto != NULL && is_all_of(w->leg_upto, BSON_TYPE_MAXKEY)) {
-        mg_clear_doc(&w->leg_upto);
+        mongodb_clear_doc(&w->leg_upto);
     }
     return rc;
 }
@@ -297,13 +297,13 @@ static void collect_paths(const bson_t *pattern, const char **paths, uint32_t *c
 }
 
 /* _id, the shard key's and the index's fields. One path within another is a collision. */
-static void append_projection(const struct mg_walk *w, bson_t *opts)
+static void append_projection(const struct mongodb_walk *w, bson_t *opts)
 {
     const char *path[PATHS_MAX] = {"_id"};
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     bson_t fields;
     uint32_t count = 1;
-    if (c->kind == MG_SHARDED && c->pattern != NULL) {
+    if (c->kind == MONGODB_SHARDED && c->pattern != NULL) {
         collect_paths(c->pattern, path, &count);
     }
     if (w->pattern != NULL) {
@@ -322,10 +322,10 @@ static void append_projection(const struct mg_walk *w, bson_t *opts)
     (void)bson_append_document_end(opts, &fields);
 }
 
-void mg_append_collation(const struct mg_coll *c, bson_t *to)
+void mongodb_append_collation(const struct mongodb_coll *c, bson_t *to)
 {
     bson_t collation;
-    if (c->kind == MG_SHARDED) {
+    if (c->kind == MONGODB_SHARDED) {
         (void)bson_append_document_begin(to, "collation", -1, &collation);
         (void)bson_append_utf8(&collation, "locale", -1, "simple", -1);
         (void)bson_append_document_end(to, &collation);
@@ -333,7 +333,8 @@ void mg_append_collation(const struct mg_coll *c, bson_t *to)
 }
 
 /* min and max must name every field of the index, which may have more than the shard key. */
-static void append_bound(const struct mg_walk *w, const char *name, const bson_t *key, bson_t *opts)
+static void append_bound(const struct mongodb_walk *w, const char *name, const bson_t *key,
+                         bson_t *opts)
 {
     bson_t *bound = bson_copy(key);
     if (w->is_sharded) {
@@ -343,10 +344,10 @@ static void append_bound(const struct mg_walk *w, const char *name, const bson_t
     bson_destroy(bound);
 }
 
-mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool with_values,
-                              bson_t *opts)
+mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *query,
+                                   bool with_values, bson_t *opts)
 {
-    const struct mg_coll *c = &w->s->coll;
+    const struct mongodb_coll *c = &w->s->coll;
     mongoc_collection_t *collection =
         mongoc_client_get_collection(w->s->walker, c->database, c->name);
     /* Secondaries, and the read concern "available", would show orphans. */
@@ -355,7 +356,7 @@ mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool
     if (!with_values && w->newest == NULL) {
         append_projection(w, opts);
     }
-    mg_append_collation(c, opts);
+    mongodb_append_collation(c, opts);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, query, opts, primary);
     mongoc_read_prefs_destroy(primary);
     mongoc_collection_destroy(collection);
@@ -363,7 +364,7 @@ mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool
 }
 
 /* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
-static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
+static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
 {
     static const bson_t everything = BSON_INITIALIZER;
     bool is_all = w->query == NULL || skip > 0;
@@ -378,7 +379,7 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
         if (w->range->access == DR_BY_INDEX) {
             BSON_APPEND_UTF8(&opts, "hint", w->range->index);
         } else {
-            mg_append_key_hint(w->s, &opts);
+            mongodb_append_key_hint(w->s, &opts);
         }
         if (w->has_positions && !has_hashed_part(w->pattern)) {
             (void)bson_append_document(&opts, "sort", -1, w->pattern);
@@ -395,47 +396,47 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
                       ? BCON_NEW("$and", "[", BCON_DOCUMENT(w->leg_from), BCON_DOCUMENT(query), "]")
                       : NULL;
     mongoc_cursor_t *cursor =
-        mg_walk_find(w, top != NULL ? top : query, w->with_values && skip == 0, &opts);
+        mongodb_walk_find(w, top != NULL ? top : query, w->with_values && skip == 0, &opts);
     bson_destroy(top);
     bson_destroy(&opts);
     return cursor;
 }
 
 /* Ends the leg after one window of keys, unless fewer are left or all are equal. */
-static enum dr_code cut_window(struct mg_walk *w, struct dr_err *err)
+static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
 {
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
     bson_t key = BSON_INITIALIZER;
     enum dr_code rc = DR_OK;
-    mongoc_cursor_t *cursor = find_here(w, MG_WINDOW_ITEMS);
+    mongoc_cursor_t *cursor = find_here(w, MONGODB_WINDOW_ITEMS);
     if (mongoc_cursor_next(cursor, &doc)) {
         bson_destroy(&key);
-        (void)mg_index_key(w->pattern, doc, false, &key);
-        if (w->leg_from == NULL || mg_key_compare(&key, w->leg_from) > 0) {
-            mg_clear_doc(&w->leg_upto);
+        (void)mongodb_index_key(w->pattern, doc, false, &key);
+        if (w->leg_from == NULL || mongodb_key_compare(&key, w->leg_from) > 0) {
+            mongodb_clear_doc(&w->leg_upto);
             w->leg_upto = bson_copy(&key);
             w->is_window = true;
         }
     } else if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(w->s, &e, reply, false, w->range->collection, err);
+        rc = mongodb_fail(w->s, &e, reply, false, w->range->collection, err);
     }
     mongoc_cursor_destroy(cursor);
     bson_destroy(&key);
     return rc;
 }
 
-enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err)
+enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err)
 {
-    if (mg_walk_is_sieved(w)) {
-        return mg_sieve_open(w, err);
+    if (mongodb_walk_is_sieved(w)) {
+        return mongodb_sieve_open(w, err);
     }
     enum dr_code rc = set_leg(w, err);
     if (rc == DR_OK && !w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
         rc = cut_window(w, err);
     }
     if (rc == DR_OK && !w->is_end) {
-        w->reader = mg_reader_create(find_here(w, 0));
+        w->reader = mongodb_reader_create(find_here(w, 0));
         rc = w->reader == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;

@@ -13,7 +13,7 @@
 
 enum { TERMS_MAX = 128, DEPTH_MAX = 16, WINDOW_BYTES = 4 * 1024 * 1024 };
 
-struct mg_sieve {
+struct mongodb_sieve {
     mongoc_cursor_t *candidates;
     bool is_drained;
     bson_t *order;    /* {field: 1} if the candidates are sorted by it; otherwise NULL */
@@ -22,7 +22,7 @@ struct mg_sieve {
     uint32_t count;   /* of candidates in the window */
 };
 
-void mg_sieve_destroy(struct mg_sieve *v)
+void mongodb_sieve_destroy(struct mongodb_sieve *v)
 {
     if (v != NULL) {
         mongoc_cursor_destroy(v->candidates);
@@ -52,7 +52,7 @@ static void collect_terms(const bson_t *query, unsigned depth, struct terms *t)
     while (bson_iter_next(&it)) {
         if (strcmp(bson_iter_key(&it), "$and") == 0 && depth < DEPTH_MAX &&
             bson_iter_recurse(&it, &list)) {
-            while (mg_next_document(&list, &part)) {
+            while (mongodb_next_document(&list, &part)) {
                 collect_terms(&part, depth + 1, t);
             }
         } else if (t->count < TERMS_MAX) {
@@ -142,7 +142,7 @@ static bool is_in_condition(const bson_iter_t *term, const bson_t *condition)
 {
     bson_iter_t it;
     return condition != NULL && bson_iter_init_find(&it, condition, bson_iter_key(term)) &&
-           mg_compare(&it, term) == 0;
+           mongodb_compare(&it, term) == 0;
 }
 
 static void loosen(const bson_t *query, const bson_t *pattern, const bson_t *condition,
@@ -154,7 +154,7 @@ static bool keep_branches(const bson_iter_t *term, const bson_t *pattern, struct
     bson_iter_t it;
     bson_t branch, branches = BSON_INITIALIZER;
     bool is_bound = bson_iter_recurse(term, &it);
-    for (uint32_t i = 0; is_bound && mg_next_document(&it, &branch); i++) {
+    for (uint32_t i = 0; is_bound && mongodb_next_document(&it, &branch); i++) {
         struct loose inner = {.terms = bson_new()};
         loosen(&branch, pattern, NULL, false, &inner);
         is_bound = !bson_empty(inner.terms);
@@ -191,11 +191,12 @@ static void loosen(const bson_t *query, const bson_t *pattern, const bson_t *con
 
 /* ---- opening ---- */
 
-static enum dr_code check_cover(struct mg_walk *w, const bson_t *index, struct dr_err *err)
+static enum dr_code check_cover(struct mongodb_walk *w, const bson_t *index, struct dr_err *err)
 {
     bool covers = true;
-    enum dr_code rc =
-        mg_index_has_holes(index) ? mg_index_covers(w->s, w->query, index, &covers, err) : DR_OK;
+    enum dr_code rc = mongodb_index_has_holes(index)
+                          ? mongodb_index_covers(w->s, w->query, index, &covers, err)
+                          : DR_OK;
     return rc != DR_OK || covers
                ? rc
                : dr_fail(err, DR_CONFLICT,
@@ -206,16 +207,16 @@ static enum dr_code check_cover(struct mg_walk *w, const bson_t *index, struct d
 
 /* A list of ids makes the server read all that lies between them in a clustered collection, and
  * everything if the index on _id has another collation than the walk. */
-static bool can_fetch_by_id(const struct mg_walk *w, const bson_t *index)
+static bool can_fetch_by_id(const struct mongodb_walk *w, const bson_t *index)
 {
     bson_t by_id;
-    return mg_index_by_name(w->indexes, "_id_", &by_id) &&
-           (!mg_is_true(&by_id, "clustered") || mg_is_true(index, "clustered")) &&
-           (w->s->coll.kind != MG_SHARDED || !bson_has_field(&by_id, "collation"));
+    return mongodb_index_by_name(w->indexes, "_id_", &by_id) &&
+           (!mongodb_is_true(&by_id, "clustered") || mongodb_is_true(index, "clustered")) &&
+           (w->s->coll.kind != MONGODB_SHARDED || !bson_has_field(&by_id, "collation"));
 }
 
 /* Takes `order`, which may be NULL. */
-static enum dr_code open_candidates(struct mg_walk *w, bson_t *terms, bson_t *order,
+static enum dr_code open_candidates(struct mongodb_walk *w, bson_t *terms, bson_t *order,
                                     struct dr_err *err)
 {
     bson_iter_t from;
@@ -227,31 +228,32 @@ static enum dr_code open_candidates(struct mg_walk *w, bson_t *terms, bson_t *or
         bson_destroy(order);
         return dr_fail_nomem(err);
     }
-    if (field != NULL && w->at.kind == MG_AT_KEY && bson_iter_init_find(&from, w->at.key, field)) {
+    if (field != NULL && w->at.kind == MONGODB_AT_KEY &&
+        bson_iter_init_find(&from, w->at.key, field)) {
         bson_t *rest = BCON_NEW(field, "{", "$gte", BCON_ITER(&from), "}");
         push(terms, bson_count_keys(terms), rest);
         bson_destroy(rest);
     }
     bson_t *query = bson_empty(terms) ? bson_new() : BCON_NEW("$and", BCON_ARRAY(terms));
     bson_t *opts =
-        BCON_NEW("hint", BCON_UTF8(w->range->index), "batchSize", BCON_INT32(MG_WINDOW_ITEMS));
+        BCON_NEW("hint", BCON_UTF8(w->range->index), "batchSize", BCON_INT32(MONGODB_WINDOW_ITEMS));
     if (field != NULL) {
         BSON_APPEND_DOCUMENT(opts, "sort", order);
     }
     w->sieve->order = order;
-    w->sieve->candidates = mg_walk_find(w, query, false, opts);
+    w->sieve->candidates = mongodb_walk_find(w, query, false, opts);
     bson_destroy(opts);
     bson_destroy(query);
     return DR_OK;
 }
 
 /* Sets w->sieve, unless one cursor with the whole filter will do. */
-static enum dr_code choose_sieve(struct mg_walk *w, const bson_t *index, struct dr_err *err)
+static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, struct dr_err *err)
 {
     bson_t condition;
-    struct mg_explained f;
+    struct mongodb_explained f;
     struct loose l = {.terms = bson_new()};
-    bool is_partial = mg_document(index, "partialFilterExpression", &condition);
+    bool is_partial = mongodb_document(index, "partialFilterExpression", &condition);
     loosen(w->query, w->pattern, is_partial ? &condition : NULL, true, &l);
     bool is_whole = !l.is_wider || bson_empty(l.terms); /* $expr may have bounds of its own */
     if (is_partial) {
@@ -259,14 +261,14 @@ static enum dr_code choose_sieve(struct mg_walk *w, const bson_t *index, struct 
     }
     bson_t *query = is_whole ? bson_copy(w->query) : BCON_NEW("$and", BCON_ARRAY(l.terms));
     bson_t *order = is_whole || l.field == NULL ? NULL : BCON_NEW(l.field, BCON_INT32(1));
-    enum dr_code rc = mg_explain(w->s, query, w->range->index, order, &f, err);
-    if (!mg_is_narrowed(&f)) {
+    enum dr_code rc = mongodb_explain(w->s, query, w->range->index, order, &f, err);
+    if (!mongodb_is_narrowed(&f)) {
         bson_reinit(l.terms); /* every document of the index is a candidate */
     }
-    if (!mg_is_narrowed(&f) || f.has_sort) {
-        mg_clear_doc(&order);
+    if (!mongodb_is_narrowed(&f) || f.has_sort) {
+        mongodb_clear_doc(&order);
     }
-    if (rc == DR_OK && !(is_whole && mg_is_narrowed(&f))) {
+    if (rc == DR_OK && !(is_whole && mongodb_is_narrowed(&f))) {
         rc = open_candidates(w, l.terms, order, err);
     } else {
         bson_destroy(order);
@@ -277,15 +279,15 @@ static enum dr_code choose_sieve(struct mg_walk *w, const bson_t *index, struct 
 }
 
 /* Appends the ids of the next window. */
-static enum dr_code read_window(struct mg_walk *w, bson_t *ids, struct dr_err *err)
+static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_err *err)
 {
-    struct mg_sieve *v = w->sieve;
+    struct mongodb_sieve *v = w->sieve;
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
     bson_iter_t it;
     bson_t key;
     bool is_full = false;
-    mg_clear_doc(&v->last_key);
+    mongodb_clear_doc(&v->last_key);
     v->count = 0;
     while (!is_full && mongoc_cursor_next(v->candidates, &doc)) {
         char digits[16];
@@ -294,32 +296,32 @@ static enum dr_code read_window(struct mg_walk *w, bson_t *ids, struct dr_err *e
             (void)bson_uint32_to_string(v->count++, &name, digits, sizeof digits);
             (void)bson_append_iter(ids, name, -1, &it);
         }
-        is_full = v->count == MG_WINDOW_ITEMS || ids->len >= WINDOW_BYTES;
+        is_full = v->count == MONGODB_WINDOW_ITEMS || ids->len >= WINDOW_BYTES;
     }
     v->is_drained = !is_full;
     if (!is_full) {
         return mongoc_cursor_error_document(v->candidates, &e, &reply)
-                   ? mg_fail(w->s, &e, reply, false, w->range->collection, err)
+                   ? mongodb_fail(w->s, &e, reply, false, w->range->collection, err)
                    : DR_OK;
     }
-    v->last_id = mg_id_hash(doc);
+    v->last_id = mongodb_id_hash(doc);
     if (v->order != NULL) {
-        v->last_key = mg_index_key(v->order, doc, false, &key) ? bson_copy(&key) : NULL;
+        v->last_key = mongodb_index_key(v->order, doc, false, &key) ? bson_copy(&key) : NULL;
         bson_destroy(&key);
     }
     return DR_OK;
 }
 
-static enum dr_code open_reader(struct mg_walk *w, const bson_t *query, bson_t *opts,
+static enum dr_code open_reader(struct mongodb_walk *w, const bson_t *query, bson_t *opts,
                                 struct dr_err *err)
 {
     BSON_APPEND_INT64(opts, "batchSize", w->reply_items);
-    w->reader = mg_reader_create(mg_walk_find(w, query, w->with_values, opts));
+    w->reader = mongodb_reader_create(mongodb_walk_find(w, query, w->with_values, opts));
     bson_destroy(opts);
     return w->reader == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code open_window(struct mg_walk *w, struct dr_err *err)
+static enum dr_code open_window(struct mongodb_walk *w, struct dr_err *err)
 {
     bson_t *ids = bson_new();
     enum dr_code rc = read_window(w, ids, err);
@@ -334,11 +336,11 @@ static enum dr_code open_window(struct mg_walk *w, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mg_sieve_open(struct mg_walk *w, struct dr_err *err)
+enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err)
 {
     bson_t index;
     enum dr_code rc = DR_OK;
-    if (w->sieve == NULL && mg_index_by_name(w->indexes, w->range->index, &index)) {
+    if (w->sieve == NULL && mongodb_index_by_name(w->indexes, w->range->index, &index)) {
         rc = check_cover(w, &index, err);
         if (rc == DR_OK && can_fetch_by_id(w, &index)) {
             rc = choose_sieve(w, &index, err);
@@ -356,28 +358,28 @@ enum dr_code mg_sieve_open(struct mg_walk *w, struct dr_err *err)
 
 /* A window comes in the order of its ids, so the key stays at its start. The id only tells two
  * positions apart. */
-void mg_sieve_advance(struct mg_walk *w, uint64_t id_hash)
+void mongodb_sieve_advance(struct mongodb_walk *w, uint64_t id_hash)
 {
     w->at.given++;
-    if (w->at.kind == MG_AT_KEY) {
+    if (w->at.kind == MONGODB_AT_KEY) {
         w->at.id[0] = id_hash;
         w->at.id_count = 1;
     } else {
-        w->at.kind = MG_AT_COUNT;
+        w->at.kind = MONGODB_AT_COUNT;
     }
 }
 
-enum dr_code mg_sieve_end_window(struct mg_walk *w, struct dr_err *err)
+enum dr_code mongodb_sieve_end_window(struct mongodb_walk *w, struct dr_err *err)
 {
-    const struct mg_sieve *v = w->sieve;
+    const struct mongodb_sieve *v = w->sieve;
     enum dr_code rc = DR_OK;
     w->is_end = v->is_drained;
     w->looked += v->count;
     if (v->last_key != NULL &&
-        (w->at.kind != MG_AT_KEY || mg_key_compare(v->last_key, w->at.key) != 0)) {
+        (w->at.kind != MONGODB_AT_KEY || mongodb_key_compare(v->last_key, w->at.key) != 0)) {
         w->must_find = false;
-        rc = mg_position_jump(&w->at, v->last_key, err);
+        rc = mongodb_position_jump(&w->at, v->last_key, err);
     }
-    mg_sieve_advance(w, ~v->last_id);
+    mongodb_sieve_advance(w, ~v->last_id);
     return rc;
 }
