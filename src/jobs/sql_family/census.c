@@ -7,33 +7,35 @@ enum set { CHOSEN, REACHED, HELD };
 /* What a copy of a set is for. The links of a leaf take one number each, from COPY_LINK on. */
 enum { COPY_TARGET, COPY_HELD, COPY_LINK };
 
-static const char *set_name(const struct fam_model *m, const struct fam_table *t, enum set set)
+static const char *set_name(const struct family_model *m, const struct family_table *t,
+                            enum set set)
 {
     const char *schema = m->db->sql->temp_schema;
-    return fam_text(m->db, "%s.drover_set_%d_%zu",
-                    schema != NULL ? schema : fam_quote(m->db, m->database), (int)set, t->number);
+    return family_text(m->db, "%s.drover_set_%d_%zu",
+                       schema != NULL ? schema : family_quote(m->db, m->database), (int)set,
+                       t->number);
 }
 
-const char *fam_census_chosen(const struct fam_model *m, const struct fam_table *t)
+const char *family_census_chosen(const struct family_model *m, const struct family_table *t)
 {
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
-static void create_set(const struct fam_model *m, const struct fam_table *t, enum set set)
+static void create_set(const struct family_model *m, const struct family_table *t, enum set set)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     struct dr_str columns = {0};
-    if (!fam_ok(db)) {
+    if (!family_ok(db)) {
         return;
     }
     for (size_t i = 0; i < t->handle.count; i++) {
         const char *name = t->handle.at[i]->quoted;
         dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
     }
-    fam_exec(db, "DROP %sTABLE IF EXISTS %s", db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "",
-             set_name(m, t, set));
-    fam_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
-             fam_take(db, &columns), t->quoted);
+    family_exec(db, "DROP %sTABLE IF EXISTS %s",
+                db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "", set_name(m, t, set));
+    family_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
+                family_take(db, &columns), t->quoted);
     if (db->rc == DR_DENIED) {
         dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
                 t->shown);
@@ -42,80 +44,81 @@ static void create_set(const struct fam_model *m, const struct fam_table *t, enu
 
 /* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
  * which lasts until the next call with the same `number`. */
-static const char *second_name(const struct fam_model *m, const struct fam_table *t, enum set set,
-                               size_t number)
+static const char *second_name(const struct family_model *m, const struct family_table *t,
+                               enum set set, size_t number)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     if (!db->names_temporary_once) {
         return set_name(m, t, set);
     }
-    const char *copy = fam_text(db, "%s.drover_copy_%zu", fam_quote(db, m->database), number);
-    fam_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
-    fam_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT * FROM %s", copy, set_name(m, t, set));
+    const char *copy = family_text(db, "%s.drover_copy_%zu", family_quote(db, m->database), number);
+    family_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
+    family_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT * FROM %s", copy, set_name(m, t, set));
     return copy;
 }
 
-static const char *is_in(struct fam_db *db, const struct fam_columns *own,
-                         const struct fam_columns *theirs, const char *source)
+static const char *is_in(struct family_db *db, const struct family_columns *own,
+                         const struct family_columns *theirs, const char *source)
 {
-    return fam_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+    return family_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
 }
 
 /* The opposite of is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
-static const char *is_not_in(struct fam_db *db, const struct fam_columns *own,
-                             const struct fam_columns *theirs, const char *source, const char *when)
+static const char *is_not_in(struct family_db *db, const struct family_columns *own,
+                             const struct family_columns *theirs, const char *source,
+                             const char *when)
 {
     struct dr_str list = {0};
     if (db->sql->engine != DR_SQL_POSTGRES) {
-        return fam_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1", is_in(db, own, theirs, source),
-                        when);
+        return family_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
+                           is_in(db, own, theirs, source), when);
     }
     for (size_t i = 0; i < own->count; i++) {
         dr_str_addf(&list, "%sdrover_%zu", i > 0 ? ", " : "", i);
     }
-    const char *names = fam_take(db, &list);
-    return fam_text(db, "NOT EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE (%s) = (%s)%s)",
-                    theirs->text, source, names, names, own->text, when);
+    const char *names = family_take(db, &list);
+    return family_text(db, "NOT EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE (%s) = (%s)%s)",
+                       theirs->text, source, names, names, own->text, when);
 }
 
 /* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
  * were new. */
-static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enum set set,
+static uint64_t extend(const struct family_model *m, const struct family_table *t, enum set set,
                        const char *source, const char *condition, uint64_t *size)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     const char *name = set_name(m, t, set);
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
-    uint64_t added = fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
-                              t->handle.text, source, condition, is_new);
+    uint64_t added = family_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
+                                 t->handle.text, source, condition, is_new);
     if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
-        fam_exec(db, "ANALYZE %s", name);
+        family_exec(db, "ANALYZE %s", name);
     }
     *size += added;
     return added;
 }
 
 /* `t` is the table whose set of reached rows the statement names elsewhere, or NULL. */
-static const char *is_reached(const struct fam_model *m, const struct fam_link *l,
-                              const struct fam_table *t)
+static const char *is_reached(const struct family_model *m, const struct family_link *l,
+                              const struct family_table *t)
 {
     const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
                                          : set_name(m, l->parent, REACHED);
-    return fam_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, parents), l->when);
+    return family_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, parents), l->when);
 }
 
 /* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
  * cycle are repeated until none of them grows. */
-static void settle(struct fam_model *m, bool is_down,
-                   uint64_t (*grow)(struct fam_model *m, struct fam_table *t))
+static void settle(struct family_model *m, bool is_down,
+                   uint64_t (*grow)(struct family_model *m, struct family_table *t))
 {
     size_t from = 0;
     uint64_t added = 0;
-    for (size_t i = 0; fam_ok(m->db) && i < m->order_count;) {
+    for (size_t i = 0; family_ok(m->db) && i < m->order_count;) {
         size_t at = is_down ? m->order_count - 1 - i : i;
-        struct fam_table *t = m->order[at];
+        struct family_table *t = m->order[at];
         added += t->links == NULL ? 0 : grow(m, t);
         if (++i == m->order_count ||
             m->order[is_down ? at - 1 : at + 1]->component != t->component) {
@@ -125,27 +128,27 @@ static void settle(struct fam_model *m, bool is_down,
     }
 }
 
-static uint64_t grow_reached(struct fam_model *m, struct fam_table *t)
+static uint64_t grow_reached(struct family_model *m, struct family_table *t)
 {
     uint64_t before = t->rows;
-    for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
-        if (l->action == FAM_DELETE && l->parent->rows > 0) {
+    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAMILY_DELETE && l->parent->rows > 0) {
             l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
         }
     }
     return t->rows - before;
 }
 
-static void find_reached(struct fam_model *m)
+static void find_reached(struct family_model *m)
 {
     for (size_t i = 0; i < m->order_count; i++) {
-        struct fam_table *t = m->order[i];
+        struct family_table *t = m->order[i];
         t->rows = 0;
         if (t->links == NULL) {
             continue;
         }
-        for (struct fam_link *l = t->links; l != NULL; l = l->next) {
-            l->rows = l->action == FAM_KEEP ? l->rows : 0;
+        for (struct family_link *l = t->links; l != NULL; l = l->next) {
+            l->rows = l->action == FAMILY_KEEP ? l->rows : 0;
         }
         create_set(m, t, REACHED);
         if (t->seed != NULL) {
@@ -156,27 +159,27 @@ static void find_reached(struct fam_model *m)
 }
 
 /* A row is held if a row that is kept, or held, refers to it. */
-static uint64_t grow_held(struct fam_model *m, struct fam_table *t)
+static uint64_t grow_held(struct family_model *m, struct family_table *t)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     uint64_t before = t->held;
-    for (struct fam_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
-        const struct fam_table *c = l->child;
-        if (l->action != FAM_KEEP && (l->action != FAM_DELETE || c->held == 0)) {
+    for (struct family_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
+        const struct family_table *c = l->child;
+        if (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0)) {
             continue;
         }
         const char *staying =
-            fam_text(db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
-                     l->action == FAM_KEEP
-                         ? "1 = 1"
-                         : is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
+            family_text(db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
+                        l->action == FAMILY_KEEP
+                            ? "1 = 1"
+                            : is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
         l->rows += extend(m, t, HELD, set_name(m, t, REACHED), is_in(db, &l->to, &l->from, staying),
                           &t->held);
     }
     return t->held - before;
 }
 
-static void leave_out_held(struct fam_model *m)
+static void leave_out_held(struct family_model *m)
 {
     find_reached(m);
     for (size_t i = 0; i < m->order_count; i++) {
@@ -186,7 +189,7 @@ static void leave_out_held(struct fam_model *m)
     }
     settle(m, false, grow_held);
     for (size_t i = 0; i < m->order_count; i++) {
-        struct fam_table *t = m->order[i];
+        struct family_table *t = m->order[i];
         uint64_t free_rows = 0;
         uint64_t copied = 0;
         if (t->seed == NULL || t->held == 0) {
@@ -202,109 +205,110 @@ static void leave_out_held(struct fam_model *m)
     }
 }
 
-const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const char *condition)
+const char *family_erasable(struct family_db *db, const struct family_table *t,
+                            const char *condition)
 {
-    condition = fam_unheld(db, t, condition);
+    condition = family_unheld(db, t, condition);
     return t->restorable.sql == NULL ? condition
-                                     : fam_text(db, "(%s) AND %s", condition, t->restorable.sql);
+                                     : family_text(db, "(%s) AND %s", condition, t->restorable.sql);
 }
 
-static void choose(struct fam_model *m, struct fam_table *t)
+static void choose(struct family_model *m, struct family_table *t)
 {
-    struct fam_db *db = m->db;
-    const char *erasable = fam_erasable(db, t, t->seed);
+    struct family_db *db = m->db;
+    const char *erasable = family_erasable(db, t, t->seed);
     if (m->slices.count > 0) {
         if (t->key.count > 0) {
             create_set(m, t, CHOSEN);
         }
-        fam_slices_choose(m, t);
+        family_slices_choose(m, t);
         return;
     }
     if (t->key.count == 0 || m->is_whole) {
-        t->chosen = fam_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
+        t->chosen = family_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
     } else {
         create_set(m, t, CHOSEN);
         extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
     }
     if (t->restorable.sql != NULL) {
-        t->unrestorable = fam_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s", t->quoted,
-                                     t->seed, t->restorable.sql);
+        t->unrestorable = family_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s",
+                                        t->quoted, t->seed, t->restorable.sql);
     }
-    fam_legal_count_seed(db, t);
+    family_legal_count_seed(db, t);
     t->kept = t->unrestorable + t->under_hold;
     t->chosen += t->kept;
 }
 
-void fam_census_choose(struct fam_model *m)
+void family_census_choose(struct family_model *m)
 {
     bool has_keep = false;
-    if (fam_is_connected(m->db)) {
+    if (family_is_connected(m->db)) {
         m->db->rc = dr_sqldb_pin(m->db->server, &m->db->err);
     }
-    fam_enter_zone(m->db, m->zone);
+    family_enter_zone(m->db, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
-        struct fam_table *t = m->order[i];
+        struct family_table *t = m->order[i];
         if (t->seed != NULL) {
             choose(m, t);
         }
-        for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
-            has_keep = has_keep || l->action == FAM_KEEP;
+        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+            has_keep = has_keep || l->action == FAMILY_KEEP;
         }
     }
-    fam_leave_zone(m->db, m->zone);
+    family_leave_zone(m->db, m->zone);
     if (has_keep && !m->is_whole) {
         leave_out_held(m);
     }
 }
 
 /* A table without children needs no set. Returns the condition for its rows that stay. */
-static const char *count_leaf(const struct fam_model *m, struct fam_table *t)
+static const char *count_leaf(const struct family_model *m, struct family_table *t)
 {
-    struct fam_db *db = m->db;
-    const char *stays = t->seed == NULL ? "1 = 1" : fam_text(db, "(%s) IS NOT TRUE", t->seed);
+    struct family_db *db = m->db;
+    const char *stays = t->seed == NULL ? "1 = 1" : family_text(db, "(%s) IS NOT TRUE", t->seed);
     size_t copy = COPY_LINK;
     t->rows = t->chosen - t->kept;
-    for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
-        if (l->action == FAM_DELETE && l->parent->rows > 0) {
-            l->rows = fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                 is_reached(m, l, NULL), stays);
+    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAMILY_DELETE && l->parent->rows > 0) {
+            l->rows = family_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
+                                    is_reached(m, l, NULL), stays);
             t->rows += l->rows;
             const char *parents = second_name(m, l->parent, REACHED, copy++);
-            stays =
-                fam_text(db, "%s AND %s", stays, is_not_in(db, &l->from, &l->to, parents, l->when));
+            stays = family_text(db, "%s AND %s", stays,
+                                is_not_in(db, &l->from, &l->to, parents, l->when));
         }
     }
     return stays;
 }
 
-bool fam_census_has(struct fam_model *m, const struct fam_table *t, const char *condition)
+bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition)
 {
     static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
-    struct fam_db *db = m->db;
-    fam_enter_zone(db, m->zone);
-    bool has_row = t->seed != NULL && fam_number(db, query, t->quoted, t->seed, condition) > 0;
-    fam_leave_zone(db, m->zone);
-    for (const struct fam_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
+    struct family_db *db = m->db;
+    family_enter_zone(db, m->zone);
+    bool has_row = t->seed != NULL && family_number(db, query, t->quoted, t->seed, condition) > 0;
+    family_leave_zone(db, m->zone);
+    for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
          l = l->next_up) {
-        has_row = l->action == FAM_DELETE && l->parent->rows > 0 &&
-                  fam_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
+        has_row = l->action == FAMILY_DELETE && l->parent->rows > 0 &&
+                  family_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
     }
     return has_row;
 }
 
-void fam_census_count(struct fam_model *m)
+void family_census_count(struct family_model *m)
 {
     find_reached(m);
     for (size_t i = 0; i < m->table_count; i++) {
-        struct fam_table *t = m->table[i];
+        struct family_table *t = m->table[i];
         const char *stays =
             t->links == NULL
                 ? count_leaf(m, t)
                 : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
-        for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
-            if (l->action >= FAM_SET_NULL && l->parent->rows > 0) {
-                l->rows = fam_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                     is_reached(m, l, NULL), stays);
+        for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+            if (l->action >= FAMILY_SET_NULL && l->parent->rows > 0) {
+                l->rows = family_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
+                                        is_reached(m, l, NULL), stays);
             }
         }
     }

@@ -6,7 +6,7 @@
 
 enum { SLOTS_FIRST = 64 };
 
-static struct fam_slot *find_slot(const struct fam_counts *c, uint64_t hash)
+static struct family_slot *find_slot(const struct family_counts *c, uint64_t hash)
 {
     size_t i = (size_t)((hash >> 1) ^ (hash >> 32)) & (c->room - 1);
     while (c->slot[i].hash != 0 && c->slot[i].hash != hash) {
@@ -15,17 +15,17 @@ static struct fam_slot *find_slot(const struct fam_counts *c, uint64_t hash)
     return &c->slot[i];
 }
 
-uint64_t fam_counts_get(const struct fam_counts *c, uint64_t hash)
+uint64_t family_counts_get(const struct family_counts *c, uint64_t hash)
 {
     return c->count == 0 ? 0 : find_slot(c, hash)->number;
 }
 
-static bool grow(struct fam_db *db, struct fam_counts *c)
+static bool grow(struct family_db *db, struct family_counts *c)
 {
-    struct fam_counts larger = {.count = c->count,
-                                .room = c->room == 0 ? SLOTS_FIRST : c->room * 2};
+    struct family_counts larger = {.count = c->count,
+                                   .room = c->room == 0 ? SLOTS_FIRST : c->room * 2};
     larger.slot = dr_calloc(larger.room, sizeof *larger.slot);
-    if (!fam_have(db, larger.slot != NULL)) {
+    if (!family_have(db, larger.slot != NULL)) {
         return false;
     }
     for (size_t i = 0; i < c->room; i++) {
@@ -38,30 +38,31 @@ static bool grow(struct fam_db *db, struct fam_counts *c)
     return true;
 }
 
-void fam_counts_set(struct fam_db *db, struct fam_counts *c, uint64_t hash, uint64_t number)
+void family_counts_set(struct family_db *db, struct family_counts *c, uint64_t hash,
+                       uint64_t number)
 {
     if (hash == 0 || (c->count * 4 >= c->room * 3 && !grow(db, c))) {
         return;
     }
-    struct fam_slot *slot = find_slot(c, hash);
+    struct family_slot *slot = find_slot(c, hash);
     c->count += slot->hash == 0;
-    *slot = (struct fam_slot){hash, number};
+    *slot = (struct family_slot){hash, number};
 }
 
-bool fam_counts_add(struct fam_db *db, struct fam_counts *c, uint64_t hash)
+bool family_counts_add(struct family_db *db, struct family_counts *c, uint64_t hash)
 {
     size_t before = c->count;
-    fam_counts_set(db, c, hash, 1);
+    family_counts_set(db, c, hash, 1);
     return c->count > before;
 }
 
-void fam_counts_clear(struct fam_counts *c)
+void family_counts_clear(struct family_counts *c)
 {
     dr_free(c->slot);
-    *c = (struct fam_counts){0};
+    *c = (struct family_counts){0};
 }
 
-json_t *fam_counts_to_json(const struct fam_counts *c)
+json_t *family_counts_to_json(const struct family_counts *c)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < c->room; i++) {
@@ -73,11 +74,11 @@ json_t *fam_counts_to_json(const struct fam_counts *c)
     return list;
 }
 
-void fam_counts_from_json(struct fam_db *db, const json_t *list, struct fam_counts *c)
+void family_counts_from_json(struct family_db *db, const json_t *list, struct family_counts *c)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *pair = json_array_get(list, i);
-        fam_counts_set(db, c, (uint64_t)json_integer_value(json_array_get(pair, 0)),
-                       (uint64_t)json_integer_value(json_array_get(pair, 1)));
+        family_counts_set(db, c, (uint64_t)json_integer_value(json_array_get(pair, 0)),
+                          (uint64_t)json_integer_value(json_array_get(pair, 1)));
     }
 }

@@ -12,36 +12,37 @@ enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL
 enum { POSTGRES_GRANTS_SETTINGS = 150000 };
 enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
-static void open_server(struct fam_db *db, const char *url)
+static void open_server(struct family_db *db, const char *url)
 {
     db->rc = dr_sqldb_open(url, &db->server, &db->err);
-    if (!fam_ok(db)) {
+    if (!family_ok(db)) {
         return;
     }
     const struct dr_sqldb_info *info = dr_sqldb_info(db->server);
     bool is_postgres = info->dialect == DR_SQL_POSTGRES;
-    db->sql = fam_dialect_of(is_postgres ? DR_SQL_POSTGRES : DR_SQL_MARIADB);
+    db->sql = family_dialect_of(is_postgres ? DR_SQL_POSTGRES : DR_SQL_MARIADB);
     db->has_returning = !info->is_mysql;
     db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
     db->may_skip_checks =
-        is_postgres && fam_number(db, "SELECT %s",
-                                  info->version >= POSTGRES_GRANTS_SETTINGS
-                                      ? "has_parameter_privilege('session_replication_role', 'SET')"
-                                      : "current_setting('is_superuser')::bool") > 0;
+        is_postgres &&
+        family_number(db, "SELECT %s",
+                      info->version >= POSTGRES_GRANTS_SETTINGS
+                          ? "has_parameter_privilege('session_replication_role', 'SET')"
+                          : "current_setting('is_superuser')::bool") > 0;
     /* Long lists of keys should be neither compiled nor turned into subqueries. */
-    fam_set(db, is_postgres ? "SET jit = off"
-                            : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
-                              "in_predicate_conversion_threshold = 0 */");
+    family_set(db, is_postgres ? "SET jit = off"
+                               : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
+                                 "in_predicate_conversion_threshold = 0 */");
 }
 
-void fam_db_open(struct fam_db *db, const char *url)
+void family_db_open(struct family_db *db, const char *url)
 {
     static const char file[] = "sqlite:";
-    *db = (struct fam_db){.sql = fam_dialect_of(DR_SQL_SQLITE),
-                          .arena = dr_arena_create(BLOCK_BYTES)};
-    if (!fam_have(db, db->arena != NULL)) {
+    *db = (struct family_db){.sql = family_dialect_of(DR_SQL_SQLITE),
+                             .arena = dr_arena_create(BLOCK_BYTES)};
+    if (!family_have(db, db->arena != NULL)) {
         return;
     }
     if (strncmp(url, file, strlen(file)) != 0) {
@@ -49,46 +50,46 @@ void fam_db_open(struct fam_db *db, const char *url)
         return;
     }
     db->rc = dr_sqldb_open_file(url + strlen(file), &db->server, &db->err);
-    fam_set(db, "PRAGMA cache_size = -32000");
-    fam_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
-    db->data_version = fam_number(db, "PRAGMA data_version");
+    family_set(db, "PRAGMA cache_size = -32000");
+    family_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
+    db->data_version = family_number(db, "PRAGMA data_version");
 }
 
-void fam_db_close(struct fam_db *db)
+void family_db_close(struct family_db *db)
 {
     dr_sqldb_close(db->server);
     dr_arena_destroy(db->arena);
     dr_free(db->param);
-    *db = (struct fam_db){0};
+    *db = (struct family_db){0};
 }
 
-void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...)
+void family_fail(struct family_db *db, enum dr_code code, const char *fmt, ...)
 {
     char message[DR_ERR_BYTES];
     va_list args;
     va_start(args, fmt);
     (void)vsnprintf(message, sizeof message, fmt, args);
     va_end(args);
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_fail(&db->err, code, "%s", message);
     }
 }
 
-bool fam_is_connected(struct fam_db *db)
+bool family_is_connected(struct family_db *db)
 {
-    if (fam_ok(db) && !dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
-        fam_fail(db, DR_UNREACHABLE, "the connection to the database was lost");
+    if (family_ok(db) && !dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
+        family_fail(db, DR_UNREACHABLE, "the connection to the database was lost");
     }
-    return fam_ok(db);
+    return family_ok(db);
 }
 
-bool fam_is_refusal(const struct fam_db *db)
+bool family_is_refusal(const struct family_db *db)
 {
-    return !fam_ok(db) && db->rc != DR_NOMEM && dr_sqldb_in_transaction(db->server) &&
+    return !family_ok(db) && db->rc != DR_NOMEM && dr_sqldb_in_transaction(db->server) &&
            dr_sqldb_refusal(db->server).kind != DR_REFUSAL_NONE;
 }
 
-enum dr_code fam_result(struct fam_db *db, struct dr_err *err)
+enum dr_code family_result(struct family_db *db, struct dr_err *err)
 {
     enum dr_code rc = db->rc;
     if (rc != DR_OK && err != NULL) {
@@ -98,26 +99,26 @@ enum dr_code fam_result(struct fam_db *db, struct dr_err *err)
     return rc;
 }
 
-void *fam_alloc(struct fam_db *db, size_t count, size_t bytes_each)
+void *family_alloc(struct family_db *db, size_t count, size_t bytes_each)
 {
     void *memory = dr_arena_alloc(db->arena, count * bytes_each);
-    return fam_have(db, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
+    return family_have(db, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
 }
 
-static char *format(struct fam_db *db, const char *fmt, va_list args)
+static char *format(struct family_db *db, const char *fmt, va_list args)
 {
     va_list again;
     va_copy(again, args);
     int length = vsnprintf(NULL, 0, fmt, again);
     va_end(again);
     char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
-    if (fam_have(db, text != NULL)) {
+    if (family_have(db, text != NULL)) {
         (void)vsnprintf(text, (size_t)length + 1, fmt, args);
     }
     return text;
 }
 
-const char *fam_text(struct fam_db *db, const char *fmt, ...)
+const char *family_text(struct family_db *db, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -125,38 +126,38 @@ const char *fam_text(struct fam_db *db, const char *fmt, ...)
     va_end(args);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(db->arena, text);
     dr_free(text);
-    return fam_have(db, copy != NULL) ? copy : "";
+    return family_have(db, copy != NULL) ? copy : "";
 }
 
-const char *fam_view(struct fam_db *db, const struct dr_str *text)
+const char *family_view(struct family_db *db, const struct dr_str *text)
 {
-    return fam_have(db, !text->is_short) ? dr_str_text(text) : "";
+    return family_have(db, !text->is_short) ? dr_str_text(text) : "";
 }
 
-const char *fam_take(struct fam_db *db, struct dr_str *text)
+const char *family_take(struct family_db *db, struct dr_str *text)
 {
-    const char *copy = dr_arena_strdup(db->arena, fam_view(db, text));
+    const char *copy = dr_arena_strdup(db->arena, family_view(db, text));
     dr_str_fini(text);
-    return fam_have(db, copy != NULL) ? copy : "";
+    return family_have(db, copy != NULL) ? copy : "";
 }
 
-const char *fam_quote(struct fam_db *db, const char *name)
+const char *family_quote(struct family_db *db, const char *name)
 {
     struct dr_str text = {0};
     dr_sql_quote_name(&text, name);
-    return fam_take(db, &text);
+    return family_take(db, &text);
 }
 
-void fam_bind(struct fam_db *db, const struct dr_value *value)
+void family_bind(struct family_db *db, const struct dr_value *value)
 {
-    if (fam_have(db, DR_ARRAY_GROW(db->param, db->param_count, db->param_room))) {
+    if (family_have(db, DR_ARRAY_GROW(db->param, db->param_count, db->param_room))) {
         db->param[db->param_count++] = *value;
     }
 }
 
 struct reading {
-    struct fam_db *db;
-    fam_row_fn *row;
+    struct family_db *db;
+    family_row_fn *row;
     void *arg;
     uint64_t count;
 };
@@ -169,17 +170,17 @@ static enum dr_code pass_row(void *arg, const struct dr_value *value, uint32_t c
     if (r->row != NULL) {
         r->row(r->arg, value, count);
     }
-    return fam_ok(r->db) ? DR_OK : dr_fail(err, r->db->rc, "%s", r->db->err.msg);
+    return family_ok(r->db) ? DR_OK : dr_fail(err, r->db->rc, "%s", r->db->err.msg);
 }
 
 /* `reading` is NULL for a statement without rows. */
-static uint64_t run(struct fam_db *db, struct reading *reading, const char *fmt, va_list args)
+static uint64_t run(struct family_db *db, struct reading *reading, const char *fmt, va_list args)
 {
     struct dr_err err = {0};
     enum dr_code rc;
     uint64_t affected = 0;
     uint32_t count = (uint32_t)db->param_count;
-    char *sql = fam_is_connected(db) ? format(db, fmt, args) : NULL;
+    char *sql = family_is_connected(db) ? format(db, fmt, args) : NULL;
     db->param_count = 0;
     if (sql == NULL) {
         return 0;
@@ -191,13 +192,13 @@ static uint64_t run(struct fam_db *db, struct reading *reading, const char *fmt,
     }
     dr_free(sql);
     if (rc != DR_OK) {
-        fam_fail(db, rc, "%s", err.msg);
+        family_fail(db, rc, "%s", err.msg);
         return 0;
     }
     return reading == NULL ? affected : reading->count;
 }
 
-uint64_t fam_exec(struct fam_db *db, const char *fmt, ...)
+uint64_t family_exec(struct family_db *db, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -206,7 +207,7 @@ uint64_t fam_exec(struct fam_db *db, const char *fmt, ...)
     return count;
 }
 
-uint64_t fam_query(struct fam_db *db, fam_row_fn *row, void *arg, const char *fmt, ...)
+uint64_t family_query(struct family_db *db, family_row_fn *row, void *arg, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -220,7 +221,7 @@ static void take_number(void *arg, const struct dr_value *value, uint32_t count)
     *(uint64_t *)arg = count > 0 && value->type == DR_V_INT ? (uint64_t)value->i : 0;
 }
 
-uint64_t fam_number(struct fam_db *db, const char *fmt, ...)
+uint64_t family_number(struct family_db *db, const char *fmt, ...)
 {
     uint64_t number = 0;
     va_list args;
@@ -230,23 +231,23 @@ uint64_t fam_number(struct fam_db *db, const char *fmt, ...)
     return number;
 }
 
-void fam_set(struct fam_db *db, const char *statement)
+void family_set(struct family_db *db, const char *statement)
 {
     if (statement != NULL) {
-        fam_exec(db, "%s", statement);
+        family_exec(db, "%s", statement);
     }
 }
 
-void fam_enter_zone(struct fam_db *db, const char *zone)
+void family_enter_zone(struct family_db *db, const char *zone)
 {
     if (zone != NULL && db->sql->set_zone != NULL) {
-        fam_exec(db, "%s = '%s'", db->sql->set_zone, zone);
+        family_exec(db, "%s = '%s'", db->sql->set_zone, zone);
     }
 }
 
-void fam_leave_zone(struct fam_db *db, const char *zone)
+void family_leave_zone(struct family_db *db, const char *zone)
 {
-    fam_enter_zone(db, zone == NULL ? NULL : db->sql->utc);
+    family_enter_zone(db, zone == NULL ? NULL : db->sql->utc);
 }
 
 /* How long SQLite's default busy handler sleeps once it has waited for `waited_ms`. */
@@ -263,27 +264,27 @@ static dr_mono_ms busy_sleep_ms(dr_mono_ms waited_ms)
 /* SQLite has no queue for writers: they sleep and try again. So the lock stays free until each that
  * waited for it has woken up once. While nobody else has written, that is done only now and then.
  * The checkpoint needs no write lock, so it runs during the pause. */
-static void let_writers_in(struct fam_db *db)
+static void let_writers_in(struct family_db *db)
 {
     dr_mono_ms held_ms = db->unlocked_at - db->locked_at;
-    if (db->locked_at == 0 ||
-        (held_ms < UNSHARED_TURN_MS && fam_number(db, "PRAGMA data_version") == db->data_version)) {
+    if (db->locked_at == 0 || (held_ms < UNSHARED_TURN_MS &&
+                               family_number(db, "PRAGMA data_version") == db->data_version)) {
         return;
     }
     dr_mono_ms until = db->unlocked_at + busy_sleep_ms(held_ms) + WAKE_UP_MS;
-    fam_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
+    family_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
     dr_mono_ms now = dr_mono_now();
     (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, NULL, NULL);
     db->locked_at = 0;
 }
 
-void fam_begin(struct fam_db *db)
+void family_begin(struct family_db *db)
 {
     bool is_file = db->sql->engine == DR_SQL_SQLITE;
     if (is_file) {
         let_writers_in(db);
     }
-    if (fam_is_connected(db)) {
+    if (family_is_connected(db)) {
         db->rc = dr_sqldb_begin(db->server, &db->err);
     }
     if (is_file && db->locked_at == 0) {
@@ -291,15 +292,15 @@ void fam_begin(struct fam_db *db)
     }
 }
 
-void fam_commit(struct fam_db *db)
+void family_commit(struct family_db *db)
 {
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_sqldb_commit(db->server, &db->err);
     }
     db->unlocked_at = dr_mono_now();
 }
 
-void fam_rollback(struct fam_db *db)
+void family_rollback(struct family_db *db)
 {
     if (db->server != NULL) {
         dr_sqldb_rollback(db->server);

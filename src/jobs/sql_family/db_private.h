@@ -10,7 +10,7 @@
 #include "store/connection/sqldb.h"
 #include "store/legal_hold.h"
 
-struct fam_dialect {
+struct family_dialect {
     enum dr_dialect engine;
     const char *tables;      /* of a schema that have a column; "" stands for any */
     const char *temp_schema; /* NULL: the job's database */
@@ -24,14 +24,14 @@ struct fam_dialect {
     const char *checks_off, *checks_on; /* of foreign keys */
 };
 
-struct fam_db {
-    const struct fam_dialect *sql;
+struct family_db {
+    const struct family_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
     bool may_skip_checks;               /* PostgreSQL: this login may switch its foreign keys off */
     bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
-    struct dr_arena *arena;             /* of fam_alloc and fam_text; reset for each batch */
+    struct dr_arena *arena;             /* of family_alloc and family_text; reset for each batch */
     struct dr_value *param;             /* of the next statement */
     size_t param_count, param_room;
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
@@ -41,56 +41,56 @@ struct fam_db {
     struct dr_err err;
 };
 
-const struct fam_dialect *fam_dialect_of(enum dr_dialect engine);
-void fam_db_open(struct fam_db *db, const char *url);
-void fam_db_close(struct fam_db *db); /* accepts a zeroed one */
+const struct family_dialect *family_dialect_of(enum dr_dialect engine);
+void family_db_open(struct family_db *db, const char *url);
+void family_db_close(struct family_db *db); /* accepts a zeroed one */
 
-static inline bool fam_ok(const struct fam_db *db)
+static inline bool family_ok(const struct family_db *db)
 {
     return db->rc == DR_OK;
 }
 
 /* Notes a failed allocation unless `is_there`, which it returns. */
-static inline bool fam_have(struct fam_db *db, bool is_there)
+static inline bool family_have(struct family_db *db, bool is_there)
 {
-    if (!is_there && fam_ok(db)) {
+    if (!is_there && family_ok(db)) {
         db->rc = dr_fail_nomem(&db->err);
     }
     return is_there;
 }
 
-void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
+void family_fail(struct family_db *db, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 /* Fails if the connection was lost: a new one would lack the session's settings, and might lead to
  * a server that has lost commits. Ask before using db->server directly. */
-bool fam_is_connected(struct fam_db *db);
+bool family_is_connected(struct family_db *db);
 /* Whether the failure is a row's fault, such as a violated constraint. */
-bool fam_is_refusal(const struct fam_db *db);
+bool family_is_refusal(const struct family_db *db);
 /* Returns the failure, or DR_OK, and forgets it. `err` may be NULL. */
-enum dr_code fam_result(struct fam_db *db, struct dr_err *err);
+enum dr_code family_result(struct family_db *db, struct dr_err *err);
 
-void *fam_alloc(struct fam_db *db, size_t count, size_t bytes_each); /* zeroed, or NULL */
+void *family_alloc(struct family_db *db, size_t count, size_t bytes_each); /* zeroed, or NULL */
 /* Texts are never NULL: "" when memory is short. */
-const char *fam_text(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
-const char *fam_take(struct fam_db *db, struct dr_str *text);       /* releases `text` */
-const char *fam_view(struct fam_db *db, const struct dr_str *text); /* borrows it */
-const char *fam_quote(struct fam_db *db, const char *name);
+const char *family_text(struct family_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+const char *family_take(struct family_db *db, struct dr_str *text);       /* releases `text` */
+const char *family_view(struct family_db *db, const struct dr_str *text); /* borrows it */
+const char *family_quote(struct family_db *db, const char *name);
 
-void fam_bind(struct fam_db *db, const struct dr_value *value);
+void family_bind(struct family_db *db, const struct dr_value *value);
 /* Returns the number of rows affected. */
-uint64_t fam_exec(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+uint64_t family_exec(struct family_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Returns the number of rows read. `row` may be NULL; it reports failures through `db`. */
-typedef void fam_row_fn(void *arg, const struct dr_value *value, uint32_t count);
-uint64_t fam_query(struct fam_db *db, fam_row_fn *row, void *arg, const char *fmt, ...)
+typedef void family_row_fn(void *arg, const struct dr_value *value, uint32_t count);
+uint64_t family_query(struct family_db *db, family_row_fn *row, void *arg, const char *fmt, ...)
     DR_PRINTF(4, 5);
-uint64_t fam_number(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+uint64_t family_number(struct family_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Runs a statement of the dialect; NULL where the database needs none. */
-void fam_set(struct fam_db *db, const char *statement);
+void family_set(struct family_db *db, const char *statement);
 /* Statements between these two run in `zone` (NULL: UTC, like all others). */
-void fam_enter_zone(struct fam_db *db, const char *zone);
-void fam_leave_zone(struct fam_db *db, const char *zone);
+void family_enter_zone(struct family_db *db, const char *zone);
+void family_leave_zone(struct family_db *db, const char *zone);
 /* On SQLite this first waits up to 0.1 s, so that other writers get their turn. */
-void fam_begin(struct fam_db *db);
-void fam_commit(struct fam_db *db);
-void fam_rollback(struct fam_db *db); /* also after a failure */
+void family_begin(struct family_db *db);
+void family_commit(struct family_db *db);
+void family_rollback(struct family_db *db); /* also after a failure */
 
 #endif

@@ -2,7 +2,7 @@
 /* What differs between the databases. Constants only. */
 #include "jobs/sql_family/db_private.h"
 
-static const struct fam_dialect dialects[] = {
+static const struct family_dialect dialects[] = {
     {
         .engine = DR_SQL_MARIADB,
         .tables = "SELECT DISTINCT table_name FROM information_schema.columns WHERE table_schema = "
@@ -52,7 +52,7 @@ static const struct fam_dialect dialects[] = {
     },
 };
 
-const struct fam_dialect *fam_dialect_of(enum dr_dialect engine)
+const struct family_dialect *family_dialect_of(enum dr_dialect engine)
 {
     return &dialects[engine];
 }

@@ -25,7 +25,7 @@ static uint64_t clamp(uint64_t n, uint64_t max)
     return n > max ? max : n > 0 || max == 0 ? n : 1;
 }
 
-static uint64_t size_batch(struct fam_run *r, const struct dr_budget *budget)
+static uint64_t size_batch(struct family_run *r, const struct dr_budget *budget)
 {
     r->bytes_max = budget->bytes_max;
     r->rows_max =
@@ -39,14 +39,14 @@ static uint64_t size_batch(struct fam_run *r, const struct dr_budget *budget)
                : clamp(r->rows_max * FILL_PERCENT / 100 / r->rows_per_root, r->roots_max);
 }
 
-static bool is_patient(const struct fam_run *r)
+static bool is_patient(const struct family_run *r)
 {
     return r->state.pass >= PATIENT_PASS || r->state.is_begun;
 }
 
 /* Waiting for a child while holding its parent can deadlock the application, so it is the last
  * resort. */
-static bool is_insisting(const struct fam_run *r)
+static bool is_insisting(const struct family_run *r)
 {
     return r->state.pass >= PATIENT_PASS + TRIES_BEFORE_INSISTING ||
            r->lease->tries >= TRIES_BEFORE_INSISTING;
@@ -55,69 +55,71 @@ static bool is_insisting(const struct fam_run *r)
 /* Locks the rows that the job still selects. A subquery may look at children that are already
  * gone, so it is not asked again about a family that is partly erased. IS TRUE keeps the
  * optimizer to the key's index. */
-static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys)
+static struct family_rows lock_roots(struct family_run *r, const struct family_rows *keys)
 {
-    struct fam_db *db = &r->db;
-    struct fam_table *t = keys->table;
+    struct family_db *db = &r->db;
+    struct family_table *t = keys->table;
     bool is_skipping = db->has_skip_locked && !is_patient(r);
     const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
-    fam_enter_zone(db, r->model->zone);
-    struct fam_rows locked = fam_handles(
-        db, t, fam_text(db, "%s AND (%s) IS TRUE", fam_by_key(db, keys), fam_erasable(db, t, seed)),
-        is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
-    fam_leave_zone(db, r->model->zone);
-    if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
+    family_enter_zone(db, r->model->zone);
+    struct family_rows locked =
+        family_handles(db, t,
+                       family_text(db, "%s AND (%s) IS TRUE", family_by_key(db, keys),
+                                   family_erasable(db, t, seed)),
+                       is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
+    family_leave_zone(db, r->model->zone);
+    if (is_skipping && locked.count < keys->count && family_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
     return locked;
 }
 
-static void erase_families(struct fam_run *r, const struct fam_rows *keys)
+static void erase_families(struct family_run *r, const struct family_rows *keys)
 {
-    r->stop = FAM_GOING;
+    r->stop = FAMILY_GOING;
     r->is_alone = keys->count == 1;
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
      * back. */
     r->is_hasty = r->db.sql->engine == DR_SQL_POSTGRES && !r->is_alone && !r->has_met_obstacle;
     if (keys->table->key.count == 0) {
-        fam_purge_where(r, keys->table, fam_erasable(&r->db, keys->table, keys->table->seed));
+        family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
         return;
     }
-    struct fam_rows locked = {0};
+    struct family_rows locked = {0};
     if (!r->state.is_sweeping) {
         locked = lock_roots(r, keys);
     }
-    fam_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
-    fam_set(&r->db, r->db.sql->use_indexes);
-    fam_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
-    fam_purge_rows(r, locked);
-    fam_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
+    family_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
+    family_set(&r->db, r->db.sql->use_indexes);
+    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
+    family_purge_rows(r, locked);
+    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
     r->is_hasty = false;
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
-        fam_orphans_erase(r, keys);
+        family_orphans_erase(r, keys);
     }
 }
 
-static void advance(struct fam_run *r, size_t count)
+static void advance(struct family_run *r, size_t count)
 {
     if (r->state.is_sweeping) {
         r->state.offset += (json_int_t)count;
     } else {
-        fam_keys_advance(r, count);
+        family_keys_advance(r, count);
     }
 }
 
 /* Adds the frame's rows to the state, and returns how many were deleted. */
-static uint64_t count_frame(struct fam_run *r)
+static uint64_t count_frame(struct family_run *r)
 {
     uint64_t deleted = 0;
     for (size_t i = 0; i < json_array_size(r->frame.sections); i++) {
         const json_t *section = json_array_get(r->frame.sections, i);
-        const char *table = fam_string(section, "shown");
+        const char *table = family_string(section, "shown");
         bool is_deleted = json_object_get(section, "reset") == NULL;
         json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
-        uint64_t rows = fam_count(section, "rows");
-        uint64_t total = fam_count(*counts, table) + rows;
+        uint64_t rows = family_count_of(section, "rows");
+        uint64_t total = family_count_of(*counts, table) + rows;
         dr_json_put(counts, table, json_integer((json_int_t)total));
         deleted += is_deleted ? rows : 0;
     }
@@ -125,10 +127,10 @@ static uint64_t count_frame(struct fam_run *r)
     return deleted;
 }
 
-static void commit(struct fam_run *r, size_t roots, struct dr_step_report *report)
+static void commit(struct family_run *r, size_t roots, struct dr_step_report *report)
 {
-    const struct fam_frame *f = &r->frame;
-    r->state.is_begun = r->stop == FAM_FULL;
+    const struct family_frame *f = &r->frame;
+    r->state.is_begun = r->stop == FAMILY_FULL;
     if (!r->state.is_begun) {
         advance(r, roots);
     }
@@ -136,89 +138,91 @@ static void commit(struct fam_run *r, size_t roots, struct dr_step_report *repor
     report->read = f->rows;
     report->bytes = f->bytes;
     report->is_full = 2 * f->rows >= r->rows_max;
-    fam_journal_commit(r);
-    r->roots_max = clamp(2 * r->roots_max, FAM_KEYS_PER_FRAME);
+    family_journal_commit(r);
+    r->roots_max = clamp(2 * r->roots_max, FAMILY_KEYS_PER_FRAME);
     r->rows_per_root = (f->rows + roots - 1) / roots;
     uint64_t bytes_per_row = f->rows == 0 ? 0 : f->bytes / f->rows;
     r->bytes_per_row = bytes_per_row > r->bytes_per_row / 2 ? bytes_per_row : r->bytes_per_row / 2;
 }
 
-static void give_way(struct fam_run *r, const struct fam_rows *keys)
+static void give_way(struct family_run *r, const struct family_rows *keys)
 {
-    struct fam_db *db = &r->db;
+    struct family_db *db = &r->db;
     size_t roots = keys->count;
-    bool is_locked = fam_result(db, NULL) == DR_BUSY;
+    bool is_locked = family_result(db, NULL) == DR_BUSY;
     r->has_met_obstacle |=
-        is_locked || r->stop == FAM_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
-    fam_rollback(db);
-    fam_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
-    fam_set(db, db->sql->checks_on);
-    if (r->stop == FAM_HEAVY) {
+        is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
+    family_rollback(db);
+    family_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
+    family_set(db, db->sql->checks_on);
+    if (r->stop == FAMILY_HEAVY) {
         r->bytes_per_row = r->bytes_max / clamp(clamp(r->frame.rows, r->rows_max) / 2, ROWS_MAX);
     } else if (roots > 1) {
         r->roots_max = clamp(roots / SHRINK_FACTOR, roots);
-    } else if (r->stop == FAM_FULL && !is_locked) {
-        fam_fail(db, DR_BRAKED, "no more rows may be erased");
+    } else if (r->stop == FAMILY_FULL && !is_locked) {
+        family_fail(db, DR_BRAKED, "no more rows may be erased");
     } else {
         r->state.needs_pass = r->state.needs_pass || is_locked;
         r->state.is_begun = false;
         if (r->state.is_sweeping && !is_locked) {
-            r->state.orphans += (json_int_t)fam_orphans_count(r, keys);
+            r->state.orphans += (json_int_t)family_orphans_count(r, keys);
         }
         advance(r, 1);
     }
 }
 
-static void erase(struct fam_run *r, const struct fam_rows *keys, struct dr_step_report *report)
+static void erase(struct family_run *r, const struct family_rows *keys,
+                  struct dr_step_report *report)
 {
-    struct fam_db *db = &r->db;
-    fam_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
-    fam_journal_begin(r);
-    if (keys->count == 0 || !fam_ok(db)) {
-        fam_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
+    struct family_db *db = &r->db;
+    family_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
+    family_journal_begin(r);
+    if (keys->count == 0 || !family_ok(db)) {
+        family_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
         return;
     }
     erase_families(r, keys);
-    bool is_part = r->stop == FAM_FULL && r->is_alone && r->rows_max > 0;
-    if (fam_ok(db) && (r->stop == FAM_GOING || is_part)) {
+    bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
+    if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {
         commit(r, keys->count, report);
-    } else if (fam_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
+    } else if (family_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
         give_way(r, keys);
     }
 }
 
-static void save_state(struct fam_run *r)
+static void save_state(struct family_run *r)
 {
     r->unsaved_batches = 0;
-    fam_journal_begin(r);
-    fam_journal_commit(r);
+    family_journal_begin(r);
+    family_journal_commit(r);
 }
 
 /* Orphans are rare, so they are looked for without a transaction first. */
-static void sweep(struct fam_run *r, uint64_t count_max, struct dr_step_report *report)
+static void sweep(struct family_run *r, uint64_t count_max, struct dr_step_report *report)
 {
-    struct fam_state *s = &r->state;
-    struct fam_rows parents = fam_deleted_parents(r, (uint64_t)s->frame, &s->offset, count_max);
+    struct family_state *s = &r->state;
+    struct family_rows parents =
+        family_deleted_parents(r, (uint64_t)s->frame, &s->offset, count_max);
     if (parents.count == 0) {
         s->frame++;
         s->offset = 0;
-    } else if (fam_orphans_count(r, &parents) > 0) {
+    } else if (family_orphans_count(r, &parents) > 0) {
         erase(r, &parents, report);
     } else {
         advance(r, parents.count);
         s->is_begun = false;
         r->rows_per_root = 0;
-        r->roots_max = clamp(2 * r->roots_max, FAM_KEYS_PER_FRAME);
+        r->roots_max = clamp(2 * r->roots_max, FAMILY_KEYS_PER_FRAME);
         if (++r->unsaved_batches == SWEEP_SAVE_EVERY) {
             save_state(r);
         }
     }
 }
 
-static bool needs_sweep(const struct fam_run *r)
+static bool needs_sweep(const struct family_run *r)
 {
     for (size_t i = 0; i < r->model->order_count; i++) {
-        if (fam_may_get_orphans(r, r->model->order[i])) {
+        if (family_may_get_orphans(r, r->model->order[i])) {
             return true;
         }
     }
@@ -226,9 +230,9 @@ static bool needs_sweep(const struct fam_run *r)
 }
 
 /* Starts the next pass or the sweep. True if neither is needed. */
-static bool end_pass(struct fam_run *r)
+static bool end_pass(struct family_run *r)
 {
-    struct fam_state *s = &r->state;
+    struct family_state *s = &r->state;
     if (!s->needs_pass && (s->is_sweeping || !needs_sweep(r))) {
         if (s->is_sweeping) {
             save_state(r); /* for the certificate */
@@ -242,18 +246,18 @@ static bool end_pass(struct fam_run *r)
     r->rows_per_root = 0;
     if (!s->is_sweeping && ++s->pass > PATIENT_PASS) {
         save_state(r);
-        fam_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
+        family_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
     }
     return false;
 }
 
-bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
-                     struct dr_step_report *report)
+bool family_erase_batch(struct family_run *r, const struct dr_budget *budget,
+                        struct dr_step_report *report)
 {
-    if (r->state.is_sweeping ? (uint64_t)r->state.frame >= r->frame_count : fam_keys_at_end(r)) {
+    if (r->state.is_sweeping ? (uint64_t)r->state.frame >= r->frame_count : family_keys_at_end(r)) {
         bool is_done = end_pass(r);
         if (is_done) {
-            fam_journal_seal(r);
+            family_journal_seal(r);
         }
         return is_done;
     }
@@ -261,7 +265,7 @@ bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
     if (r->state.is_sweeping) {
         sweep(r, count_max, report);
     } else {
-        struct fam_rows keys = fam_keys_next(r, count_max);
+        struct family_rows keys = family_keys_next(r, count_max);
         erase(r, &keys, report);
     }
     return false;

@@ -5,11 +5,11 @@
 
 #include <string.h>
 
-void fam_heirs_seed(struct fam_model *m, const struct fam_table *t)
+void family_heirs_seed(struct family_model *m, const struct family_table *t)
 {
     const struct dr_sql_relatives *heirs = &t->described->heirs;
     for (uint32_t i = 0; i < heirs->count; i++) {
-        struct fam_table *heir = fam_table_find(m, heirs->at[i].schema, heirs->at[i].name);
+        struct family_table *heir = family_table_find(m, heirs->at[i].schema, heirs->at[i].name);
         if (heir != NULL && !heir->is_kept) {
             heir->seed = t->seed;
         }
@@ -17,7 +17,7 @@ void fam_heirs_seed(struct fam_model *m, const struct fam_table *t)
 }
 
 /* A link to or from the table does not reach its heirs. Only a foreign key to it is meant so. */
-bool fam_heirs_cover(const struct fam_table *t, const struct fam_table *other)
+bool family_heirs_cover(const struct family_table *t, const struct family_table *other)
 {
     const struct dr_sql_relatives *heirs = &t->described->heirs;
     bool is_heir = false;
@@ -26,7 +26,7 @@ bool fam_heirs_cover(const struct fam_table *t, const struct fam_table *other)
                               strcmp(heirs->at[i].name, other->name) == 0);
     }
     bool is_linked = t->links_up != NULL;
-    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
         is_linked = is_linked || (!l->is_declared && !l->is_guard);
     }
     return is_heir && (other->is_kept || (other->seed != NULL && !is_linked));

@@ -26,19 +26,19 @@
 #define VALUE(name) (s->name)
 #define ADDRESS(name) (&s->name)
 
-json_t *fam_state_json(struct fam_run *r)
+json_t *family_state_json(struct family_run *r)
 {
-    const struct fam_state *s = &r->state;
+    const struct family_state *s = &r->state;
     json_t *shared = json_pack(STATE_FORMAT, STATE_FIELDS(VALUE));
     json_t *copy = json_deep_copy(shared);
     json_decref(shared);
-    fam_have(&r->db, copy != NULL);
+    family_have(&r->db, copy != NULL);
     return copy;
 }
 
-uint64_t fam_state_progress(const json_t *state)
+uint64_t family_state_progress(const json_t *state)
 {
-    uint64_t rows = fam_count(state, "done");
+    uint64_t rows = family_count_of(state, "done");
     const char *table;
     json_t *count;
     json_object_foreach(json_object_get(state, "changed"), table, count)
@@ -49,17 +49,18 @@ uint64_t fam_state_progress(const json_t *state)
 }
 
 /* NULL is the start. */
-static void load_state(struct fam_run *r, json_t *stored)
+static void load_state(struct family_run *r, json_t *stored)
 {
-    struct fam_state *s = &r->state;
+    struct family_state *s = &r->state;
     json_decref(s->deleted);
     json_decref(s->changed);
-    *s = (struct fam_state){.started_at = dr_wall_now(), .first_frame = (json_int_t)r->frame_count};
+    *s = (struct family_state){.started_at = dr_wall_now(),
+                               .first_frame = (json_int_t)r->frame_count};
     if (stored == NULL) {
         s->deleted = json_object();
         s->changed = json_object();
     } else if (json_unpack(stored, STATE_FORMAT, STATE_FIELDS(ADDRESS)) != 0) {
-        fam_fail(&r->db, DR_CORRUPT, "the progress in the archive cannot be read");
+        family_fail(&r->db, DR_CORRUPT, "the progress in the archive cannot be read");
     }
 }
 
@@ -70,7 +71,8 @@ static struct dr_archive_known known_of(const struct dr_lease *l)
     return (struct dr_archive_known){l->mark.archive_frames, l->mark.archive_bytes, l->query};
 }
 
-void fam_segment_read(struct fam_run *r, enum fam_step step, struct dr_archive_reader **out)
+void family_segment_read(struct family_run *r, enum family_step step,
+                         struct dr_archive_reader **out)
 {
     const struct dr_archive_known known =
         step == r->step ? known_of(r->lease) : (struct dr_archive_known){0};
@@ -78,76 +80,77 @@ void fam_segment_read(struct fam_run *r, enum fam_step step, struct dr_archive_r
     place.step_id = r->lease->step_id - r->step + step;
     dr_archive_read_close(*out);
     *out = NULL;
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->db.rc = dr_archive_read_open(&place, &known, out, &r->db.err);
     }
 }
 
-static json_t *parse(struct fam_db *db, const char *text, size_t bytes)
+static json_t *parse(struct family_db *db, const char *text, size_t bytes)
 {
     json_t *parsed = NULL;
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_json_parse_upto("archive", text, bytes, bytes, &parsed, &db->err);
     }
     return parsed;
 }
 
-struct fam_entry fam_journal_read(struct fam_run *r, uint64_t n)
+struct family_entry family_journal_read(struct family_run *r, uint64_t n)
 {
-    struct fam_db *db = &r->db;
-    struct fam_entry e = {.number = n};
-    if (fam_ok(db) && n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
+    struct family_db *db = &r->db;
+    struct family_entry e = {.number = n};
+    if (family_ok(db) &&
+        n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
         db->rc = r->writer == NULL ? DR_OK : dr_remote_flush(r->writer, &db->err);
-        fam_segment_read(r, FAM_ERASE, &r->reader);
+        family_segment_read(r, FAMILY_ERASE, &r->reader);
     }
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_archive_read(r->reader, n, &e.item, &e.item_count, &db->err);
     }
-    if (fam_ok(db) && e.item_count > 0) {
+    if (family_ok(db) && e.item_count > 0) {
         const char *text = dr_archive_schema(r->reader);
         json_t *schema = text == NULL ? NULL : parse(db, text, strlen(text));
         e.manifest = parse(db, e.item->key, e.item->key_len);
-        fam_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
+        family_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
         json_decref(schema);
     }
-    if (!fam_ok(db) || json_object_get(e.manifest, "after") == NULL) {
-        fam_fail(db, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
+    if (!family_ok(db) || json_object_get(e.manifest, "after") == NULL) {
+        family_fail(db, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
         json_decref(e.manifest);
-        e = (struct fam_entry){0};
+        e = (struct family_entry){0};
     }
     return e;
 }
 
-struct fam_entry fam_journal_try(struct fam_run *r, uint64_t n)
+struct family_entry family_journal_try(struct family_run *r, uint64_t n)
 {
-    bool was_ok = fam_ok(&r->db);
-    struct fam_entry e = fam_journal_read(r, n);
+    bool was_ok = family_ok(&r->db);
+    struct family_entry e = family_journal_read(r, n);
     if (was_ok && r->db.rc == DR_CORRUPT) {
-        (void)fam_result(&r->db, NULL);
+        (void)family_result(&r->db, NULL);
     }
     return e;
 }
 
-bool fam_journal_inspect(struct fam_run *r)
+bool family_journal_inspect(struct family_run *r)
 {
-    struct fam_entry e = {0};
-    fam_segment_read(r, FAM_ERASE, &r->reader);
-    r->frame_count = fam_ok(&r->db) ? dr_archive_frame_count(r->reader) : 0;
+    struct family_entry e = {0};
+    family_segment_read(r, FAMILY_ERASE, &r->reader);
+    r->frame_count = family_ok(&r->db) ? dr_archive_frame_count(r->reader) : 0;
     uint64_t n = r->frame_count;
-    while (e.manifest == NULL && n > 0 && fam_ok(&r->db)) {
-        e = r->lease->is_undo ? fam_journal_try(r, --n) : fam_journal_read(r, --n);
+    while (e.manifest == NULL && n > 0 && family_ok(&r->db)) {
+        e = r->lease->is_undo ? family_journal_try(r, --n) : family_journal_read(r, --n);
     }
     bool has_end = e.manifest != NULL && n + 1 == r->frame_count;
     load_state(r, json_object_get(e.manifest, "after"));
     r->state.first_frame = e.manifest == NULL ? 0 : r->state.first_frame;
     r->history = json_integer_value(json_object_get(e.manifest, "history"));
     json_decref(e.manifest);
-    return has_end && fam_ok(&r->db);
+    return has_end && family_ok(&r->db);
 }
 
 /* ---- writing ---- */
 
-static void release_frame(struct fam_run *r)
+static void release_frame(struct family_run *r)
 {
     json_decref(r->frame.sections);
     json_decref(r->frame.tables);
@@ -156,34 +159,34 @@ static void release_frame(struct fam_run *r)
     r->before = NULL;
 }
 
-void fam_frame_begin(struct fam_run *r)
+void family_frame_begin(struct family_run *r)
 {
     release_frame(r);
-    r->frame = (struct fam_frame){
+    r->frame = (struct family_frame){
         .sections = json_array(), .tables = json_array(), .witnesses = json_array()};
 }
 
-void fam_journal_begin(struct fam_run *r)
+void family_journal_begin(struct family_run *r)
 {
-    fam_frame_begin(r);
-    r->before = fam_state_json(r);
-    fam_begin(&r->db);
+    family_frame_begin(r);
+    r->before = family_state_json(r);
+    family_begin(&r->db);
 }
 
 static bool touches(const json_t *link, const json_t *entry)
 {
-    const char *schema = fam_string(entry, "schema");
-    const char *table = fam_string(entry, "table");
-    return fam_end_is(json_object_get(link, "child"), schema, table) ||
-           fam_end_is(json_object_get(link, "parent"), schema, table);
+    const char *schema = family_string(entry, "schema");
+    const char *table = family_string(entry, "table");
+    return family_end_is(json_object_get(link, "child"), schema, table) ||
+           family_end_is(json_object_get(link, "parent"), schema, table);
 }
 
-json_t *fam_frame_schema(struct fam_run *r)
+json_t *family_frame_schema(struct family_run *r)
 {
-    const struct fam_frame *f = &r->frame;
+    const struct family_frame *f = &r->frame;
     json_t *links = json_array();
     if (json_array_size(f->tables) > 0 && r->model->links == NULL) {
-        r->model->links = fam_links_json(r->model, r->job);
+        r->model->links = family_links_json(r->model, r->job);
     }
     const json_t *all = json_array_size(f->tables) > 0 ? r->model->links : NULL;
     for (size_t i = 0; i < json_array_size(all); i++) {
@@ -196,38 +199,38 @@ json_t *fam_frame_schema(struct fam_run *r)
             dr_json_push(&links, json_incref(json_array_get(all, i)));
         }
     }
-    json_t *schema = fam_ok(&r->db) && f->tables != NULL
+    json_t *schema = family_ok(&r->db) && f->tables != NULL
                          ? dr_sql_schema_json(r->db.server, json_incref(f->tables))
                          : NULL;
     dr_json_put(&schema, "sections", json_incref(f->sections));
     dr_json_put(&schema, "links", links);
-    fam_have(&r->db, schema != NULL);
+    family_have(&r->db, schema != NULL);
     return schema;
 }
 
 /* `twins` may be NULL. A frame without rows has one empty item, which is noted as not deleted. */
-static void put_frame(struct fam_run *r, json_t *twins)
+static void put_frame(struct family_run *r, json_t *twins)
 {
-    struct fam_db *db = &r->db;
-    struct fam_frame *f = &r->frame;
+    struct family_db *db = &r->db;
+    struct family_frame *f = &r->frame;
     struct dr_archive_item alone = {.value = ""};
     struct dr_archive_item *item = f->item_count == 0 ? &alone : f->item;
-    json_t *schema = fam_frame_schema(r);
+    json_t *schema = family_frame_schema(r);
     json_t *manifest =
-        json_pack("{s:O, s:o, s:O, s:I, s:O*}", "before", r->before, "after", fam_state_json(r),
+        json_pack("{s:O, s:o, s:O, s:I, s:O*}", "before", r->before, "after", family_state_json(r),
                   "witnesses", f->witnesses, "history", r->history, "twins", twins);
     char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
     char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    if (fam_have(db, text != NULL && schema_text != NULL) && fam_ok(db)) {
+    if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
         db->rc = dr_archive_put(r->writer, schema_text, item,
                                 f->item_count == 0 ? 1 : f->item_count, &db->err);
         item->key = "";
         item->key_len = 0;
-        r->frame_count += fam_ok(db);
+        r->frame_count += family_ok(db);
     }
-    if (fam_ok(db) && f->item_count == 0) {
+    if (family_ok(db) && f->item_count == 0) {
         dr_archive_note_all(r->writer, r->frame_count - 1, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
     }
     dr_free(text);
@@ -237,15 +240,15 @@ static void put_frame(struct fam_run *r, json_t *twins)
 }
 
 /* Records r->state without a transaction. */
-static void put_state(struct fam_run *r, json_t *twins)
+static void put_state(struct family_run *r, json_t *twins)
 {
-    fam_frame_begin(r);
-    r->before = fam_state_json(r);
+    family_frame_begin(r);
+    r->before = family_state_json(r);
     put_frame(r, twins);
 }
 
 /* Notes that frame `n` has committed. The rows that it only changed were not deleted. */
-static void note_committed(struct fam_run *r, uint64_t n, enum dr_archive_certainty certainty,
+static void note_committed(struct family_run *r, uint64_t n, enum dr_archive_certainty certainty,
                            const json_t *sections, struct dr_archive_item *item, uint64_t count)
 {
     uint64_t at = 0;
@@ -253,8 +256,8 @@ static void note_committed(struct fam_run *r, uint64_t n, enum dr_archive_certai
         const json_t *s = json_array_get(sections, i);
         enum dr_archive_outcome outcome =
             json_object_get(s, "reset") == NULL ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
-        for (uint64_t k = fam_flag(s, "stored") ? fam_count(s, "rows") : 0; k > 0 && at < count;
-             k--) {
+        for (uint64_t k = family_flag(s, "stored") ? family_count_of(s, "rows") : 0;
+             k > 0 && at < count; k--) {
             item[at++].outcome = outcome;
         }
     }
@@ -264,48 +267,48 @@ static void note_committed(struct fam_run *r, uint64_t n, enum dr_archive_certai
 }
 
 /* Tells the queue that no frame is in doubt. */
-static void acknowledge(struct fam_run *r)
+static void acknowledge(struct family_run *r)
 {
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->lease->mark.archive_frames = r->frame_count;
         r->lease->mark.archive_bytes = dr_archive_length(r->writer);
     }
 }
 
-void fam_journal_commit(struct fam_run *r)
+void family_journal_commit(struct family_run *r)
 {
-    struct fam_db *db = &r->db;
-    struct fam_frame *f = &r->frame;
-    fam_witness_complete(r);
-    if (fam_ok(db)) {
+    struct family_db *db = &r->db;
+    struct family_frame *f = &r->frame;
+    family_witness_complete(r);
+    if (family_ok(db)) {
         db->rc = dr_fault_pass("family.changed", &db->err);
     }
     dr_remote_set_wait(r->writer, DR_REMOTE_BRIEFLY); /* the rows are locked */
     put_frame(r, NULL);
     dr_remote_set_wait(r->writer, DR_REMOTE_PATIENTLY);
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = r->env->still_mine(r->env->arg, &db->err);
     }
-    fam_commit(db);
-    if (fam_ok(db)) {
+    family_commit(db);
+    if (family_ok(db)) {
         db->rc = dr_fault_pass("family.committed", &db->err);
     }
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         note_committed(r, r->frame_count - 1, DR_ARCHIVE_CERTAIN, f->sections, f->item,
                        f->item_count);
     }
     acknowledge(r);
 }
 
-void fam_journal_seal(struct fam_run *r)
+void family_journal_seal(struct family_run *r)
 {
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         dr_archive_seal(r->writer);
     }
     acknowledge(r);
 }
 
-void fam_journal_close(struct fam_run *r)
+void family_journal_close(struct family_run *r)
 {
     dr_archive_close(r->writer);
     dr_archive_read_close(r->reader);
@@ -316,16 +319,16 @@ void fam_journal_close(struct fam_run *r)
 
 /* ---- frames in doubt ---- */
 
-static bool is_in_doubt(const struct fam_run *r)
+static bool is_in_doubt(const struct family_run *r)
 {
     return r->lease->mark.archive_frames < r->frame_count && !r->state.is_undo;
 }
 
-bool fam_journal_is_last_void(struct fam_run *r)
+bool family_journal_is_last_void(struct family_run *r)
 {
-    struct fam_entry e =
-        is_in_doubt(r) ? fam_journal_read(r, r->frame_count - 1) : (struct fam_entry){0};
-    bool is_void = !fam_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
+    struct family_entry e =
+        is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){0};
+    bool is_void = !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
     if (is_void) {
         load_state(r, json_object_get(e.manifest, "before"));
     }
@@ -334,41 +337,41 @@ bool fam_journal_is_last_void(struct fam_run *r)
 }
 
 /* The note on the last frame is durable only once another frame follows it. */
-static void note_last(struct fam_run *r, bool is_void)
+static void note_last(struct family_run *r, bool is_void)
 {
     uint64_t n = r->frame_count - 1;
     enum dr_archive_certainty certainty = is_in_doubt(r) ? DR_ARCHIVE_PROBABLE : DR_ARCHIVE_CERTAIN;
-    struct fam_entry e = fam_journal_read(r, n);
+    struct family_entry e = family_journal_read(r, n);
     if (e.manifest != NULL && is_void) {
         dr_archive_note_all(r->writer, n, certainty, DR_ARCHIVE_STAYED);
     } else if (e.manifest != NULL && e.item->outcome == DR_ARCHIVE_UNKNOWN) {
         note_committed(r, n, certainty, json_object_get(e.manifest, "sections"),
-                       fam_alloc(&r->db, e.item_count, sizeof *e.item), e.item_count);
+                       family_alloc(&r->db, e.item_count, sizeof *e.item), e.item_count);
     }
     json_decref(e.manifest);
 }
 
-static void open_writer(struct fam_run *r, enum dr_archive_damage damage)
+static void open_writer(struct family_run *r, enum dr_archive_damage damage)
 {
     const struct dr_archive_known known = known_of(r->lease);
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->db.rc = dr_archive_open(&r->env->archive, &known, damage, &r->writer, &r->db.err);
     }
 }
 
 /* The queue learns of this frame only if it settles a doubt. Otherwise a copy of the segment from
  * before the rollback is still complete. */
-void fam_journal_end(struct fam_run *r, bool is_last_void, const struct fam_counts *twins)
+void family_journal_end(struct family_run *r, bool is_last_void, const struct family_counts *twins)
 {
     bool was_in_doubt = is_in_doubt(r);
-    json_t *list = fam_counts_to_json(twins);
-    fam_have(&r->db, list != NULL);
+    json_t *list = family_counts_to_json(twins);
+    family_have(&r->db, list != NULL);
     open_writer(r, DR_ARCHIVE_ACCEPT_DAMAGE);
     note_last(r, is_last_void);
     r->state.is_undo = true;
     put_state(r, list);
     if (was_in_doubt) {
-        fam_journal_seal(r);
+        family_journal_seal(r);
     }
     dr_archive_close(r->writer);
     r->writer = NULL;
@@ -377,16 +380,17 @@ void fam_journal_end(struct fam_run *r, bool is_last_void, const struct fam_coun
 
 /* A server that has failed over may lack the last commits. Takes the state back to the newest one
  * that it has, so that those rows are erased again and counted once. */
-static void void_lost_frames(struct fam_run *r)
+static void void_lost_frames(struct family_run *r)
 {
     bool is_lost = true;
     for (uint64_t n = r->frame_count; is_lost && n-- > (uint64_t)r->state.first_frame;) {
-        struct fam_entry e = fam_journal_read(r, n);
+        struct family_entry e = family_journal_read(r, n);
         const json_t *witnesses = json_object_get(e.manifest, "witnesses");
-        json_t *now = fam_state_json(r);
+        json_t *now = family_state_json(r);
         if (json_array_size(witnesses) > 0 &&
-            fam_state_progress(json_object_get(e.manifest, "after")) <= fam_state_progress(now)) {
-            is_lost = !fam_witness_says_committed(&r->db, witnesses);
+            family_state_progress(json_object_get(e.manifest, "after")) <=
+                family_state_progress(now)) {
+            is_lost = !family_witness_says_committed(&r->db, witnesses);
             if (is_lost) {
                 load_state(r, json_object_get(e.manifest, "before"));
             }
@@ -394,38 +398,38 @@ static void void_lost_frames(struct fam_run *r)
                 dr_archive_note_all(r->writer, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
             }
         }
-        is_lost = is_lost && fam_ok(&r->db);
+        is_lost = is_lost && family_ok(&r->db);
         json_decref(now);
         json_decref(e.manifest);
     }
 }
 
-static json_int_t read_history(struct fam_run *r)
+static json_int_t read_history(struct family_run *r)
 {
     struct dr_store_identity now = {0};
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->db.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
     }
     return (json_int_t)(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)) >> 1);
 }
 
-bool fam_journal_has_lost_commits(struct fam_run *r)
+bool family_journal_has_lost_commits(struct family_run *r)
 {
-    json_t *before = fam_state_json(r);
+    json_t *before = family_state_json(r);
     if (r->history != 0 && r->history != read_history(r)) {
         void_lost_frames(r);
     }
-    json_t *after = fam_state_json(r);
-    bool has_lost = fam_state_progress(after) < fam_state_progress(before);
+    json_t *after = family_state_json(r);
+    bool has_lost = family_state_progress(after) < family_state_progress(before);
     json_decref(before);
     json_decref(after);
     return has_lost;
 }
 
-void fam_journal_open(struct fam_run *r)
+void family_journal_open(struct family_run *r)
 {
     open_writer(r, DR_ARCHIVE_REFUSE_DAMAGE);
-    bool has_frames = fam_journal_inspect(r);
+    bool has_frames = family_journal_inspect(r);
     json_int_t history = read_history(r);
     bool has_failed_over = r->history != 0 && r->history != history;
     r->history = history;
@@ -433,7 +437,7 @@ void fam_journal_open(struct fam_run *r)
         load_state(r, NULL);
     } else if (has_frames) {
         bool needs_check = is_in_doubt(r) || has_failed_over;
-        note_last(r, fam_journal_is_last_void(r));
+        note_last(r, family_journal_is_last_void(r));
         if (has_failed_over) {
             void_lost_frames(r);
         }
@@ -443,7 +447,7 @@ void fam_journal_open(struct fam_run *r)
         }
     }
     acknowledge(r);
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->lease->mark.done = (uint64_t)r->state.done;
     }
 }

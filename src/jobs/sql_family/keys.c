@@ -17,71 +17,72 @@ enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
 
 /* ---- keys that the plan has fixed ---- */
 
-static void enter_slice(struct fam_model *m, struct fam_table *t, uint64_t n)
+static void enter_slice(struct family_model *m, struct family_table *t, uint64_t n)
 {
-    struct fam_slices *s = &m->slices;
-    struct fam_db *db = m->db;
+    struct family_slices *s = &m->slices;
+    struct family_db *db = m->db;
     char *text = NULL;
-    if (!fam_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
+    if (!family_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
         return;
     }
     db->rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
                               : s->env->slice(s->env->arg, n, &text, &db->err);
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         dr_str_clear(&s->seed);
         dr_sql_add_where(&s->seed, text);
         s->loaded = n;
-        t->seed = fam_view(db, &s->seed);
+        t->seed = family_view(db, &s->seed);
     }
     dr_free(text);
 }
 
-void fam_slices_attach_stored(struct fam_run *r)
+void family_slices_attach_stored(struct family_run *r)
 {
-    r->model->slices.count = fam_count(r->job, "slices");
+    r->model->slices.count = family_count_of(r->job, "slices");
     r->model->slices.env = r->env;
 }
 
-void fam_slices_attach(struct fam_model *m, const struct dr_spool *slices)
+void family_slices_attach(struct family_model *m, const struct dr_spool *slices)
 {
     m->slices.count = dr_spool_count(slices);
     m->slices.spool = slices;
 }
 
 /* Goes backwards, so that the first slice stays the seed for a sample. */
-void fam_slices_choose(struct fam_model *m, struct fam_table *t)
+void family_slices_choose(struct family_model *m, struct family_table *t)
 {
-    struct fam_db *db = m->db;
-    const char *set = t->key.count > 0 ? fam_census_chosen(m, t) : NULL;
-    const char *is_erasable = fam_erasable(db, t, "1 = 1");
-    for (uint64_t n = m->slices.count; fam_ok(db) && n-- > 0;) {
+    struct family_db *db = m->db;
+    const char *set = t->key.count > 0 ? family_census_chosen(m, t) : NULL;
+    const char *is_erasable = family_erasable(db, t, "1 = 1");
+    for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
-        t->chosen += set == NULL ? fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s",
-                                              t->quoted, t->seed, is_erasable)
-                                 : fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s",
-                                            set, t->handle.text, t->quoted, t->seed, is_erasable);
+        t->chosen += set == NULL
+                         ? family_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
+                                         t->seed, is_erasable)
+                         : family_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", set,
+                                       t->handle.text, t->quoted, t->seed, is_erasable);
         if (t->restorable.sql != NULL) {
-            t->unrestorable += fam_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
-                                          t->quoted, t->seed, t->restorable.sql);
+            t->unrestorable += family_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
+                                             t->quoted, t->seed, t->restorable.sql);
         }
-        fam_legal_count_seed(db, t);
+        family_legal_count_seed(db, t);
     }
     if (set != NULL && db->sql->engine == DR_SQL_POSTGRES) {
-        fam_exec(db, "ANALYZE %s", set);
+        family_exec(db, "ANALYZE %s", set);
     }
     t->kept = t->unrestorable + t->under_hold;
     t->chosen += t->kept;
 }
 
 /* The only way to the child is one column that refers to the chosen rows, which have no parents. */
-static bool is_own_child(const struct fam_link *l)
+static bool is_own_child(const struct family_link *l)
 {
-    return l->action == FAM_DELETE && l->parent->seed != NULL && l->parent->links_up == NULL &&
+    return l->action == FAMILY_DELETE && l->parent->seed != NULL && l->parent->links_up == NULL &&
            l->child->links_up == l && l->next_up == NULL && l->from.count == 1;
 }
 
-void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_t *job,
-                    struct dr_collection *c)
+void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
+                       struct dr_collection *c)
 {
     json_t *moment = json_object_get(job, "moment");
     if (moment == NULL) {
@@ -90,7 +91,7 @@ void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_
     json_t *tables = json_array();
     json_t *columns = json_array();
     json_t *own = json_object();
-    struct fam_table *chosen = NULL;
+    struct family_table *chosen = NULL;
     bool has_heirs = false;
     for (size_t i = 0; i < m->order_count; i++) {
         if (chosen != NULL && m->order[i]->seed != NULL) {
@@ -99,11 +100,11 @@ void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_
             dr_json_push(&tables, json_string(m->order[i]->name));
         }
         chosen = m->order[i]->seed != NULL ? m->order[i] : chosen;
-        for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
-            if (l->action != FAM_KEEP) {
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action != FAMILY_KEEP) {
                 dr_json_push(&tables, json_string(l->child->name));
             }
-            for (size_t k = 0; l->action >= FAM_SET_NULL && k < l->reset.count; k++) {
+            for (size_t k = 0; l->action >= FAMILY_SET_NULL && k < l->reset.count; k++) {
                 dr_json_push(&columns, json_pack("[s, s]", l->child->name, l->reset.at[k]->name));
             }
             if (is_own_child(l)) {
@@ -114,29 +115,30 @@ void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_
     }
     struct dr_sql_selection s = {
         .other_tables = tables, .reset_columns = columns, .own_children = own};
-    if (fam_have(m->db, tables != NULL && columns != NULL && own != NULL) && fam_ok(m->db)) {
+    if (family_have(m->db, tables != NULL && columns != NULL && own != NULL) && family_ok(m->db)) {
         m->db->rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
     }
     if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
-        fam_fail(m->db, DR_REFUSED,
-                 "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
-                 "tables that inherit; purge each of them under its own name");
+        family_fail(
+            m->db, DR_REFUSED,
+            "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
+            "tables that inherit; purge each of them under its own name");
     } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
-        chosen->seed = fam_string(moment, "where");
-        fam_slices_attach(m, request->slices);
+        chosen->seed = family_string(moment, "where");
+        family_slices_attach(m, request->slices);
     }
     json_decref(tables);
     json_decref(columns);
     json_decref(own);
 }
 
-json_t *fam_selection_json(const struct fam_run *r)
+json_t *family_selection_json(const struct family_run *r)
 {
     const json_t *moment = json_object_get(r->job, "moment");
     const char *where =
-        fam_string(moment, fam_count(r->job, "slices") > 0 ? "fixed_where" : "where");
-    const uint64_t listed = fam_count(r->job, "listed_keys");
-    const char *table = fam_string(r->job, "table");
+        family_string(moment, family_count_of(r->job, "slices") > 0 ? "fixed_where" : "where");
+    const uint64_t listed = family_count_of(r->job, "listed_keys");
+    const char *table = family_string(r->job, "table");
     return listed == 0 ? json_sprintf("%s where %s", table, where)
                        : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
                                       where != NULL ? ", where " : "", where != NULL ? where : "");
@@ -144,13 +146,13 @@ json_t *fam_selection_json(const struct fam_run *r)
 
 /* ---- the file ---- */
 
-static uint32_t position_bytes(const struct fam_run *r)
+static uint32_t position_bytes(const struct family_run *r)
 {
     return POSITION_BYTES + (r->model->slices.count > 0 ? SLICE_BYTES : 0);
 }
 
 struct collecting {
-    struct fam_run *run;
+    struct family_run *run;
     struct dr_archive_item *item;
     size_t count;
     uint8_t position[POSITION_BYTES + SLICE_BYTES];
@@ -158,8 +160,8 @@ struct collecting {
 
 static void flush(struct collecting *c)
 {
-    struct fam_db *db = &c->run->db;
-    if (fam_ok(db) && c->count > 0) {
+    struct family_db *db = &c->run->db;
+    if (family_ok(db) && c->count > 0) {
         db->rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
     }
     c->count = 0;
@@ -169,53 +171,53 @@ static void flush(struct collecting *c)
 static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
 {
     struct collecting *c = arg;
-    struct fam_run *r = c->run;
+    struct family_run *r = c->run;
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
     const void *copy =
         r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
-    fam_have(&r->db, copy != NULL);
+    family_have(&r->db, copy != NULL);
     c->item[c->count++] = (struct dr_archive_item){.key = c->position,
                                                    .value = copy,
                                                    .key_len = position_bytes(r),
                                                    .value_len = (uint32_t)r->encoded.len};
-    if (c->count == FAM_KEYS_PER_FRAME) {
+    if (c->count == FAMILY_KEYS_PER_FRAME) {
         flush(c);
     }
 }
 
-static void write_slices(struct collecting *c, struct fam_table *t)
+static void write_slices(struct collecting *c, struct family_table *t)
 {
-    struct fam_model *m = c->run->model;
-    struct fam_db *db = m->db;
-    fam_enter_zone(db, m->zone);
-    for (uint64_t n = 0; fam_ok(db) && n < m->slices.count; n++) {
+    struct family_model *m = c->run->model;
+    struct family_db *db = m->db;
+    family_enter_zone(db, m->zone);
+    for (uint64_t n = 0; family_ok(db) && n < m->slices.count; n++) {
         enter_slice(m, t, n);
         dr_put_le(c->position + POSITION_BYTES, n, SLICE_BYTES);
         const char *is_free = t->held == 0
                                   ? ""
-                                  : fam_text(db, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
-                                             t->key.text, fam_census_chosen(m, t));
+                                  : family_text(db, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
+                                                t->key.text, family_census_chosen(m, t));
         if (t->key.count == 0) {
             take_handle(c, NULL, 0);
         } else {
-            fam_query(db, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
-                      t->handle.text, t->quoted, fam_erasable(db, t, t->seed), is_free,
-                      t->key.text);
+            family_query(db, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
+                         t->handle.text, t->quoted, family_erasable(db, t, t->seed), is_free,
+                         t->key.text);
         }
         flush(c);
     }
-    fam_leave_zone(db, m->zone);
+    family_leave_zone(db, m->zone);
 }
 
 static void write_keys(struct collecting *c)
 {
-    const struct fam_model *m = c->run->model;
+    const struct family_model *m = c->run->model;
     uint8_t totals[2][NUMBER_BYTES];
     uint64_t chosen = 0;
     uint64_t kept = 0;
     for (size_t i = 0; i < m->order_count; i++) {
-        struct fam_table *t = m->order[i];
+        struct family_table *t = m->order[i];
         chosen += t->chosen;
         kept += t->kept;
         dr_put_le(c->position, i, POSITION_BYTES);
@@ -224,9 +226,9 @@ static void write_keys(struct collecting *c)
         } else if (t->chosen > 0 && t->key.count == 0) {
             take_handle(c, NULL, 0);
         } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
-            fam_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
-                      fam_census_chosen(m, t), t->key.text,
-                      m->is_whole && t->is_cyclic ? " DESC" : "");
+            family_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
+                         family_census_chosen(m, t), t->key.text,
+                         m->is_whole && t->is_cyclic ? " DESC" : "");
         }
         flush(c);
     }
@@ -238,20 +240,20 @@ static void write_keys(struct collecting *c)
 }
 
 /* Nothing is erased before this step is done, so an interrupted try is simply thrown away. */
-void fam_collect(struct fam_run *r)
+void family_collect(struct family_run *r)
 {
-    struct fam_db *db = &r->db;
+    struct family_db *db = &r->db;
     const struct dr_archive_known known = {.context = r->lease->query};
     db->rc = dr_archive_discard(&r->env->archive, &db->err);
-    if (!fam_ok(db)) {
+    if (!family_ok(db)) {
         return;
     }
     db->rc =
         dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
-    fam_slices_attach_stored(r);
-    fam_census_choose(r->model);
-    struct collecting c = {.run = r, .item = dr_calloc(FAM_KEYS_PER_FRAME, sizeof *c.item)};
-    if (fam_have(db, c.item != NULL)) {
+    family_slices_attach_stored(r);
+    family_census_choose(r->model);
+    struct collecting c = {.run = r, .item = dr_calloc(FAMILY_KEYS_PER_FRAME, sizeof *c.item)};
+    if (family_have(db, c.item != NULL)) {
         write_keys(&c);
     }
     dr_free(c.item);
@@ -259,43 +261,43 @@ void fam_collect(struct fam_run *r)
     dr_fault_mark("family.collected");
 }
 
-static bool read_frame(struct fam_run *r, uint64_t n, uint32_t key_bytes)
+static bool read_frame(struct family_run *r, uint64_t n, uint32_t key_bytes)
 {
-    if (fam_ok(&r->db) && (r->key == NULL || r->key_frame != n) &&
+    if (family_ok(&r->db) && (r->key == NULL || r->key_frame != n) &&
         n < dr_archive_frame_count(r->keys)) {
         r->key_frame = n;
         r->db.rc = dr_archive_read(r->keys, n, &r->key, &r->key_count, &r->db.err);
     }
-    if (!fam_ok(&r->db) || r->key == NULL || r->key_count == 0 || r->key->key_len != key_bytes) {
-        fam_fail(&r->db, DR_CORRUPT, "the file of collected keys is incomplete");
+    if (!family_ok(&r->db) || r->key == NULL || r->key_count == 0 || r->key->key_len != key_bytes) {
+        family_fail(&r->db, DR_CORRUPT, "the file of collected keys is incomplete");
         return false;
     }
     return true;
 }
 
-void fam_keys_totals(struct fam_run *r, uint64_t *chosen_out, uint64_t *kept_out)
+void family_keys_totals(struct family_run *r, uint64_t *chosen_out, uint64_t *kept_out)
 {
-    if (fam_ok(&r->db) && read_frame(r, dr_archive_frame_count(r->keys) - 1, NUMBER_BYTES)) {
+    if (family_ok(&r->db) && read_frame(r, dr_archive_frame_count(r->keys) - 1, NUMBER_BYTES)) {
         *chosen_out = dr_get_le(r->key->key, NUMBER_BYTES);
         *kept_out = dr_get_le(r->key->value, NUMBER_BYTES);
     }
 }
 
-bool fam_keys_at_end(struct fam_run *r)
+bool family_keys_at_end(struct family_run *r)
 {
     uint64_t ignored = 0;
     if (r->keys == NULL) {
-        fam_segment_read(r, FAM_COLLECT, &r->keys);
-        fam_keys_totals(r, &ignored, &ignored); /* fails if the file was cut */
+        family_segment_read(r, FAMILY_COLLECT, &r->keys);
+        family_keys_totals(r, &ignored, &ignored); /* fails if the file was cut */
     }
-    return !fam_ok(&r->db) || (uint64_t)r->state.frame + 1 >= dr_archive_frame_count(r->keys);
+    return !family_ok(&r->db) || (uint64_t)r->state.frame + 1 >= dr_archive_frame_count(r->keys);
 }
 
-struct fam_rows fam_keys_next(struct fam_run *r, uint64_t count_max)
+struct family_rows family_keys_next(struct family_run *r, uint64_t count_max)
 {
-    struct fam_db *db = &r->db;
-    struct fam_rows rows = {0};
-    fam_slices_attach_stored(r);
+    struct family_db *db = &r->db;
+    struct family_rows rows = {0};
+    family_slices_attach_stored(r);
     if (!read_frame(r, (uint64_t)r->state.frame, position_bytes(r))) {
         return rows;
     }
@@ -305,19 +307,19 @@ struct fam_rows fam_keys_next(struct fam_run *r, uint64_t count_max)
                     dr_get_le((const uint8_t *)r->key->key + POSITION_BYTES, SLICE_BYTES));
     }
     for (uint64_t i = (uint64_t)r->state.offset;
-         fam_ok(db) && i < r->key_count && rows.count < count_max; i++) {
+         family_ok(db) && i < r->key_count && rows.count < count_max; i++) {
         uint32_t count = (uint32_t)rows.table->handle.count;
-        struct dr_value *row = fam_alloc(db, (size_t)count + 1, sizeof *row);
+        struct dr_value *row = family_alloc(db, (size_t)count + 1, sizeof *row);
         if (row != NULL) {
             db->rc = dr_values_decode(r->key[i].value, r->key[i].value_len, row, count, &count,
                                       &db->err);
         }
-        fam_rows_add(db, &rows, row);
+        family_rows_add(db, &rows, row);
     }
     return rows;
 }
 
-void fam_keys_advance(struct fam_run *r, size_t count)
+void family_keys_advance(struct family_run *r, size_t count)
 {
     r->state.offset += (json_int_t)count;
     if ((uint64_t)r->state.offset >= r->key_count) {
@@ -326,13 +328,13 @@ void fam_keys_advance(struct fam_run *r, size_t count)
     }
 }
 
-uint64_t fam_keys_matching(struct fam_run *r, const struct fam_rows *keys)
+uint64_t family_keys_matching(struct family_run *r, const struct family_rows *keys)
 {
-    const struct fam_table *t = keys->table;
-    const char *seed = r->step == FAM_ERASE ? fam_erasable(&r->db, t, t->seed) : t->seed;
-    fam_enter_zone(&r->db, r->model->zone);
-    uint64_t count = fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
-                                t->quoted, fam_by_key(&r->db, keys), seed);
-    fam_leave_zone(&r->db, r->model->zone);
+    const struct family_table *t = keys->table;
+    const char *seed = r->step == FAMILY_ERASE ? family_erasable(&r->db, t, t->seed) : t->seed;
+    family_enter_zone(&r->db, r->model->zone);
+    uint64_t count = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
+                                   t->quoted, family_by_key(&r->db, keys), seed);
+    family_leave_zone(&r->db, r->model->zone);
     return count;
 }

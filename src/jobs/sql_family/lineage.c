@@ -18,7 +18,7 @@ static uint64_t hash_caseless(uint64_t hash, const char *text, size_t bytes)
         const uint8_t lower = (uint8_t)tolower((unsigned char)text[i]);
         hash = dr_fnv1a(hash, &lower, 1);
     }
-    return dr_fnv1a(hash, &(uint64_t){bytes}, sizeof(uint64_t)); /* as in fam_value_hash */
+    return dr_fnv1a(hash, &(uint64_t){bytes}, sizeof(uint64_t)); /* as in family_value_hash */
 }
 
 static uint64_t hash_name(uint64_t hash, const char *name)
@@ -29,8 +29,8 @@ static uint64_t hash_name(uint64_t hash, const char *name)
 static uint64_t salt_of(const json_t *parent)
 {
     const json_t *names = json_object_get(parent, "columns");
-    uint64_t salt = hash_name(hash_name(DR_FNV_START, fam_string(parent, "schema")),
-                              fam_string(parent, "table"));
+    uint64_t salt = hash_name(hash_name(DR_FNV_START, family_string(parent, "schema")),
+                              family_string(parent, "table"));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
         salt = hash_caseless(salt, json_string_value(name), json_string_length(name));
@@ -39,34 +39,34 @@ static uint64_t salt_of(const json_t *parent)
 }
 
 /* Adds an end of a link to a list, if the section is of its table and has its columns. */
-static void add_reference(struct fam_db *db, const struct fam_section *s, const json_t *link,
-                          const char *side, struct fam_reference **list)
+static void add_reference(struct family_db *db, const struct family_section *s, const json_t *link,
+                          const char *side, struct family_reference **list)
 {
     const json_t *end = json_object_get(link, side);
     const json_t *names = json_object_get(end, "columns");
-    if (!fam_end_is(end, s->shape.schema, s->shape.table)) {
+    if (!family_end_is(end, s->shape.schema, s->shape.table)) {
         return;
     }
-    struct fam_reference ref = {.columns.at =
-                                    fam_alloc(db, json_array_size(names), sizeof(uint32_t)),
-                                .salt = salt_of(json_object_get(link, "parent")),
-                                .link = link,
-                                .ignores_case = fam_flag(link, "ignores_case"),
-                                .next = *list};
+    struct family_reference ref = {.columns.at =
+                                       family_alloc(db, json_array_size(names), sizeof(uint32_t)),
+                                   .salt = salt_of(json_object_get(link, "parent")),
+                                   .link = link,
+                                   .ignores_case = family_flag(link, "ignores_case"),
+                                   .next = *list};
     for (size_t i = 0; ref.columns.at != NULL && i < json_array_size(names); i++) {
-        uint32_t at = fam_shape_find(db, &s->shape, json_string_value(json_array_get(names, i)));
+        uint32_t at = family_shape_find(db, &s->shape, json_string_value(json_array_get(names, i)));
         if (at == s->shape.column_count) {
             return;
         }
         ref.columns.at[ref.columns.count++] = at;
     }
-    for (const struct fam_reference *known = *list; known != NULL && list == &s->children;
+    for (const struct family_reference *known = *list; known != NULL && list == &s->children;
          known = known->next) {
         if (known->salt == ref.salt) {
             return;
         }
     }
-    struct fam_reference *added = fam_alloc(db, 1, sizeof *added);
+    struct family_reference *added = family_alloc(db, 1, sizeof *added);
     if (added != NULL) {
         *added = ref;
         *list = added;
@@ -74,14 +74,14 @@ static void add_reference(struct fam_db *db, const struct fam_section *s, const 
 }
 
 /* Format 1 does not name the key, so today's is used. */
-static struct dr_sql_columns find_key(struct fam_restorer *x, const struct dr_sql_shape *shape)
+static struct dr_sql_columns find_key(struct family_restorer *x, const struct dr_sql_shape *shape)
 {
     struct dr_sql_columns key = {0};
     if (shape->column_count == 0 || shape->column[0].type != NULL) {
         return shape->key;
     }
-    struct dr_sql_place place = fam_place(x, shape);
-    key.at = fam_alloc(x->db, shape->column_count, sizeof *key.at);
+    struct dr_sql_place place = family_place(x, shape);
+    key.at = family_alloc(x->db, shape->column_count, sizeof *key.at);
     if (place.table == NULL || key.at == NULL) {
         return key;
     }
@@ -95,9 +95,9 @@ static struct dr_sql_columns find_key(struct fam_restorer *x, const struct dr_sq
     return key.count == place.table->key.count ? key : (struct dr_sql_columns){0};
 }
 
-void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_t *links)
+void family_section_link(struct family_restorer *x, struct family_section *s, const json_t *links)
 {
-    s->identity = (struct fam_reference){
+    s->identity = (struct family_reference){
         .columns = find_key(x, &s->shape),
         .salt = ~hash_name(hash_name(DR_FNV_START, s->shape.schema), s->shape.table)};
     for (size_t i = 0; i < json_array_size(links); i++) {
@@ -106,11 +106,11 @@ void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_
     }
 }
 
-static bool has_columns_of(struct fam_restorer *x, const json_t *end, struct dr_sql_shape shape)
+static bool has_columns_of(struct family_restorer *x, const json_t *end, struct dr_sql_shape shape)
 {
-    shape.schema = fam_string(end, "schema");
-    shape.table = fam_string(end, "table");
-    const struct dr_sql_place place = fam_place(x, &shape);
+    shape.schema = family_string(end, "schema");
+    shape.table = family_string(end, "table");
+    const struct dr_sql_place place = family_place(x, &shape);
     uint32_t found = 0;
     while (place.table != NULL && found < shape.column_count && place.column[found] != NULL) {
         found++;
@@ -118,20 +118,21 @@ static bool has_columns_of(struct fam_restorer *x, const json_t *end, struct dr_
     return found == shape.column_count;
 }
 
-void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape, json_t *links,
-                       const json_t *archived)
+void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *shape,
+                          json_t *links, const json_t *archived)
 {
-    if (fam_place(x, shape).table != NULL) {
+    if (family_place(x, shape).table != NULL) {
         return;
     }
-    for (size_t i = 0; fam_ok(x->db) && i < json_array_size(links); i++) {
+    for (size_t i = 0; family_ok(x->db) && i < json_array_size(links); i++) {
         json_t *end = json_object_get(json_array_get(links, i), "parent");
-        const char *table = fam_string(end, "table");
-        const char *qualified = fam_text(x->db, "%s.%s", fam_string(end, "schema"), table);
+        const char *table = family_string(end, "table");
+        const char *qualified = family_text(x->db, "%s.%s", family_string(end, "schema"), table);
         if (json_object_get(archived, table) == NULL &&
             json_object_get(archived, qualified) == NULL && has_columns_of(x, end, *shape)) {
-            fam_have(x->db, json_object_set_new(end, "schema", json_string(shape->schema)) == 0 &&
-                                json_object_set_new(end, "table", json_string(shape->table)) == 0);
+            family_have(x->db,
+                        json_object_set_new(end, "schema", json_string(shape->schema)) == 0 &&
+                            json_object_set_new(end, "table", json_string(shape->table)) == 0);
         }
     }
 }
@@ -139,10 +140,10 @@ void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape,
 static uint64_t hash_value(uint64_t hash, const struct dr_value *v, bool ignores_case)
 {
     return ignores_case && v->type == DR_V_TEXT ? hash_caseless(hash, v->data, v->len)
-                                                : fam_value_hash(hash, v);
+                                                : family_value_hash(hash, v);
 }
 
-static bool meets_when(struct fam_db *db, const struct fam_section *s, const json_t *link,
+static bool meets_when(struct family_db *db, const struct family_section *s, const json_t *link,
                        const struct dr_value *value)
 {
     const char *name;
@@ -153,7 +154,7 @@ static bool meets_when(struct fam_db *db, const struct fam_section *s, const jso
                                       .data = json_string_value(wanted),
                                       .len = json_string_length(wanted)};
         bool is_caseless = db->sql->engine == DR_SQL_MARIADB;
-        uint32_t at = fam_shape_find(db, &s->shape, name);
+        uint32_t at = family_shape_find(db, &s->shape, name);
         if (at == s->shape.column_count ||
             hash_value(0, &value[at], is_caseless) != hash_value(0, &text, is_caseless)) {
             return false;
@@ -162,7 +163,7 @@ static bool meets_when(struct fam_db *db, const struct fam_section *s, const jso
     return true;
 }
 
-uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql_row *row)
+uint64_t family_reference_hash(const struct family_reference *ref, const struct dr_sql_row *row)
 {
     uint64_t hash = ref->salt;
     if (row->value == NULL || ref->columns.count == 0) {
@@ -179,34 +180,34 @@ uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql
 }
 
 /* A changed row depends only on the parents that its reset columns named. */
-uint64_t fam_parent_hash(struct fam_db *db, const struct fam_section *s,
-                         const struct fam_reference *ref, const struct dr_sql_row *row)
+uint64_t family_parent_hash(struct family_db *db, const struct family_section *s,
+                            const struct family_reference *ref, const struct dr_sql_row *row)
 {
     bool is_relevant = s->reset == NULL;
     for (uint32_t k = 0; !is_relevant && k < ref->columns.count; k++) {
         is_relevant = json_object_get(s->reset, s->shape.column[ref->columns.at[k]].name) != NULL;
     }
-    uint64_t hash = is_relevant ? fam_reference_hash(ref, row) : 0;
+    uint64_t hash = is_relevant ? family_reference_hash(ref, row) : 0;
     return hash != 0 && meets_when(db, s, ref->link, row->value) ? hash : 0;
 }
 
-void fam_note_present(struct fam_restorer *x, const struct fam_section *s)
+void family_note_present(struct family_restorer *x, const struct family_section *s)
 {
-    for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
         for (size_t i = 0; i < s->count; i++) {
-            fam_counts_set(x->db, &x->present, fam_reference_hash(ref, &s->row[i]), 1);
+            family_counts_set(x->db, &x->present, family_reference_hash(ref, &s->row[i]), 1);
         }
     }
 }
 
-static struct dr_sql_shape shape_of_parent(struct fam_db *db, const json_t *link)
+static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *link)
 {
     const json_t *end = json_object_get(link, "parent");
     const json_t *names = json_object_get(end, "columns");
-    struct dr_sql_shape shape = {.schema = fam_string(end, "schema"),
-                                 .table = fam_string(end, "table"),
-                                 .column =
-                                     fam_alloc(db, json_array_size(names), sizeof *shape.column)};
+    struct dr_sql_shape shape = {
+        .schema = family_string(end, "schema"),
+        .table = family_string(end, "table"),
+        .column = family_alloc(db, json_array_size(names), sizeof *shape.column)};
     for (size_t i = 0; shape.column != NULL && i < json_array_size(names); i++) {
         shape.column[shape.column_count++].name = json_string_value(json_array_get(names, i));
     }
@@ -214,8 +215,8 @@ static struct dr_sql_shape shape_of_parent(struct fam_db *db, const json_t *link
 }
 
 /* A parent that cannot be found under its archived names is left to the server's own check. */
-static bool has_parent(struct fam_restorer *x, const struct dr_sql_place *parent,
-                       const struct fam_reference *ref, const struct dr_value *value)
+static bool has_parent(struct family_restorer *x, const struct dr_sql_place *parent,
+                       const struct family_reference *ref, const struct dr_value *value)
 {
     struct dr_str condition = {0};
     bool is_found = parent->table != NULL;
@@ -230,82 +231,85 @@ static bool has_parent(struct fam_restorer *x, const struct dr_sql_place *parent
         dr_sql_table_add_literal(parent->table, parent->column[k], &value[ref->columns.at[k]],
                                  &condition);
     }
-    is_found = fam_number(x->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
-                          fam_view(x->db, &condition)) > 0;
+    is_found = family_number(x->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
+                             family_view(x->db, &condition)) > 0;
     dr_str_fini(&condition);
     return is_found;
 }
 
-static bool is_known(const struct fam_restorer *x, uint64_t hash)
+static bool is_known(const struct family_restorer *x, uint64_t hash)
 {
-    return hash == 0 || fam_counts_get(&x->present, hash) + fam_counts_get(&x->lost, hash) +
-                                fam_counts_get(&x->missing, hash) +
-                                fam_counts_get(&x->assumed, hash) >
+    return hash == 0 || family_counts_get(&x->present, hash) + family_counts_get(&x->lost, hash) +
+                                family_counts_get(&x->missing, hash) +
+                                family_counts_get(&x->assumed, hash) >
                             0;
 }
 
 /* A login need not be allowed to read the parents that the job does not reach. */
-static void find_parents_of(struct fam_restorer *x, const struct fam_section *s,
-                            const struct fam_reference *ref)
+static void find_parents_of(struct family_restorer *x, const struct family_section *s,
+                            const struct family_reference *ref)
 {
-    struct fam_db *db = x->db;
+    struct family_db *db = x->db;
     struct dr_sql_place parent = {0};
     bool is_placed = false;
-    for (size_t i = 0; fam_ok(db) && i < s->count; i++) {
-        uint64_t hash = fam_parent_hash(db, s, ref, &s->row[i]);
+    for (size_t i = 0; family_ok(db) && i < s->count; i++) {
+        uint64_t hash = family_parent_hash(db, s, ref, &s->row[i]);
         if (is_known(x, hash)) {
             continue;
         }
         if (!is_placed) {
             struct dr_sql_shape shape = shape_of_parent(db, ref->link);
             shape.schema = x->schema != NULL ? x->schema : shape.schema;
-            fam_exec(db, "SAVEPOINT parents");
-            parent = fam_place(x, &shape);
+            family_exec(db, "SAVEPOINT parents");
+            parent = family_place(x, &shape);
             is_placed = true;
         }
         bool is_there = has_parent(x, &parent, ref, s->row[i].value);
-        if (fam_ok(db)) {
-            fam_counts_set(db, is_there ? &x->present : &x->missing, hash, 1);
+        if (family_ok(db)) {
+            family_counts_set(db, is_there ? &x->present : &x->missing, hash, 1);
         }
     }
-    if (is_placed && (db->rc == DR_DENIED || fam_is_refusal(db))) {
-        (void)fam_result(db, NULL);
-        fam_exec(db, "ROLLBACK TO SAVEPOINT parents");
+    if (is_placed && (db->rc == DR_DENIED || family_is_refusal(db))) {
+        (void)family_result(db, NULL);
+        family_exec(db, "ROLLBACK TO SAVEPOINT parents");
     }
-    fam_set(db, is_placed ? "RELEASE SAVEPOINT parents" : NULL);
+    family_set(db, is_placed ? "RELEASE SAVEPOINT parents" : NULL);
 }
 
-void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool also_purged)
+void family_find_parents(struct family_restorer *x, const struct family_section *s,
+                         bool also_purged)
 {
-    for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        if (fam_flag(ref->link, "enforced") || (also_purged && fam_flag(ref->link, "purged"))) {
+    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+        if (family_flag(ref->link, "enforced") ||
+            (also_purged && family_flag(ref->link, "purged"))) {
             find_parents_of(x, s, ref);
         }
     }
 }
 
-bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row)
+bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
+                      struct dr_sql_row *row)
 {
     const char *reason = NULL;
     if (x->lost.count + x->missing.count == 0 && !x->is_root_damaged) {
         return false;
     }
-    for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        uint64_t hash = fam_parent_hash(x->db, s, ref, row);
-        uint64_t fate = hash == 0 ? 0 : fam_counts_get(&x->lost, hash);
+    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+        uint64_t hash = family_parent_hash(x->db, s, ref, row);
+        uint64_t fate = hash == 0 ? 0 : family_counts_get(&x->lost, hash);
         if (fate == 1 + DR_FATE_CONFLICT) {
             row->reject = (struct dr_reject){.cause = DR_REJECT_PARENT_CONFLICT,
                                              .reason = "its parent was not put back"};
             return true;
         }
-        if (fate == FAM_LOST_UNCHOSEN) {
-            reason = fam_text(x->db, "its parent in %s is still deleted; restore that row too",
-                              fam_string(json_object_get(ref->link, "parent"), "table"));
+        if (fate == FAMILY_LOST_UNCHOSEN) {
+            reason = family_text(x->db, "its parent in %s is still deleted; restore that row too",
+                                 family_string(json_object_get(ref->link, "parent"), "table"));
         } else if (fate != 0) {
             reason = "its parent was not put back";
-        } else if (hash != 0 && x->is_root_damaged && fam_flag(ref->link, "purged")) {
+        } else if (hash != 0 && x->is_root_damaged && family_flag(ref->link, "purged")) {
             reason = "it belonged to a row in a damaged part of the archive";
-        } else if (hash != 0 && fam_counts_get(&x->missing, hash) > 0) {
+        } else if (hash != 0 && family_counts_get(&x->missing, hash) > 0) {
             reason = "its parent is missing";
         }
     }
@@ -315,46 +319,46 @@ bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct d
     return reason != NULL;
 }
 
-bool fam_has_assumed_parent(struct fam_restorer *x, const struct fam_section *s,
-                            const struct dr_sql_row *row)
+bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
+                               const struct dr_sql_row *row)
 {
-    for (const struct fam_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
+    for (const struct family_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
          ref = ref->next) {
-        uint64_t hash = fam_parent_hash(x->db, s, ref, row);
-        if (hash != 0 && fam_counts_get(&x->assumed, hash) > 0) {
+        uint64_t hash = family_parent_hash(x->db, s, ref, row);
+        if (hash != 0 && family_counts_get(&x->assumed, hash) > 0) {
             return true;
         }
     }
     return false;
 }
 
-uint64_t fam_row_identity(const struct fam_section *s, const struct dr_sql_row *row)
+uint64_t family_row_identity(const struct family_section *s, const struct dr_sql_row *row)
 {
     for (uint32_t k = 0; s->identity.columns.count == 0 && k < s->shape.column_count; k++) {
         if (s->shape.column[k].is_rowid && row->value != NULL) {
-            return fam_value_hash(s->identity.salt, &row->value[k]) | 1;
+            return family_value_hash(s->identity.salt, &row->value[k]) | 1;
         }
     }
-    return fam_reference_hash(&s->identity, row);
+    return family_reference_hash(&s->identity, row);
 }
 
-static void lose_hash(struct fam_restorer *x, uint64_t hash, const struct dr_sql_row *row,
+static void lose_hash(struct family_restorer *x, uint64_t hash, const struct dr_sql_row *row,
                       json_t *marks)
 {
     if (hash == 0) {
         return;
     }
-    fam_counts_set(x->db, &x->lost, hash, 1 + (uint64_t)dr_reject_fate(row->reject.cause));
+    family_counts_set(x->db, &x->lost, hash, 1 + (uint64_t)dr_reject_fate(row->reject.cause));
     if (marks != NULL) {
-        fam_have(x->db, json_array_append_new(marks, json_sprintf("%" PRIx64, hash)) == 0);
+        family_have(x->db, json_array_append_new(marks, json_sprintf("%" PRIx64, hash)) == 0);
     }
 }
 
-void fam_lose(struct fam_restorer *x, const struct fam_section *s, const struct dr_sql_row *row,
-              json_t *marks)
+void family_lose(struct family_restorer *x, const struct family_section *s,
+                 const struct dr_sql_row *row, json_t *marks)
 {
-    lose_hash(x, fam_row_identity(s, row), row, marks);
-    for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
-        lose_hash(x, fam_reference_hash(ref, row), row, marks);
+    lose_hash(x, family_row_identity(s, row), row, marks);
+    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+        lose_hash(x, family_reference_hash(ref, row), row, marks);
     }
 }

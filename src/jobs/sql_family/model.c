@@ -13,47 +13,47 @@
 enum { BLOCK_BYTES = 64 * 1024 };
 
 /* A table with a dot in its name wins. */
-struct fam_table *fam_model_table(struct fam_model *m, const char *name)
+struct family_table *family_model_table(struct family_model *m, const char *name)
 {
     const char *dot = strchr(name, '.');
-    struct fam_table *t = fam_table_find(m, m->database, name);
+    struct family_table *t = family_table_find(m, m->database, name);
     if (t == NULL && dot != NULL) {
-        t = fam_table_find(m, fam_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
+        t = family_table_find(m, family_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
     }
     return t;
 }
 
-static struct fam_table *need_table(struct fam_model *m, const char *name)
+static struct family_table *need_table(struct family_model *m, const char *name)
 {
-    struct fam_table *t = fam_model_table(m, name);
+    struct family_table *t = family_model_table(m, name);
     if (t == NULL) {
-        fam_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
+        family_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
     }
     return t;
 }
 
 /* The condition that a column has a value given by the job. */
-static const char *has_value(struct fam_db *db, const struct fam_table *t, const char *name,
+static const char *has_value(struct family_db *db, const struct family_table *t, const char *name,
                              const char *value)
 {
     struct dr_str text = {0};
     int64_t number = 0;
     uint64_t large = 0;
-    const struct fam_column *c = fam_column_need(db, t, name);
+    const struct family_column *c = family_column_need(db, t, name);
     if (c == NULL) {
         return "";
     }
     bool is_integer =
-        dr_parse_i64(value, &number) && strcmp(value, fam_text(db, "%" PRId64, number)) == 0;
+        dr_parse_i64(value, &number) && strcmp(value, family_text(db, "%" PRId64, number)) == 0;
     if (c->is_number && !is_integer && !dr_parse_u64(value, &large)) { /* MariaDB would read 0 */
-        fam_fail(db, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number", t->shown,
-                 name, value);
+        family_fail(db, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number",
+                    t->shown, name, value);
     }
     dr_str_addf(&text, "%s IN (", c->quoted);
     if (c->is_number) { /* checked above */
         dr_str_add(&text, value);
     } else {
-        fam_add_literal(
+        family_add_literal(
             c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
     }
     if (is_integer &&
@@ -61,40 +61,40 @@ static const char *has_value(struct fam_db *db, const struct fam_table *t, const
         dr_str_addf(&text, ", %s", value);
     }
     dr_str_addc(&text, ')');
-    return fam_take(db, &text);
+    return family_take(db, &text);
 }
 
-static void seed_tenant(struct fam_model *m, const char *column, const char *value)
+static void seed_tenant(struct family_model *m, const char *column, const char *value)
 {
-    struct fam_rows rows = fam_table_names(m, column);
+    struct family_rows rows = family_table_names(m, column);
     if (rows.count == 0) {
-        fam_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
+        family_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
     }
     for (size_t i = 0; i < rows.count; i++) {
-        struct fam_table *t = need_table(m, fam_cell(rows.at[i]));
+        struct family_table *t = need_table(m, family_cell(rows.at[i]));
         if (t != NULL && !t->is_kept && !t->described->is_view) {
             t->seed = has_value(m->db, t, column, value);
         }
     }
 }
 
-static void seed_whole(struct fam_model *m, const json_t *names)
+static void seed_whole(struct family_model *m, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
-        struct fam_table *t = need_table(m, json_string_value(json_array_get(names, i)));
+        struct family_table *t = need_table(m, json_string_value(json_array_get(names, i)));
         if (t != NULL) {
             t->seed = "1 = 1";
         }
     }
 }
 
-static void seed(struct fam_model *m, const json_t *job)
+static void seed(struct family_model *m, const json_t *job)
 {
     const json_t *keep = json_object_get(job, "keep");
     const json_t *tenant = json_object_get(job, "tenant");
     const json_t *moment = json_object_get(job, "moment");
     for (size_t i = 0; i < json_array_size(keep); i++) {
-        struct fam_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
+        struct family_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
         if (t != NULL) {
             t->is_kept = true;
         }
@@ -105,23 +105,23 @@ static void seed(struct fam_model *m, const json_t *job)
         return;
     }
     if (tenant != NULL) {
-        seed_tenant(m, fam_string(tenant, "column"), fam_string(tenant, "value"));
+        seed_tenant(m, family_string(tenant, "column"), family_string(tenant, "value"));
         return;
     }
-    struct fam_table *t = need_table(m, fam_string(job, "table"));
+    struct family_table *t = need_table(m, family_string(job, "table"));
     if (t != NULL && t->is_kept) {
-        fam_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
+        family_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
     } else if (t != NULL) {
         struct dr_str where = {0};
-        dr_sql_add_where(&where, fam_string(moment, "where"));
-        t->seed = fam_take(m->db, &where);
-        m->zone = dr_purge_zone(fam_string(moment, "timezone"));
-        fam_heirs_seed(m, t);
+        dr_sql_add_where(&where, family_string(moment, "where"));
+        t->seed = family_take(m->db, &where);
+        m->zone = dr_purge_zone(family_string(moment, "timezone"));
+        family_heirs_seed(m, t);
     }
 }
 
 /* SQLite compares a foreign key in the parent's collation. */
-static void collate(struct fam_db *db, struct fam_link *l)
+static void collate(struct family_db *db, struct family_link *l)
 {
     struct dr_str text = {0};
     for (size_t i = 0; i < l->from.count; i++) {
@@ -129,226 +129,232 @@ static void collate(struct fam_db *db, struct fam_link *l)
         const char *own = l->from.at[i]->collation;
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", l->from.at[i]->quoted);
         if (wanted != NULL && (own == NULL || strcmp(own, wanted) != 0)) {
-            dr_str_addf(&text, " COLLATE %s", fam_quote(db, wanted));
+            dr_str_addf(&text, " COLLATE %s", family_quote(db, wanted));
         }
     }
-    l->from.text = fam_take(db, &text);
+    l->from.text = family_take(db, &text);
 }
 
 /* A link over the same columns as an earlier one replaces that one's action. */
-static void add_link(struct fam_db *db, struct fam_link link)
+static void add_link(struct family_db *db, struct family_link link)
 {
-    if (!fam_ok(db)) {
+    if (!family_ok(db)) {
         return;
     }
     collate(db, &link);
-    link.action = link.child->is_kept ? FAM_KEEP : link.action;
-    struct fam_link **end = &link.parent->links;
+    link.action = link.child->is_kept ? FAMILY_KEEP : link.action;
+    struct family_link **end = &link.parent->links;
     for (; *end != NULL; end = &(*end)->next) {
-        struct fam_link *l = *end;
+        struct family_link *l = *end;
         if (l->child == link.child && strcmp(l->from.text, link.from.text) == 0 &&
             strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
             l->action = link.action;
             return;
         }
     }
-    *end = fam_alloc(db, 1, sizeof link);
+    *end = family_alloc(db, 1, sizeof link);
     if (*end == NULL) {
         return;
     }
     link.next = link.next_up = NULL;
     **end = link;
-    struct fam_link **up = &link.child->links_up;
+    struct family_link **up = &link.child->links_up;
     while (*up != NULL) {
         up = &(*up)->next_up;
     }
     *up = *end;
 }
 
-bool fam_is_chosen_child(const struct fam_model *m, const struct dr_sql_foreign_key *k)
+bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k)
 {
-    const struct fam_table *t = k->root_table != NULL
-                                    ? fam_table_known(m, k->root_schema, k->root_table)
-                                    : fam_table_known(m, k->child_schema, k->child_table);
+    const struct family_table *t = k->root_table != NULL
+                                       ? family_table_known(m, k->root_schema, k->root_table)
+                                       : family_table_known(m, k->child_schema, k->child_table);
     return t != NULL && t->seed != NULL;
 }
 
 /* Where whole tables go, children go first whatever the rule. Only a table's reference to itself is
  * still reset if that is harmless, because a long list would otherwise have to go at once. */
-static enum fam_action action_of(const struct fam_model *m, const json_t *job,
-                                 const struct dr_sql_foreign_key *k, const struct fam_link *l)
+static enum family_action action_of(const struct family_model *m, const json_t *job,
+                                    const struct dr_sql_foreign_key *k, const struct family_link *l)
 {
     if (m->is_whole) {
-        bool is_reset = k->is_self && k->on_delete == DR_SQL_SET_NULL && fam_can_reset(l) &&
+        bool is_reset = k->is_self && k->on_delete == DR_SQL_SET_NULL && family_can_reset(l) &&
                         !dr_sql_table_fires(l->child->described, DR_SQL_ON_UPDATE);
-        return is_reset ? FAM_SET_NULL : fam_is_chosen_child(m, k) ? FAM_DELETE : FAM_KEEP;
+        return is_reset                       ? FAMILY_SET_NULL
+               : family_is_chosen_child(m, k) ? FAMILY_DELETE
+                                              : FAMILY_KEEP;
     }
     if (k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT) {
-        return k->on_delete == DR_SQL_SET_NULL ? FAM_SET_NULL : FAM_SET_DEFAULT;
+        return k->on_delete == DR_SQL_SET_NULL ? FAMILY_SET_NULL : FAMILY_SET_DEFAULT;
     }
-    return k->on_delete != DR_SQL_CASCADE && fam_flag(job, "skip_referenced") ? FAM_KEEP
-                                                                              : FAM_DELETE;
+    return k->on_delete != DR_SQL_CASCADE && family_flag(job, "skip_referenced") ? FAMILY_KEEP
+                                                                                 : FAMILY_DELETE;
 }
 
-static void add_foreign_key(struct fam_model *m, const json_t *job, struct fam_table *parent,
+static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
                             const struct dr_sql_foreign_key *k)
 {
-    struct fam_db *db = m->db;
-    struct fam_link l = {
-        .parent = parent,
-        .child = k->columns.count == 0 ? NULL : fam_table_find(m, k->child_schema, k->child_table),
-        .action = FAM_SET_NULL,
-        .when = "",
-        .is_declared = true};
+    struct family_db *db = m->db;
+    struct family_link l = {.parent = parent,
+                            .child = k->columns.count == 0
+                                         ? NULL
+                                         : family_table_find(m, k->child_schema, k->child_table),
+                            .action = FAMILY_SET_NULL,
+                            .when = "",
+                            .is_declared = true};
     if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
-        fam_fail(db, DR_DENIED,
-                 "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
-                 "INSERT, UPDATE and DELETE on its whole database",
-                 k->child_schema, k->child_table, parent->shown);
+        family_fail(db, DR_DENIED,
+                    "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
+                    "INSERT, UPDATE and DELETE on its whole database",
+                    k->child_schema, k->child_table, parent->shown);
         return;
     }
     for (uint32_t i = 0; i < k->columns.count; i++) {
-        struct fam_column *from = fam_column_need(db, l.child, k->child_column[i]);
-        fam_columns_add(db, &l.to, fam_column_need(db, parent, k->parent_column[i]));
-        fam_columns_add(db, &l.from, from);
-        fam_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
+        struct family_column *from = family_column_need(db, l.child, k->child_column[i]);
+        family_columns_add(db, &l.to, family_column_need(db, parent, k->parent_column[i]));
+        family_columns_add(db, &l.from, from);
+        family_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
     }
     l.action = action_of(m, job, k, &l);
     add_link(db, l);
 }
 
 /* `names` is one name or a list. */
-static struct fam_columns columns_of(struct fam_db *db, const struct fam_table *t,
-                                     const json_t *names)
+static struct family_columns columns_of(struct family_db *db, const struct family_table *t,
+                                        const json_t *names)
 {
-    struct fam_columns list = {0};
+    struct family_columns list = {0};
     if (json_is_string(names)) {
-        fam_columns_add(db, &list, fam_column_need(db, t, json_string_value(names)));
+        family_columns_add(db, &list, family_column_need(db, t, json_string_value(names)));
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
-        fam_columns_add(db, &list,
-                        fam_column_need(db, t, json_string_value(json_array_get(names, i))));
+        family_columns_add(db, &list,
+                           family_column_need(db, t, json_string_value(json_array_get(names, i))));
     }
     return list;
 }
 
-static void add_relation(struct fam_model *m, struct fam_table *parent, const json_t *relation)
+static void add_relation(struct family_model *m, struct family_table *parent,
+                         const json_t *relation)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     const json_t *references = json_object_get(relation, "references");
-    const char *rule = fam_string(relation, "on_delete");
+    const char *rule = family_string(relation, "on_delete");
     const char *name;
     json_t *value;
-    struct fam_link l = {.parent = parent,
-                         .child = need_table(m, fam_string(relation, "table")),
-                         .action = FAM_DELETE,
-                         .when = "",
-                         .when_values = json_object_get(relation, "when")};
+    struct family_link l = {.parent = parent,
+                            .child = need_table(m, family_string(relation, "table")),
+                            .action = FAMILY_DELETE,
+                            .when = "",
+                            .when_values = json_object_get(relation, "when")};
     if (l.child == NULL) {
         return;
     }
     if (rule != NULL && strcmp(rule, "delete") != 0) {
-        l.action = strcmp(rule, "keep") == 0 ? FAM_KEEP : FAM_SET_NULL;
+        l.action = strcmp(rule, "keep") == 0 ? FAMILY_KEEP : FAMILY_SET_NULL;
     }
     l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
     l.to = references == NULL ? parent->key : columns_of(db, parent, references);
     if (l.from.count != l.to.count || l.to.count == 0 ||
         (references == NULL && l.to.at[0]->described->is_rowid)) {
-        fam_fail(db, DR_INPUT,
-                 "the relation from %s does not fit the key of %s; name the columns it refers to "
-                 "with \"references\"",
-                 l.child->shown, parent->shown);
+        family_fail(
+            db, DR_INPUT,
+            "the relation from %s does not fit the key of %s; name the columns it refers to "
+            "with \"references\"",
+            l.child->shown, parent->shown);
         return;
     }
     json_object_foreach((json_t *)l.when_values, name, value)
     {
-        l.when = fam_text(db, "%s AND %s", l.when,
-                          has_value(db, l.child, name, json_string_value(value)));
+        l.when = family_text(db, "%s AND %s", l.when,
+                             has_value(db, l.child, name, json_string_value(value)));
     }
     add_link(db, l);
 }
 
-static void add_to_handle(struct fam_db *db, struct fam_table *t, const struct fam_columns *list)
+static void add_to_handle(struct family_db *db, struct family_table *t,
+                          const struct family_columns *list)
 {
     for (size_t i = 0; i < list->count; i++) {
-        if (!fam_columns_have(&t->handle, list->at[i])) {
+        if (!family_columns_have(&t->handle, list->at[i])) {
             list->at[i]->slot = t->handle.count;
-            fam_columns_add(db, &t->handle, list->at[i]);
+            family_columns_add(db, &t->handle, list->at[i]);
         }
     }
 }
 
 /* Children that belong to another tenant keep their parent, in whichever schema they are. */
-static void add_boundary(struct fam_db *db, const json_t *tenant, struct fam_link *l)
+static void add_boundary(struct family_db *db, const json_t *tenant, struct family_link *l)
 {
-    const char *column = fam_string(tenant, "column");
-    if (fam_column_find(l->child, column) == NULL) {
+    const char *column = family_string(tenant, "column");
+    if (family_column_find(l->child, column) == NULL) {
         return;
     }
-    l->of_tenant = has_value(db, l->child, column, fam_string(tenant, "value"));
-    struct fam_link boundary = *l;
-    boundary.action = FAM_KEEP;
+    l->of_tenant = has_value(db, l->child, column, family_string(tenant, "value"));
+    struct family_link boundary = *l;
+    boundary.action = FAMILY_KEEP;
     boundary.is_boundary = true;
-    boundary.when = fam_text(db, "%s AND NOT (%s)", l->when, l->of_tenant);
+    boundary.when = family_text(db, "%s AND NOT (%s)", l->when, l->of_tenant);
     add_link(db, boundary);
 }
 
 /* Rows that could not be put back stay, and keep their family like the rows of a kept table. */
-static void add_guard(struct fam_model *m, const struct fam_link *l)
+static void add_guard(struct family_model *m, const struct family_link *l)
 {
-    struct fam_link guard = *l;
-    guard.action = FAM_KEEP;
+    struct family_link guard = *l;
+    guard.action = FAMILY_KEEP;
     guard.is_guard = true;
-    guard.when = fam_text(m->db, "%s AND NOT %s", l->when, l->child->restorable.sql);
+    guard.when = family_text(m->db, "%s AND NOT %s", l->when, l->child->restorable.sql);
     add_link(m->db, guard);
 }
 
-static void find_restorable(struct fam_model *m, struct fam_table *t)
+static void find_restorable(struct family_model *m, struct family_table *t)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
-    if (db->sql->engine != DR_SQL_SQLITE && fam_is_connected(db)) {
+    if (db->sql->engine != DR_SQL_SQLITE && family_is_connected(db)) {
         db->rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
     }
-    for (const struct fam_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
+    for (const struct family_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
          l = l->next_up) {
-        if (l->action == FAM_DELETE) {
+        if (l->action == FAMILY_DELETE) {
             add_guard(m, l);
         }
     }
 }
 
-static void add_legal_guards(struct fam_model *m, struct fam_table *t)
+static void add_legal_guards(struct family_model *m, struct family_table *t)
 {
-    fam_legal_read(m, t);
-    for (const struct fam_link *l = t->links_up; l != NULL && t->legal.held != NULL;
+    family_legal_read(m, t);
+    for (const struct family_link *l = t->links_up; l != NULL && t->legal.held != NULL;
          l = l->next_up) {
-        if (l->action != FAM_KEEP) {
-            struct fam_link guard = *l;
-            guard.action = FAM_KEEP;
+        if (l->action != FAMILY_KEEP) {
+            struct family_link guard = *l;
+            guard.action = FAMILY_KEEP;
             guard.is_guard = guard.is_legal = true;
-            guard.when = fam_text(m->db, "%s AND %s", l->when, t->legal.held);
+            guard.when = family_text(m->db, "%s AND %s", l->when, t->legal.held);
             add_link(m->db, guard);
         }
     }
 }
 
 /* The column refers to an earlier row of its own table, by a foreign key or a relation. */
-static void cut_chain(struct fam_model *m, struct fam_table *t, const char *name)
+static void cut_chain(struct family_model *m, struct family_table *t, const char *name)
 {
-    struct fam_column *c = fam_column_need(m->db, t, name);
-    struct fam_columns reset = {0};
+    struct family_column *c = family_column_need(m->db, t, name);
+    struct family_columns reset = {0};
     bool is_known = c == NULL;
-    fam_columns_add(m->db, &reset, c);
-    for (struct fam_link *l = t->links; l != NULL; l = l->next) {
-        if (l->child == t && fam_columns_have(&l->from, c)) {
-            l->action = FAM_SET_NULL;
+    family_columns_add(m->db, &reset, c);
+    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->child == t && family_columns_have(&l->from, c)) {
+            l->action = FAMILY_SET_NULL;
             l->reset = reset;
             is_known = true;
         }
     }
     if (!is_known) {
-        fam_fail(
+        family_fail(
             m->db, DR_INPUT,
             "\"cut_chain\": no foreign key leads from %s.%s to the same table; for one that is "
             "not declared, add a relation (--relation %s.%s=%s)",
@@ -356,7 +362,7 @@ static void cut_chain(struct fam_model *m, struct fam_table *t, const char *name
     }
 }
 
-static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t)
+static void add_links(struct family_model *m, const json_t *job, struct family_table *t)
 {
     const json_t *relations = json_object_get(job, "relations");
     m->may_miss_links = m->may_miss_links || t->described->may_miss_children;
@@ -367,17 +373,17 @@ static void add_links(struct fam_model *m, const json_t *job, struct fam_table *
         }
     }
     for (size_t i = 0; i < json_array_size(relations); i++) {
-        if (need_table(m, fam_string(json_array_get(relations, i), "of")) == t) {
+        if (need_table(m, family_string(json_array_get(relations, i), "of")) == t) {
             add_relation(m, t, json_array_get(relations, i));
         }
     }
     add_to_handle(m->db, t, &t->key);
-    for (struct fam_link *l = t->links; l != NULL; l = l->next) {
+    for (struct family_link *l = t->links; l != NULL; l = l->next) {
         add_to_handle(m->db, t, &l->to);
         if (json_is_false(json_object_get(job, "with_children"))) {
-            l->action = FAM_KEEP;
+            l->action = FAMILY_KEEP;
         }
-        if (l->action == FAM_DELETE && json_object_get(job, "tenant") != NULL) {
+        if (l->action == FAMILY_DELETE && json_object_get(job, "tenant") != NULL) {
             add_boundary(m->db, json_object_get(job, "tenant"), l);
         }
     }
@@ -387,7 +393,7 @@ static void add_links(struct fam_model *m, const json_t *job, struct fam_table *
     }
 }
 
-static void reach(struct fam_model *m, struct fam_table *t)
+static void reach(struct family_model *m, struct family_table *t)
 {
     if (!t->is_purged) {
         t->is_purged = true;
@@ -395,56 +401,56 @@ static void reach(struct fam_model *m, struct fam_table *t)
     }
 }
 
-static void follow(struct fam_model *m, const json_t *job)
+static void follow(struct family_model *m, const json_t *job)
 {
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->seed != NULL) {
             reach(m, m->table[i]);
         }
     }
-    for (size_t i = 0; fam_ok(m->db) && i < m->order_count; i++) {
+    for (size_t i = 0; family_ok(m->db) && i < m->order_count; i++) {
         add_links(m, job, m->order[i]);
-        for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
-            if (l->action == FAM_DELETE) {
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action == FAMILY_DELETE) {
                 reach(m, l->child);
             }
         }
     }
-    for (size_t i = 0; !fam_flag(job, "irreversible") && i < m->order_count; i++) {
+    for (size_t i = 0; !family_flag(job, "irreversible") && i < m->order_count; i++) {
         find_restorable(m, m->order[i]);
     }
-    for (size_t i = 0; fam_ok(m->db) && i < m->table_count; i++) {
+    for (size_t i = 0; family_ok(m->db) && i < m->table_count; i++) {
         add_legal_guards(m, m->table[i]);
     }
 }
 
 /* With the tables of other schemas that refer to it. Half of the model is left for relations. */
-static void read_schema(struct fam_model *m)
+static void read_schema(struct family_model *m)
 {
-    struct fam_rows names = fam_table_names(m, "");
-    for (size_t i = 0; i < names.count && m->table_count < FAM_TABLES_MAX / 2; i++) {
-        (void)fam_table_find(m, m->database, fam_cell(names.at[i]));
+    struct family_rows names = family_table_names(m, "");
+    for (size_t i = 0; i < names.count && m->table_count < FAMILY_TABLES_MAX / 2; i++) {
+        (void)family_table_find(m, m->database, family_cell(names.at[i]));
     }
     for (size_t i = 0; i < m->table_count; i++) {
         const struct dr_sql_table *t = m->table[i]->described;
-        for (uint32_t k = 0; k < t->child_count && m->table_count < FAM_TABLES_MAX / 2; k++) {
-            (void)fam_table_find(m, t->child[k].child_schema, t->child[k].child_table);
+        for (uint32_t k = 0; k < t->child_count && m->table_count < FAMILY_TABLES_MAX / 2; k++) {
+            (void)family_table_find(m, t->child[k].child_schema, t->child[k].child_table);
         }
     }
 }
 
-static struct fam_model *create(struct fam_db *db, const json_t *job, bool is_bare)
+static struct family_model *create(struct family_db *db, const json_t *job, bool is_bare)
 {
     struct dr_arena *scratch = db->arena;
-    struct fam_model *m = fam_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
-    if (!fam_have(db, m != NULL)) {
+    struct family_model *m = family_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
+    if (!family_have(db, m != NULL)) {
         return NULL;
     }
     m->db = db;
-    m->database = fam_string(job, "database");
+    m->database = family_string(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
-    if (fam_have(db, m->arena != NULL && m->entries != NULL)) {
+    if (family_have(db, m->arena != NULL && m->entries != NULL)) {
         db->arena = m->arena;
         if (is_bare) {
             read_schema(m);
@@ -454,25 +460,25 @@ static struct fam_model *create(struct fam_db *db, const json_t *job, bool is_ba
         }
         db->arena = scratch;
     }
-    if (!fam_ok(db)) {
-        fam_model_destroy(m);
+    if (!family_ok(db)) {
+        family_model_destroy(m);
         return NULL;
     }
-    fam_model_order(m);
+    family_model_order(m);
     return m;
 }
 
-struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
+struct family_model *family_model_create(struct family_db *db, const json_t *job)
 {
     return create(db, job, false);
 }
 
-struct fam_model *fam_model_create_bare(struct fam_db *db, const json_t *job)
+struct family_model *family_model_create_bare(struct family_db *db, const json_t *job)
 {
     return create(db, job, true);
 }
 
-void fam_model_destroy(struct fam_model *m)
+void family_model_destroy(struct family_model *m)
 {
     if (m == NULL) {
         return;

@@ -3,19 +3,19 @@
 #include "jobs/sql_family/model_private.h"
 
 struct search {
-    struct fam_model *model;
-    struct fam_table *top;
+    struct family_model *model;
+    struct family_table *top;
     size_t visits;
 };
 
-/* At most FAM_TABLES_MAX calls deep. */
-static void visit(struct search *s, struct fam_table *t)
+/* At most FAMILY_TABLES_MAX calls deep. */
+static void visit(struct search *s, struct family_table *t)
 {
     t->visit = t->low = ++s->visits;
     t->below = s->top;
     s->top = t;
-    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
-        if (l->action != FAM_DELETE) {
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action != FAMILY_DELETE) {
             continue;
         }
         if (l->child->visit == 0) {
@@ -33,7 +33,7 @@ static void visit(struct search *s, struct fam_table *t)
     }
 }
 
-void fam_model_order(struct fam_model *m)
+void family_model_order(struct family_model *m)
 {
     struct search s = {.model = m};
     m->order_count = 0;

@@ -9,57 +9,57 @@
 enum { VALUES_PER_STATEMENT = 500 };
 
 /* SQLite enforces foreign keys only for the connections that ask for it. */
-static bool allows_orphans(const struct fam_run *r, const struct fam_link *l)
+static bool allows_orphans(const struct family_run *r, const struct family_link *l)
 {
-    return l->action != FAM_KEEP && (!l->is_declared || r->db.sql->engine == DR_SQL_SQLITE);
+    return l->action != FAMILY_KEEP && (!l->is_declared || r->db.sql->engine == DR_SQL_SQLITE);
 }
 
-bool fam_may_get_orphans(const struct fam_run *r, const struct fam_table *t)
+bool family_may_get_orphans(const struct family_run *r, const struct family_table *t)
 {
-    const struct fam_link *l = t->links;
+    const struct family_link *l = t->links;
     while (l != NULL && !allows_orphans(r, l)) {
         l = l->next;
     }
     return l != NULL;
 }
 
-static struct fam_rows gone_of(struct fam_run *r, const struct fam_rows *keys)
+static struct family_rows gone_of(struct family_run *r, const struct family_rows *keys)
 {
-    struct fam_table *t = keys->table;
-    struct fam_counts there = {0};
-    struct fam_rows gone = {.table = t};
-    struct fam_rows present = fam_handles(&r->db, t, fam_by_key(&r->db, keys), "");
+    struct family_table *t = keys->table;
+    struct family_counts there = {0};
+    struct family_rows gone = {.table = t};
+    struct family_rows present = family_handles(&r->db, t, family_by_key(&r->db, keys), "");
     for (size_t i = 0; i < present.count; i++) {
-        fam_counts_add(&r->db, &there, fam_rows_hash(&present, i, &t->key));
+        family_counts_add(&r->db, &there, family_rows_hash(&present, i, &t->key));
     }
     for (size_t i = 0; i < keys->count; i++) {
-        if (fam_counts_get(&there, fam_rows_hash(keys, i, &t->key)) == 0) {
-            fam_rows_add(&r->db, &gone, keys->at[i]);
+        if (family_counts_get(&there, family_rows_hash(keys, i, &t->key)) == 0) {
+            family_rows_add(&r->db, &gone, keys->at[i]);
         }
     }
-    fam_counts_clear(&there);
+    family_counts_clear(&there);
     return gone;
 }
 
 /* The condition for a link's orphans, or NULL if a quick look finds none. */
-static const char *orphans_of(struct fam_run *r, const struct fam_link *l,
-                              const struct fam_rows *parents)
+static const char *orphans_of(struct family_run *r, const struct family_link *l,
+                              const struct family_rows *parents)
 {
-    struct fam_db *db = &r->db;
+    struct family_db *db = &r->db;
     struct dr_str text = {0};
     if (!allows_orphans(r, l) || l->is_legal) {
         return NULL;
     }
-    fam_add_in(db, &l->from, parents, &l->to, &text);
+    family_add_in(db, &l->from, parents, &l->to, &text);
     dr_str_add(&text, l->when);
-    if (fam_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
-                   fam_view(db, &text)) == 0) {
+    if (family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
+                      family_view(db, &text)) == 0) {
         dr_str_fini(&text);
         return NULL;
     }
-    struct fam_rows gone = gone_of(r, parents);
+    struct family_rows gone = gone_of(r, parents);
     dr_str_clear(&text);
-    fam_add_in(db, &l->from, &gone, &l->to, &text);
+    family_add_in(db, &l->from, &gone, &l->to, &text);
     dr_str_add(&text, l->when);
     if (l->of_tenant != NULL) {
         dr_str_addf(&text, " AND (%s) IS NOT FALSE", l->of_tenant);
@@ -67,78 +67,78 @@ static const char *orphans_of(struct fam_run *r, const struct fam_link *l,
     /* A new parent may have the same value by now. */
     dr_str_addf(&text, " AND ((%s) IN (SELECT %s FROM %s WHERE ", l->from.text, l->to.text,
                 l->parent->quoted);
-    fam_add_in(db, &l->to, &gone, &l->to, &text);
+    family_add_in(db, &l->to, &gone, &l->to, &text);
     dr_str_add(&text, ")) IS NOT TRUE");
-    return fam_unheld(db, l->child, fam_take(db, &text));
+    return family_unheld(db, l->child, family_take(db, &text));
 }
 
-uint64_t fam_orphans_count(struct fam_run *r, const struct fam_rows *parents)
+uint64_t family_orphans_count(struct family_run *r, const struct family_rows *parents)
 {
     uint64_t count = 0;
-    for (const struct fam_link *l = parents->table->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
         if (condition != NULL) {
-            count +=
-                fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s", l->child->quoted, condition);
+            count += family_number(&r->db, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
+                                   condition);
         }
     }
     return count;
 }
 
-void fam_orphans_erase(struct fam_run *r, const struct fam_rows *parents)
+void family_orphans_erase(struct family_run *r, const struct family_rows *parents)
 {
-    for (const struct fam_link *l = parents->table->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
         if (condition != NULL) {
-            fam_follow(r, l,
-                       l->action == FAM_DELETE ? fam_erasable(&r->db, l->child, condition)
-                                               : condition);
+            family_follow(r, l,
+                          l->action == FAMILY_DELETE ? family_erasable(&r->db, l->child, condition)
+                                                     : condition);
         }
     }
 }
 
 /* Handles hold text as the driver gives it, and the archive as the server stores it. */
-static void convert_text(struct fam_model *m, const struct fam_rows *rows,
-                         const struct fam_column *c)
+static void convert_text(struct family_model *m, const struct family_rows *rows,
+                         const struct family_column *c)
 {
-    struct fam_db *db = m->db;
+    struct family_db *db = m->db;
     for (size_t from = 0; from < rows->count; from += VALUES_PER_STATEMENT) {
-        struct fam_rows part = fam_rows_slice(rows, from, VALUES_PER_STATEMENT);
-        struct fam_rows converted = {0};
+        struct family_rows part = family_rows_slice(rows, from, VALUES_PER_STATEMENT);
+        struct family_rows converted = {0};
         struct dr_str sql = {0};
         for (size_t i = 0; i < part.count; i++) {
             dr_str_add(&sql, i > 0 ? ", " : "SELECT ");
             dr_sql_table_add_literal(c->table, c->described, &part.at[i][c->slot], &sql);
         }
-        fam_rows_read(db, &converted, fam_take(db, &sql));
+        family_rows_read(db, &converted, family_take(db, &sql));
         for (size_t i = 0; converted.count > 0 && i < part.count; i++) {
             part.at[i][c->slot] = converted.at[0][i];
         }
     }
 }
 
-static struct fam_rows decode_handles(struct fam_model *m, struct fam_table *t,
-                                      const struct dr_sql_shape *shape,
-                                      const struct dr_archive_item *item, uint64_t count)
+static struct family_rows decode_handles(struct family_model *m, struct family_table *t,
+                                         const struct dr_sql_shape *shape,
+                                         const struct dr_archive_item *item, uint64_t count)
 {
-    struct fam_db *db = m->db;
-    struct fam_rows rows = {.table = t};
-    struct dr_value *stored = fam_alloc(db, (size_t)shape->column_count + 1, sizeof *stored);
-    uint32_t *position = fam_alloc(db, t->handle.count, sizeof *position);
-    for (size_t k = 0; fam_ok(db) && k < t->handle.count; k++) {
-        position[k] = fam_shape_find(db, shape, t->handle.at[k]->name);
+    struct family_db *db = m->db;
+    struct family_rows rows = {.table = t};
+    struct dr_value *stored = family_alloc(db, (size_t)shape->column_count + 1, sizeof *stored);
+    uint32_t *position = family_alloc(db, t->handle.count, sizeof *position);
+    for (size_t k = 0; family_ok(db) && k < t->handle.count; k++) {
+        position[k] = family_shape_find(db, shape, t->handle.at[k]->name);
     }
-    for (uint64_t i = 0; fam_ok(db) && i < count; i++) {
+    for (uint64_t i = 0; family_ok(db) && i < count; i++) {
         uint32_t found = 0;
         db->rc = dr_values_decode(item[i].value, item[i].value_len, stored, shape->column_count,
                                   &found, &db->err);
-        struct dr_value *row = fam_alloc(db, t->handle.count, sizeof *row);
+        struct dr_value *row = family_alloc(db, t->handle.count, sizeof *row);
         for (size_t k = 0; row != NULL && k < t->handle.count; k++) {
             row[k] = stored[position[k]];
         }
-        fam_rows_add(db, &rows, row);
+        family_rows_add(db, &rows, row);
     }
-    for (size_t k = 0; fam_ok(db) && k < t->handle.count; k++) {
+    for (size_t k = 0; family_ok(db) && k < t->handle.count; k++) {
         if (position[k] < shape->column_count && shape->column[position[k]].charset != NULL) {
             convert_text(m, &rows, t->handle.at[k]);
         }
@@ -146,21 +146,21 @@ static struct fam_rows decode_handles(struct fam_model *m, struct fam_table *t,
     return rows;
 }
 
-struct fam_rows fam_deleted_parents(struct fam_run *r, uint64_t frame, json_int_t *offset,
-                                    uint64_t count_max)
+struct family_rows family_deleted_parents(struct family_run *r, uint64_t frame, json_int_t *offset,
+                                          uint64_t count_max)
 {
-    struct fam_rows rows = {0};
+    struct family_rows rows = {0};
     uint64_t upto = 0;
-    struct fam_entry e = fam_journal_read(r, frame);
-    const struct fam_sections all = fam_sections_parse(&r->db, e.manifest);
-    for (size_t i = 0; fam_ok(&r->db) && rows.count == 0 && i < all.count; i++) {
-        const struct fam_section *s = &all.at[i];
-        struct fam_table *t = fam_table_known(r->model, s->shape.schema, s->shape.table);
+    struct family_entry e = family_journal_read(r, frame);
+    const struct family_sections all = family_sections_parse(&r->db, e.manifest);
+    for (size_t i = 0; family_ok(&r->db) && rows.count == 0 && i < all.count; i++) {
+        const struct family_section *s = &all.at[i];
+        struct family_table *t = family_table_known(r->model, s->shape.schema, s->shape.table);
         uint64_t from = upto > (uint64_t)*offset ? upto : (uint64_t)*offset;
         upto += s->count;
         if (upto > e.item_count) {
-            fam_fail(&r->db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
-        } else if (from < upto && t != NULL && s->reset == NULL && fam_may_get_orphans(r, t)) {
+            family_fail(&r->db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
+        } else if (from < upto && t != NULL && s->reset == NULL && family_may_get_orphans(r, t)) {
             *offset = (json_int_t)from;
             rows = decode_handles(r->model, t, &s->shape, e.item + from,
                                   upto - from < count_max ? upto - from : count_max);

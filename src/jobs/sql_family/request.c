@@ -149,8 +149,8 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
     (void)dr_jr_bool(jr, "allow_triggers", false, &flag);
     (void)dr_jr_bool(jr, "allow_row_security", false, &flag);
     (void)dr_jr_array(jr, "relations", false, RELATIONS_MAX, &value);
-    if (dr_jr_array(jr, "keep", false, FAM_TABLES_MAX, &value)) {
-        check_names(jr, "keep", false, FAM_TABLES_MAX);
+    if (dr_jr_array(jr, "keep", false, FAMILY_TABLES_MAX, &value)) {
+        check_names(jr, "keep", false, FAMILY_TABLES_MAX);
     }
     bool is_tenant = dr_jr_object(jr, "tenant", false, &value);
     if (jr->rc != DR_OK) {
@@ -191,11 +191,11 @@ static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree,
          i++) {
         const json_t *line = json_array_get(tree, i);
         if (json_equal(json_object_get(line, "table"), root) &&
-            strcmp(fam_string(line, "action"), "delete") == 0) {
+            strcmp(family_string(line, "action"), "delete") == 0) {
             return dr_fail(err, DR_REFUSED,
                            "%s: the newest rows could be deleted as children (%s); use "
                            "\"cut_chain\", or leave out \"keep_newest\"",
-                           r->target, fam_string(line, "via"));
+                           r->target, family_string(line, "via"));
         }
     }
     return DR_OK;

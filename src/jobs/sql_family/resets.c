@@ -9,9 +9,9 @@
 enum { ROWS_PER_STATEMENT = 200 };
 
 struct undoing {
-    struct fam_restorer *restorer;
-    struct fam_db *db;
-    const struct fam_section *section;
+    struct family_restorer *restorer;
+    struct family_db *db;
+    const struct family_section *section;
     struct dr_sql_place place;
     const json_t *reset;
 };
@@ -44,8 +44,8 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 
 static bool is_only_one(const struct undoing *u, const struct dr_str *condition)
 {
-    return fam_number(u->db, "SELECT count(*) FROM %s WHERE %s", u->place.table->quoted,
-                      fam_view(u->db, condition)) == 1;
+    return family_number(u->db, "SELECT count(*) FROM %s WHERE %s", u->place.table->quoted,
+                         family_view(u->db, condition)) == 1;
 }
 
 static void locate_keyless(const struct undoing *u, const struct dr_sql_row *row,
@@ -76,7 +76,7 @@ static const char *locate(const struct undoing *u, struct dr_sql_row *const *row
             add_equal(u, key->at[k], row[i], "=", &sql);
         }
     }
-    return fam_take(u->db, &sql);
+    return family_take(u->db, &sql);
 }
 
 struct texts {
@@ -128,7 +128,7 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
         dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->sql->same);
         add_old_value(u, k, row, count, &t->is_back);
         dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", column, u->db->sql->same,
-                    fam_string(u->reset, u->section->shape.column[k].name));
+                    family_string(u->reset, u->section->shape.column[k].name));
     }
     for (uint32_t k = 0; k < table->column_count; k++) {
         if (table->column[k].is_stamped) {
@@ -139,21 +139,21 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
 
 static uint64_t count_where(const struct undoing *u, const char *rows, const char *condition)
 {
-    return fam_number(u->db, "SELECT count(*) FROM %s WHERE (%s)%s", u->place.table->quoted, rows,
-                      condition);
+    return family_number(u->db, "SELECT count(*) FROM %s WHERE (%s)%s", u->place.table->quoted,
+                         rows, condition);
 }
 
 /* Says why a single row did not get its reference back. */
 static struct dr_reject explain(const struct undoing *u, uint64_t updated)
 {
-    if (!fam_is_refusal(u->db)) {
+    if (!family_is_refusal(u->db)) {
         return updated > 0 ? (struct dr_reject){DR_REJECT_ALTERED, NULL,
                                                 "its reference would not be read back equal"}
                            : (struct dr_reject){DR_REJECT_KEY_TAKEN, NULL,
                                                 "it has changed since its reference was reset"};
     }
     enum dr_refusal_kind kind = dr_sqldb_refusal(u->db->server).kind;
-    (void)fam_result(u->db, NULL);
+    (void)family_result(u->db, NULL);
     if (kind == DR_REFUSAL_UNIQUE) {
         return (struct dr_reject){DR_REJECT_UNIQUE_TAKEN, NULL, "another row has its reference"};
     }
@@ -166,26 +166,27 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
  * dry run cannot write a reference to a parent that it has not kept. */
 static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
-    struct fam_db *db = u->db;
+    struct family_db *db = u->db;
     struct texts t = {0};
     uint64_t updated = 0;
     uint64_t back = 0;
-    fam_exec(db, "SAVEPOINT reset");
+    family_exec(db, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
-    if (fam_has_assumed_parent(u->restorer, u->section, row[0])) {
-        back = count_where(u, rows, fam_view(db, &t.is_unchanged));
+    if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
+        back = count_where(u, rows, family_view(db, &t.is_unchanged));
     } else {
-        updated = fam_exec(db, "%s %s SET %s WHERE (%s)%s", db->sql->update, u->place.table->quoted,
-                           fam_view(db, &t.set), rows, fam_view(db, &t.is_unchanged));
+        updated =
+            family_exec(db, "%s %s SET %s WHERE (%s)%s", db->sql->update, u->place.table->quoted,
+                        family_view(db, &t.set), rows, family_view(db, &t.is_unchanged));
     }
-    back += count_where(u, rows, fam_view(db, &t.is_back));
-    bool is_done = fam_ok(db) && back == count;
+    back += count_where(u, rows, family_view(db, &t.is_back));
+    bool is_done = family_ok(db) && back == count;
     if (!is_done) {
         row[0]->reject = explain(u, updated);
-        fam_exec(db, "ROLLBACK TO SAVEPOINT reset");
+        family_exec(db, "ROLLBACK TO SAVEPOINT reset");
     }
-    fam_exec(db, "RELEASE SAVEPOINT reset");
+    family_exec(db, "RELEASE SAVEPOINT reset");
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);
     dr_str_fini(&t.is_back);
@@ -196,7 +197,7 @@ static bool is_back(const struct undoing *u, struct dr_sql_row *row)
 {
     struct texts t = {0};
     write_texts(u, &row, 1, &t);
-    bool is_equal = count_where(u, locate(u, &row, 1), fam_view(u->db, &t.is_back)) == 1;
+    bool is_equal = count_where(u, locate(u, &row, 1), family_view(u->db, &t.is_back)) == 1;
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);
     dr_str_fini(&t.is_back);
@@ -208,9 +209,9 @@ static void update_all(const struct undoing *u, struct dr_sql_row *const *row, s
     if (count > 1 && update(u, row, count)) {
         return;
     }
-    for (size_t i = 0; fam_ok(u->db) && i < count; i++) {
-        if (!update(u, &row[i], 1) && fam_ok(u->db)) {
-            fam_restore_list(u->restorer, u->section, row[i]);
+    for (size_t i = 0; family_ok(u->db) && i < count; i++) {
+        if (!update(u, &row[i], 1) && family_ok(u->db)) {
+            family_restore_list(u->restorer, u->section, row[i]);
         }
     }
 }
@@ -226,17 +227,17 @@ static bool can_join(const struct undoing *u, const struct dr_sql_row *a,
 /* Whether a row needs its UPDATE. One that was deleted later and stayed out is listed already. */
 static bool is_due(const struct undoing *u, struct dr_sql_row *row)
 {
-    struct fam_restorer *x = u->restorer;
-    uint64_t identity = fam_row_identity(u->section, row);
-    if (fam_counts_get(&x->lost, identity) > 0) {
+    struct family_restorer *x = u->restorer;
+    uint64_t identity = family_row_identity(u->section, row);
+    if (family_counts_get(&x->lost, identity) > 0) {
         return false;
     }
-    bool is_assumed = fam_counts_get(&x->assumed, identity) > 0;
-    if (row->outcome == DR_ROW_PENDING && !fam_is_orphan(x, u->section, row)) {
+    bool is_assumed = family_counts_get(&x->assumed, identity) > 0;
+    if (row->outcome == DR_ROW_PENDING && !family_is_orphan(x, u->section, row)) {
         return !is_assumed;
     }
     if (row->outcome == DR_ROW_REJECTED || is_assumed || !is_back(u, row)) {
-        fam_restore_list(x, u->section, row);
+        family_restore_list(x, u->section, row);
     }
     return false;
 }
@@ -245,7 +246,7 @@ static void update_section(const struct undoing *u)
 {
     struct dr_sql_row *due[ROWS_PER_STATEMENT];
     size_t count = 0;
-    for (size_t i = 0; fam_ok(u->db) && i < u->section->count; i++) {
+    for (size_t i = 0; family_ok(u->db) && i < u->section->count; i++) {
         struct dr_sql_row *row = &u->section->row[i];
         if (!is_due(u, row)) {
             continue;
@@ -262,8 +263,8 @@ static void update_section(const struct undoing *u)
 static void differ(const struct undoing *u, struct dr_difference difference)
 {
     const struct dr_sql_shape *shape = &u->section->shape;
-    difference.table = fam_text(u->db, "%s.%s", shape->schema, shape->table);
-    if (fam_ok(u->db)) {
+    difference.table = family_text(u->db, "%s.%s", shape->schema, shape->table);
+    if (family_ok(u->db)) {
         u->db->rc = dr_restore_differ(&u->restorer->restore, &difference, &u->db->err);
     }
 }
@@ -272,7 +273,7 @@ static void differ(const struct undoing *u, struct dr_difference difference)
  * without a reason. Sets *has_work_out unless the options drop every reset column. */
 static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 {
-    const struct fam_section *s = u->section;
+    const struct family_section *s = u->section;
     const struct dr_fit_place fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table};
     struct dr_reject reject = {0};
     bool has_key = s->identity.columns.count > 0;
@@ -300,37 +301,37 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
     return reject;
 }
 
-static struct undoing undoing_of(struct fam_restorer *x, const struct fam_section *s,
+static struct undoing undoing_of(struct family_restorer *x, const struct family_section *s,
                                  const json_t *reset)
 {
-    return (struct undoing){x, x->db, s, fam_place(x, &s->shape), reset};
+    return (struct undoing){x, x->db, s, family_place(x, &s->shape), reset};
 }
 
-void fam_resets_compare(struct fam_restorer *x, const struct fam_section *s)
+void family_resets_compare(struct family_restorer *x, const struct family_section *s)
 {
     bool has_work = false;
     const struct undoing u = undoing_of(x, s, s->reset);
     (void)compare(&u, &has_work);
 }
 
-static void mute_triggers(struct fam_restorer *x, bool is_muted)
+static void mute_triggers(struct family_restorer *x, bool is_muted)
 {
-    if (fam_is_connected(x->db)) {
+    if (family_is_connected(x->db)) {
         x->db->rc = dr_sql_loader_mute(x->loader, is_muted, &x->db->err);
     }
 }
 
-void fam_resets_undo(struct fam_restorer *x, struct fam_section *s)
+void family_resets_undo(struct family_restorer *x, struct family_section *s)
 {
     bool has_work = false;
-    fam_find_parents(x, s, x->follows_damage); /* without triggers, PostgreSQL does not check */
+    family_find_parents(x, s, x->follows_damage); /* without triggers, PostgreSQL does not check */
     mute_triggers(x, true);
     const struct undoing u = undoing_of(x, s, s->reset);
     const struct dr_reject reject = compare(&u, &has_work);
-    for (size_t i = 0; fam_ok(x->db) && reject.reason != NULL && i < s->count; i++) {
+    for (size_t i = 0; family_ok(x->db) && reject.reason != NULL && i < s->count; i++) {
         s->row[i].reject = reject;
-        if (fam_counts_get(&x->lost, fam_row_identity(s, &s->row[i])) == 0) {
-            fam_restore_list(x, s, &s->row[i]);
+        if (family_counts_get(&x->lost, family_row_identity(s, &s->row[i])) == 0) {
+            family_restore_list(x, s, &s->row[i]);
         }
     }
     if (reject.reason == NULL && has_work) {
@@ -341,14 +342,14 @@ void fam_resets_undo(struct fam_restorer *x, struct fam_section *s)
 
 /* ---- rows that were reset first and deleted later ---- */
 
-void fam_resets_note(struct fam_restorer *x, const struct fam_section *s)
+void family_resets_note(struct family_restorer *x, const struct family_section *s)
 {
     json_t *columns = json_object_get(x->reset_columns, s->shown);
-    fam_have(x->db, columns == NULL ? json_object_set_new(x->reset_columns, s->shown,
-                                                          json_deep_copy(s->reset)) == 0
-                                    : json_object_update(columns, (json_t *)s->reset) == 0);
+    family_have(x->db, columns == NULL ? json_object_set_new(x->reset_columns, s->shown,
+                                                             json_deep_copy(s->reset)) == 0
+                                       : json_object_update(columns, (json_t *)s->reset) == 0);
     for (size_t i = 0; i < s->count; i++) {
-        fam_counts_set(x->db, &x->reset_rows, fam_row_identity(s, &s->row[i]), 1);
+        family_counts_set(x->db, &x->reset_rows, family_row_identity(s, &s->row[i]), 1);
     }
 }
 
@@ -359,8 +360,8 @@ static struct dr_sql_shape narrow_shape(const struct undoing *u, uint32_t *kept)
     struct dr_sql_shape shape = {
         .schema = whole->schema,
         .table = whole->table,
-        .column = fam_alloc(u->db, whole->column_count, sizeof *shape.column),
-        .key = {whole->key.count, fam_alloc(u->db, whole->key.count, sizeof *shape.key.at)}};
+        .column = family_alloc(u->db, whole->column_count, sizeof *shape.column),
+        .key = {whole->key.count, family_alloc(u->db, whole->key.count, sizeof *shape.key.at)}};
     for (uint32_t k = 0; shape.column != NULL && shape.key.at != NULL && k < whole->column_count;
          k++) {
         for (uint32_t i = 0; i < whole->key.count; i++) {
@@ -376,32 +377,32 @@ static struct dr_sql_shape narrow_shape(const struct undoing *u, uint32_t *kept)
 
 static void look_without_references(const struct undoing *u, struct dr_sql_row **row, size_t count)
 {
-    uint32_t *kept = fam_alloc(u->db, u->section->shape.column_count, sizeof *kept);
-    struct dr_sql_row *narrow = fam_alloc(u->db, count, sizeof *narrow);
+    uint32_t *kept = family_alloc(u->db, u->section->shape.column_count, sizeof *kept);
+    struct dr_sql_row *narrow = family_alloc(u->db, count, sizeof *narrow);
     if (kept == NULL || narrow == NULL) {
         return;
     }
     const struct dr_sql_shape shape = narrow_shape(u, kept);
     for (size_t i = 0; i < count; i++) {
-        struct dr_value *value = fam_alloc(u->db, shape.column_count, sizeof *value);
+        struct dr_value *value = family_alloc(u->db, shape.column_count, sizeof *value);
         for (uint32_t k = 0; value != NULL && k < shape.column_count; k++) {
             value[k] = row[i]->value[kept[k]];
         }
         narrow[i].value = value;
     }
-    fam_look(u->restorer, &(struct dr_sql_part){&shape, narrow, count});
+    family_look(u->restorer, &(struct dr_sql_part){&shape, narrow, count});
     for (size_t i = 0; i < count; i++) {
         row[i]->outcome = narrow[i].outcome == DR_ROW_SAME ? DR_ROW_SAME : row[i]->outcome;
     }
 }
 
-void fam_resets_find_restored(struct fam_restorer *x, struct fam_section *s)
+void family_resets_find_restored(struct family_restorer *x, struct family_section *s)
 {
     const json_t *reset = json_object_get(x->reset_columns, s->shown);
-    struct dr_sql_row **row = reset == NULL ? NULL : fam_alloc(x->db, s->count, sizeof(void *));
+    struct dr_sql_row **row = reset == NULL ? NULL : family_alloc(x->db, s->count, sizeof(void *));
     size_t count = 0;
     for (size_t i = 0; row != NULL && i < s->count; i++) {
-        if (fam_counts_get(&x->reset_rows, fam_row_identity(s, &s->row[i])) > 0) {
+        if (family_counts_get(&x->reset_rows, family_row_identity(s, &s->row[i])) > 0) {
             row[count++] = &s->row[i];
         }
     }

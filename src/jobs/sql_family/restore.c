@@ -3,57 +3,60 @@
  * parents before their children, and then the references that were reset. */
 #include "jobs/sql_family/restore_private.h"
 
-void fam_restorer_init(struct fam_restorer *x, struct fam_db *db, const struct dr_restore *restore)
+void family_restorer_init(struct family_restorer *x, struct family_db *db,
+                          const struct dr_restore *restore)
 {
-    *x = (struct fam_restorer){.db = db, .restore = *restore};
-    if (fam_ok(db)) {
+    *x = (struct family_restorer){.db = db, .restore = *restore};
+    if (family_ok(db)) {
         x->loader = dr_sql_loader_create(db->server);
         x->reset_columns = json_object();
-        fam_have(db, x->loader != NULL && x->reset_columns != NULL);
+        family_have(db, x->loader != NULL && x->reset_columns != NULL);
     }
 }
 
-void fam_restorer_fini(struct fam_restorer *x)
+void family_restorer_fini(struct family_restorer *x)
 {
-    struct fam_counts *const sets[] = {&x->lost,       &x->present, &x->missing,     &x->assumed,
-                                       &x->reset_rows, &x->twins,   &x->family_twins};
+    struct family_counts *const sets[] = {&x->lost,       &x->present, &x->missing,     &x->assumed,
+                                          &x->reset_rows, &x->twins,   &x->family_twins};
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
-        fam_counts_clear(sets[i]);
+        family_counts_clear(sets[i]);
     }
     dr_sql_loader_destroy(x->loader);
     json_decref(x->reset_columns);
 }
 
-static void load(struct fam_restorer *x, const struct fam_sections *group, bool expects_parents)
+static void load(struct family_restorer *x, const struct family_sections *group,
+                 bool expects_parents)
 {
-    struct fam_db *db = x->db;
-    struct dr_sql_load request = {.part = fam_alloc(db, group->count, sizeof *request.part),
+    struct family_db *db = x->db;
+    struct dr_sql_load request = {.part = family_alloc(db, group->count, sizeof *request.part),
                                   .restore = &x->restore,
                                   .arena = db->arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {
-        const struct fam_section *s = &group->at[i];
+        const struct family_section *s = &group->at[i];
         request.part[request.part_count++] =
             (struct dr_sql_part){&s->shape, s->row, s->row == NULL ? 0 : s->count};
     }
-    if (fam_is_connected(db)) {
+    if (family_is_connected(db)) {
         db->rc = dr_sql_load(x->loader, &request, &db->err);
     }
 }
 
-void fam_restore_compare(struct fam_restorer *x, const struct fam_sections *all)
+void family_restore_compare(struct family_restorer *x, const struct family_sections *all)
 {
     for (size_t i = 0; i < all->count; i++) {
         if (all->at[i].reset != NULL) {
-            fam_resets_compare(x, &all->at[i]);
+            family_resets_compare(x, &all->at[i]);
         } else {
-            load(x, &(struct fam_sections){&all->at[i], 1}, false);
+            load(x, &(struct family_sections){&all->at[i], 1}, false);
         }
     }
 }
 
-void fam_restore_list(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row)
+void family_restore_list(struct family_restorer *x, const struct family_section *s,
+                         struct dr_sql_row *row)
 {
     struct dr_sql_shape keyed = s->shape;
     if (x->is_void) { /* these rows were never deleted, so they may have changed */
@@ -65,9 +68,9 @@ void fam_restore_list(struct fam_restorer *x, const struct fam_section *s, struc
             row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->arena);
     }
     json_t *marks = json_array();
-    if (fam_have(x->db, marks != NULL && row->reject.key != NULL)) {
+    if (family_have(x->db, marks != NULL && row->reject.key != NULL)) {
         if (s->reset == NULL) {
-            fam_lose(x, s, row, marks);
+            family_lose(x, s, row, marks);
         }
         x->list(x->arg, s, &row->reject, marks);
     }
@@ -76,34 +79,34 @@ void fam_restore_list(struct fam_restorer *x, const struct fam_section *s, struc
 
 /* Of a void frame, only what is missing and is known to have been deleted may come back: a keyed
  * row unless a newer copy stayed out, and a row without a key only after a keyed one. */
-static bool is_doubtful(const struct fam_restorer *x, const struct fam_section *s,
+static bool is_doubtful(const struct family_restorer *x, const struct family_section *s,
                         const struct dr_sql_row *row)
 {
     return s->identity.columns.count == 0
                ? x->written == 0
-               : fam_counts_get(&x->lost, fam_reference_hash(&s->identity, row)) > 0;
+               : family_counts_get(&x->lost, family_reference_hash(&s->identity, row)) > 0;
 }
 
 /* Keeps the loader from writing orphans. It still says whether they are there. */
-static void prepare(struct fam_restorer *x, struct fam_section *s, bool expects_parents)
+static void prepare(struct family_restorer *x, struct family_section *s, bool expects_parents)
 {
     if (x->follows_damage || expects_parents) {
-        fam_find_parents(x, s, x->follows_damage);
+        family_find_parents(x, s, x->follows_damage);
     }
-    fam_twins_set(x, s);
-    fam_resets_find_restored(x, s);
+    family_twins_set(x, s);
+    family_resets_find_restored(x, s);
     for (size_t i = 0; i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
         row->is_held = row->outcome == DR_ROW_PENDING &&
-                       (fam_is_orphan(x, s, row) || (x->is_void && is_doubtful(x, s, row)));
+                       (family_is_orphan(x, s, row) || (x->is_void && is_doubtful(x, s, row)));
     }
 }
 
-static bool has_assumed_parents(struct fam_restorer *x, const struct fam_sections *group)
+static bool has_assumed_parents(struct family_restorer *x, const struct family_sections *group)
 {
     for (size_t n = 0; n < group->count && x->assumed.count > 0; n++) {
         for (size_t i = 0; i < group->at[n].count; i++) {
-            if (fam_has_assumed_parent(x, &group->at[n], &group->at[n].row[i])) {
+            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i])) {
                 return true;
             }
         }
@@ -111,10 +114,10 @@ static bool has_assumed_parents(struct fam_restorer *x, const struct fam_section
     return false;
 }
 
-static bool refers_to_itself(const struct fam_sections *group)
+static bool refers_to_itself(const struct family_sections *group)
 {
-    for (const struct fam_reference *up = group->at->parents; up != NULL; up = up->next) {
-        for (const struct fam_reference *down = group->at->children; down != NULL;
+    for (const struct family_reference *up = group->at->parents; up != NULL; up = up->next) {
+        for (const struct family_reference *down = group->at->children; down != NULL;
              down = down->next) {
             if (up->salt == down->salt) {
                 return true;
@@ -132,14 +135,14 @@ static bool may_be_orphan(const struct dr_sql_row *row, bool is_ring)
 }
 
 /* One pass over the rows. Returns whether it rejected any, or changed a cause. */
-static bool reject_orphans(struct fam_restorer *x, struct fam_section *s, bool is_ring,
+static bool reject_orphans(struct family_restorer *x, struct family_section *s, bool is_ring,
                            bool *was_written_out)
 {
     bool has_changed = false;
     for (size_t i = 0; i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
         const struct dr_sql_row before = *row;
-        if (may_be_orphan(row, is_ring) && fam_is_orphan(x, s, row)) {
+        if (may_be_orphan(row, is_ring) && family_is_orphan(x, s, row)) {
             row->outcome = DR_ROW_REJECTED;
             has_changed |=
                 before.outcome != row->outcome || before.reject.cause != row->reject.cause;
@@ -147,7 +150,7 @@ static bool reject_orphans(struct fam_restorer *x, struct fam_section *s, bool i
         }
         if (row->outcome == DR_ROW_REJECTED && !x->is_void) {
             size_t known = x->lost.count;
-            fam_lose(x, s, row, NULL);
+            family_lose(x, s, row, NULL);
             has_changed |= x->lost.count > known;
         }
     }
@@ -155,10 +158,11 @@ static bool reject_orphans(struct fam_restorer *x, struct fam_section *s, bool i
 }
 
 /* Returns whether an orphan was written. The other written rows are then pending again. */
-static bool spread_losses(struct fam_restorer *x, const struct fam_sections *group, bool is_ring)
+static bool spread_losses(struct family_restorer *x, const struct family_sections *group,
+                          bool is_ring)
 {
     bool was_written = false;
-    for (bool has_changed = true; has_changed && fam_ok(x->db); has_changed &= is_ring) {
+    for (bool has_changed = true; has_changed && family_ok(x->db); has_changed &= is_ring) {
         has_changed = false;
         for (size_t n = 0; n < group->count; n++) {
             has_changed |= reject_orphans(x, &group->at[n], is_ring, &was_written);
@@ -173,10 +177,10 @@ static bool spread_losses(struct fam_restorer *x, const struct fam_sections *gro
     return was_written;
 }
 
-static void count_rows(struct fam_restorer *x, struct fam_section *s, bool is_assumed)
+static void count_rows(struct family_restorer *x, struct family_section *s, bool is_assumed)
 {
     bool may_be_reset = json_object_get(x->reset_columns, s->shown) != NULL;
-    for (size_t i = 0; fam_ok(x->db) && i < s->count; i++) {
+    for (size_t i = 0; family_ok(x->db) && i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
         if (row->outcome == DR_ROW_PENDING) { /* the loader held it, along a newer foreign key */
             row->outcome = DR_ROW_REJECTED;
@@ -184,7 +188,7 @@ static void count_rows(struct fam_restorer *x, struct fam_section *s, bool is_as
                                              .reason = "its parent was not put back"};
         }
         if (row->outcome == DR_ROW_REJECTED) {
-            fam_restore_list(x, s, row);
+            family_restore_list(x, s, row);
             continue;
         }
         x->undone += !x->is_void;
@@ -193,69 +197,70 @@ static void count_rows(struct fam_restorer *x, struct fam_section *s, bool is_as
             continue;
         }
         if (may_be_reset) {
-            fam_counts_set(x->db, &x->assumed, fam_row_identity(s, row), 1);
+            family_counts_set(x->db, &x->assumed, family_row_identity(s, row), 1);
         }
-        for (const struct fam_reference *ref = s->children; ref != NULL && is_assumed;
+        for (const struct family_reference *ref = s->children; ref != NULL && is_assumed;
              ref = ref->next) {
-            fam_counts_set(x->db, &x->assumed, fam_reference_hash(ref, row), 1);
+            family_counts_set(x->db, &x->assumed, family_reference_hash(ref, row), 1);
         }
     }
 }
 
 /* Rows that were deleted together go in together. Among them the loader follows only the foreign
  * keys of today, so a load that has written an orphan is taken back and repeated without it. */
-static void restore_group(struct fam_restorer *x, const struct fam_sections *group)
+static void restore_group(struct family_restorer *x, const struct family_sections *group)
 {
     bool is_ring = refers_to_itself(group);
     bool expects_parents = has_assumed_parents(x, group);
     for (size_t n = 0; n < group->count; n++) {
         prepare(x, &group->at[n], expects_parents);
     }
-    fam_set(x->db, is_ring ? "SAVEPOINT ring" : NULL);
+    family_set(x->db, is_ring ? "SAVEPOINT ring" : NULL);
     load(x, group, expects_parents);
-    while (fam_ok(x->db) && spread_losses(x, group, is_ring)) {
-        fam_exec(x->db, "ROLLBACK TO SAVEPOINT ring");
+    while (family_ok(x->db) && spread_losses(x, group, is_ring)) {
+        family_exec(x->db, "ROLLBACK TO SAVEPOINT ring");
         load(x, group, expects_parents);
     }
-    fam_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);
+    family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);
     for (size_t n = group->count; n-- > 0;) {
         count_rows(x, &group->at[n], expects_parents);
     }
 }
 
-static void restore_deleted(struct fam_restorer *x, const struct fam_sections *all,
+static void restore_deleted(struct family_restorer *x, const struct family_sections *all,
                             bool needs_present)
 {
     size_t upto = all->count;
-    for (size_t i = all->count; fam_ok(x->db) && i-- > 0;) {
-        const struct fam_section *s = &all->at[i];
+    for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
+        const struct family_section *s = &all->at[i];
         if (s->reset == NULL && needs_present) {
-            fam_note_present(x, s);
+            family_note_present(x, s);
         }
         if (s->reset == NULL && (!s->is_joined || i == 0)) {
-            restore_group(x, &(struct fam_sections){&all->at[i], upto - i});
+            restore_group(x, &(struct family_sections){&all->at[i], upto - i});
         }
         upto = s->is_joined ? upto : i;
     }
 }
 
 /* The caller of a dry run takes the frame back, but later frames must count on its rows. */
-static void assume_frame(struct fam_restorer *x, const struct fam_sections *all)
+static void assume_frame(struct family_restorer *x, const struct family_sections *all)
 {
     for (size_t n = 0; n < all->count; n++) {
-        const struct fam_section *s = &all->at[n];
-        for (const struct fam_reference *ref = s->children; ref != NULL && s->reset == NULL;
+        const struct family_section *s = &all->at[n];
+        for (const struct family_reference *ref = s->children; ref != NULL && s->reset == NULL;
              ref = ref->next) {
             for (size_t i = 0; i < s->count; i++) {
                 if (s->row[i].outcome == DR_ROW_RESTORED) {
-                    fam_counts_set(x->db, &x->assumed, fam_reference_hash(ref, &s->row[i]), 1);
+                    family_counts_set(x->db, &x->assumed, family_reference_hash(ref, &s->row[i]),
+                                      1);
                 }
             }
         }
     }
 }
 
-void fam_restore(struct fam_restorer *x, const struct fam_sections *all)
+void family_restore(struct family_restorer *x, const struct family_sections *all)
 {
     bool is_dry = x->restore.mode == DR_RESTORE_DRY_RUN;
     bool has_resets = false;
@@ -264,14 +269,14 @@ void fam_restore(struct fam_restorer *x, const struct fam_sections *all)
         has_resets |= all->at[i].reset != NULL;
     }
     restore_deleted(x, all, is_dry || has_resets || x->follows_damage);
-    for (size_t i = all->count; fam_ok(x->db) && i-- > 0;) {
+    for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
         if (all->at[i].reset != NULL && (!x->is_void || x->written > 0)) {
-            fam_resets_undo(x, &all->at[i]);
+            family_resets_undo(x, &all->at[i]);
         }
     }
     if (is_dry) {
         assume_frame(x, all);
     }
-    fam_counts_clear(&x->present);
-    fam_counts_clear(&x->missing);
+    family_counts_clear(&x->present);
+    family_counts_clear(&x->missing);
 }

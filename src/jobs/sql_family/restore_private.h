@@ -8,16 +8,16 @@
 #include "jobs/sql_family/model_private.h"
 
 /* Columns of a section by which rows refer to a parent, or are referred to. */
-struct fam_reference {
+struct family_reference {
     struct dr_sql_columns columns;
     uint64_t salt;      /* the same at both ends of a link */
     const json_t *link; /* NULL for a row's own key */
     bool ignores_case;
-    struct fam_reference *next;
+    struct family_reference *next;
 };
 
 /* Rows of one table that one statement deleted or changed. */
-struct fam_section {
+struct family_section {
     const char *shown;
     struct dr_sql_shape shape;
     struct dr_sql_row *row;
@@ -25,26 +25,26 @@ struct fam_section {
     uint64_t first_item; /* in its frame */
     const json_t *reset; /* NULL if deleted; else the SQL that each changed column was set to */
     bool is_joined;      /* deleted together with the section before */
-    /* Set by fam_section_link. */
-    struct fam_reference identity; /* without columns if the table has no key */
-    struct fam_reference *parents, *children;
+    /* Set by family_section_link. */
+    struct family_reference identity; /* without columns if the table has no key */
+    struct family_reference *parents, *children;
 };
 
-struct fam_sections {
-    struct fam_section *at;
+struct family_sections {
+    struct family_section *at;
     size_t count;
 };
 
-/* In fam_restorer.lost: a parent that a restore has not chosen, and that is still deleted. */
-enum { FAM_LOST_UNCHOSEN = 2 + DR_FATE_DAMAGED };
+/* In family_restorer.lost: a parent that a restore has not chosen, and that is still deleted. */
+enum { FAMILY_LOST_UNCHOSEN = 2 + DR_FATE_DAMAGED };
 
-struct fam_restorer {
-    struct fam_db *db;
+struct family_restorer {
+    struct family_db *db;
     struct dr_sql_loader *loader;
     struct dr_restore restore;
     const char *schema; /* replaces the archived ones, unless it is NULL */
     /* Is told each row that stays out. `marks` is borrowed; it has what the row added to `lost`. */
-    void (*list)(void *arg, const struct fam_section *s, const struct dr_reject *reject,
+    void (*list)(void *arg, const struct family_section *s, const struct dr_reject *reject,
                  json_t *marks);
     void *arg;
     /* The frame at hand. */
@@ -54,86 +54,91 @@ struct fam_restorer {
     bool checks_at_once;  /* deferred triggers do not wait for the rest of it */
     uint64_t undone, written;
     /* References, by their hashes. */
-    struct fam_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
-    struct fam_counts present; /* parents of this frame, and others that were looked up */
-    struct fam_counts missing; /* parents that were looked up for this frame in vain */
-    struct fam_counts assumed; /* dry run: rows that earlier frames would have put back */
+    struct family_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
+    struct family_counts present; /* parents of this frame, and others that were looked up */
+    struct family_counts missing; /* parents that were looked up for this frame in vain */
+    struct family_counts assumed; /* dry run: rows that earlier frames would have put back */
     /* Rows that were reset, and their columns as {TABLE: {COLUMN: SQL}}; see resets.c. */
-    struct fam_counts reset_rows;
+    struct family_counts reset_rows;
     json_t *reset_columns;
     /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
-    struct fam_counts twins, family_twins;
+    struct family_counts twins, family_twins;
 };
 
 /* ---- sections.c ---- */
 
 /* `schema` has the frame's "sections", and from format 2 on their "tables". Sections without stored
  * rows are left out. Everything is in db->arena or borrowed from the arguments. */
-struct fam_sections fam_sections_parse(struct fam_db *db, const json_t *schema);
+struct family_sections family_sections_parse(struct family_db *db, const json_t *schema);
 /* Decodes the rows of all sections. */
-void fam_sections_fill(struct fam_db *db, struct fam_sections *all,
-                       const struct dr_archive_item *item, uint64_t count);
+void family_sections_fill(struct family_db *db, struct family_sections *all,
+                          const struct dr_archive_item *item, uint64_t count);
 /* The position of a column, or shape->column_count. */
-uint32_t fam_shape_find(const struct fam_db *db, const struct dr_sql_shape *shape,
-                        const char *name);
+uint32_t family_shape_find(const struct family_db *db, const struct dr_sql_shape *shape,
+                           const char *name);
 /* Today's table and columns. Valid until the loader's next call. */
-struct dr_sql_place fam_place(struct fam_restorer *x, const struct dr_sql_shape *shape);
+struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_shape *shape);
 /* Finds out which rows of a section are there, and writes nothing. */
-void fam_look(struct fam_restorer *x, const struct dr_sql_part *part);
+void family_look(struct family_restorer *x, const struct dr_sql_part *part);
 
 /* ---- lineage.c ---- */
 
-/* `links` is the result of fam_links_json. */
-void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_t *links);
+/* `links` is the result of family_links_json. */
+void family_section_link(struct family_restorer *x, struct family_section *s, const json_t *links);
 /* For today's links: if the shape's table is missing, a parent with all its columns is taken for it
  * under a new name, unless that name is a key of `archived`. Its children then wait for it. */
-void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape, json_t *links,
-                       const json_t *archived);
+void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *shape,
+                          json_t *links, const json_t *archived);
 /* 0 if the row refers to nothing. */
-uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql_row *row);
+uint64_t family_reference_hash(const struct family_reference *ref, const struct dr_sql_row *row);
 /* The same for one of the section's `parents`, if the link applies to the row. */
-uint64_t fam_parent_hash(struct fam_db *db, const struct fam_section *s,
-                         const struct fam_reference *ref, const struct dr_sql_row *row);
+uint64_t family_parent_hash(struct family_db *db, const struct family_section *s,
+                            const struct family_reference *ref, const struct dr_sql_row *row);
 /* A hash of the row's key, or else of SQLite's rowid; 0 if it has neither. */
-uint64_t fam_row_identity(const struct fam_section *s, const struct dr_sql_row *row);
+uint64_t family_row_identity(const struct family_section *s, const struct dr_sql_row *row);
 /* Adds the section's rows to x->present. */
-void fam_note_present(struct fam_restorer *x, const struct fam_section *s);
+void family_note_present(struct family_restorer *x, const struct family_section *s);
 /* Looks up the parents that are not known yet, of enforced links, or also of those to
  * purged tables. */
-void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool also_purged);
+void family_find_parents(struct family_restorer *x, const struct family_section *s,
+                         bool also_purged);
 /* Whether a parent is lost or missing. If so, sets the row's reject, but not its outcome. */
-bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row);
-bool fam_has_assumed_parent(struct fam_restorer *x, const struct fam_section *s,
-                            const struct dr_sql_row *row);
+bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
+                      struct dr_sql_row *row);
+bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
+                               const struct dr_sql_row *row);
 /* Adds a rejected row to x->lost, and appends the hashes to `marks` unless that is NULL. */
-void fam_lose(struct fam_restorer *x, const struct fam_section *s, const struct dr_sql_row *row,
-              json_t *marks);
+void family_lose(struct family_restorer *x, const struct family_section *s,
+                 const struct dr_sql_row *row, json_t *marks);
 
 /* ---- twins.c ---- */
 
 /* Tells each row without a key how many identical rows are not its own. */
-void fam_twins_set(struct fam_restorer *x, struct fam_section *s);
+void family_twins_set(struct family_restorer *x, struct family_section *s);
 /* Counts the rows without a key. */
-void fam_twins_add(struct fam_restorer *x, const struct fam_section *s, struct fam_counts *counts);
+void family_twins_add(struct family_restorer *x, const struct family_section *s,
+                      struct family_counts *counts);
 
 /* ---- resets.c ---- */
 
-void fam_resets_compare(struct fam_restorer *x, const struct fam_section *s);
-void fam_resets_undo(struct fam_restorer *x, struct fam_section *s);
+void family_resets_compare(struct family_restorer *x, const struct family_section *s);
+void family_resets_undo(struct family_restorer *x, struct family_section *s);
 /* Adds a section of changed rows to x->reset_rows. */
-void fam_resets_note(struct fam_restorer *x, const struct fam_section *s);
+void family_resets_note(struct family_restorer *x, const struct family_section *s);
 /* Finds those deleted rows that are back, and have their references back as well. */
-void fam_resets_find_restored(struct fam_restorer *x, struct fam_section *s);
+void family_resets_find_restored(struct family_restorer *x, struct family_section *s);
 
 /* ---- restore.c ---- */
 
-void fam_restorer_init(struct fam_restorer *x, struct fam_db *db, const struct dr_restore *restore);
-void fam_restorer_fini(struct fam_restorer *x); /* accepts a zeroed one */
+void family_restorer_init(struct family_restorer *x, struct family_db *db,
+                          const struct dr_restore *restore);
+void family_restorer_fini(struct family_restorer *x); /* accepts a zeroed one */
 /* Reports the differences of the sections' tables. */
-void fam_restore_compare(struct fam_restorer *x, const struct fam_sections *all);
+void family_restore_compare(struct family_restorer *x, const struct family_sections *all);
 /* Inside a transaction. The sections are linked. Sets x->undone and x->written. */
-void fam_restore(struct fam_restorer *x, const struct fam_sections *all);
+void family_restore(struct family_restorer *x, const struct family_sections *all);
 /* Lists a rejected row. */
-void fam_restore_list(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row);
+void family_restore_list(struct family_restorer *x, const struct family_section *s,
+                         struct dr_sql_row *row);
 
 #endif

@@ -11,10 +11,10 @@
 
 enum { NUMBER_BYTES = 32 };
 
-void fam_rows_add(struct fam_db *db, struct fam_rows *rows, struct dr_value *row)
+void family_rows_add(struct family_db *db, struct family_rows *rows, struct dr_value *row)
 {
-    if (fam_ok(db) &&
-        fam_have(db, DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room))) {
+    if (family_ok(db) &&
+        family_have(db, DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room))) {
         rows->at[rows->count++] = row;
     }
 }
@@ -24,57 +24,57 @@ static bool has_bytes(const struct dr_value *v)
     return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
 }
 
-void fam_rows_copy(struct fam_db *db, struct fam_rows *rows, const struct dr_value *value,
-                   uint32_t count)
+void family_rows_copy(struct family_db *db, struct family_rows *rows, const struct dr_value *value,
+                      uint32_t count)
 {
-    struct dr_value *row = fam_alloc(db, count, sizeof *row);
+    struct dr_value *row = family_alloc(db, count, sizeof *row);
     for (uint32_t i = 0; row != NULL && i < count; i++) {
-        char *bytes = has_bytes(&value[i]) ? fam_alloc(db, value[i].len + 1, 1) : NULL;
+        char *bytes = has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : NULL;
         if (bytes != NULL && value[i].len > 0) {
             memcpy(bytes, value[i].data, value[i].len);
         }
         row[i] = value[i];
         row[i].data = bytes;
     }
-    fam_rows_add(db, rows, row);
+    family_rows_add(db, rows, row);
 }
 
 struct filling {
-    struct fam_db *db;
-    struct fam_rows *rows;
+    struct family_db *db;
+    struct family_rows *rows;
 };
 
 static void take_row(void *arg, const struct dr_value *value, uint32_t count)
 {
     struct filling *f = arg;
-    fam_rows_copy(f->db, f->rows, value, count);
+    family_rows_copy(f->db, f->rows, value, count);
 }
 
-void fam_rows_read(struct fam_db *db, struct fam_rows *rows, const char *sql)
+void family_rows_read(struct family_db *db, struct family_rows *rows, const char *sql)
 {
-    fam_query(db, take_row, &(struct filling){db, rows}, "%s", sql);
+    family_query(db, take_row, &(struct filling){db, rows}, "%s", sql);
 }
 
-struct fam_rows fam_handles(struct fam_db *db, struct fam_table *t, const char *condition,
-                            const char *tail)
+struct family_rows family_handles(struct family_db *db, struct family_table *t,
+                                  const char *condition, const char *tail)
 {
-    struct fam_rows rows = {.table = t};
-    fam_query(db, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
-              t->handle.text, t->quoted, condition, tail);
+    struct family_rows rows = {.table = t};
+    family_query(db, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
+                 t->handle.text, t->quoted, condition, tail);
     return rows;
 }
 
-struct fam_rows fam_rows_slice(const struct fam_rows *rows, size_t from, size_t count_max)
+struct family_rows family_rows_slice(const struct family_rows *rows, size_t from, size_t count_max)
 {
     size_t count = rows->count - from < count_max ? rows->count - from : count_max;
-    return (struct fam_rows){.table = rows->table,
-                             .at = count == 0 ? NULL : rows->at + from,
-                             .count = count,
-                             .room = count};
+    return (struct family_rows){.table = rows->table,
+                                .at = count == 0 ? NULL : rows->at + from,
+                                .count = count,
+                                .room = count};
 }
 
-static const struct dr_value *value_of(const struct fam_rows *rows, size_t i,
-                                       const struct fam_column *c)
+static const struct dr_value *value_of(const struct family_rows *rows, size_t i,
+                                       const struct family_column *c)
 {
     return &rows->at[i][c->slot];
 }
@@ -85,7 +85,7 @@ static size_t print_number(const struct dr_value *v, char text[NUMBER_BYTES])
                                         : snprintf(text, NUMBER_BYTES, "%.17e", v->r));
 }
 
-uint64_t fam_value_hash(uint64_t hash, const struct dr_value *v)
+uint64_t family_value_hash(uint64_t hash, const struct dr_value *v)
 {
     char number[NUMBER_BYTES];
     uint64_t length = UINT64_MAX;
@@ -99,17 +99,18 @@ uint64_t fam_value_hash(uint64_t hash, const struct dr_value *v)
     return dr_fnv1a(hash, &length, sizeof length);
 }
 
-uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns)
+uint64_t family_rows_hash(const struct family_rows *rows, size_t i,
+                          const struct family_columns *columns)
 {
     uint64_t hash = DR_FNV_START;
     for (size_t k = 0; k < columns->count; k++) {
-        hash = fam_value_hash(hash, value_of(rows, i, columns->at[k]));
+        hash = family_value_hash(hash, value_of(rows, i, columns->at[k]));
     }
     return hash;
 }
 
 /* A number stays a number, so that it can be compared with a narrower column. */
-void fam_add_literal(const struct fam_column *c, const struct dr_value *v, struct dr_str *out)
+void family_add_literal(const struct family_column *c, const struct dr_value *v, struct dr_str *out)
 {
     char number[NUMBER_BYTES];
     if (v->type == DR_V_INT && c->is_number) {
@@ -119,7 +120,7 @@ void fam_add_literal(const struct fam_column *c, const struct dr_value *v, struc
     }
 }
 
-static bool has_only_integers(const struct fam_rows *rows, const struct fam_column *c)
+static bool has_only_integers(const struct family_rows *rows, const struct family_column *c)
 {
     size_t i = 0;
     while (i < rows->count && value_of(rows, i, c)->type == DR_V_INT) {
@@ -129,8 +130,8 @@ static bool has_only_integers(const struct fam_rows *rows, const struct fam_colu
 }
 
 /* PostgreSQL parses one array much faster than a list of constants. */
-static void add_array(const struct fam_column *target, const struct fam_rows *rows,
-                      const struct fam_column *source, struct dr_str *out)
+static void add_array(const struct family_column *target, const struct family_rows *rows,
+                      const struct family_column *source, struct dr_str *out)
 {
     char number[NUMBER_BYTES];
     dr_str_addf(out, "%s = ANY ('", target->quoted);
@@ -141,8 +142,9 @@ static void add_array(const struct fam_column *target, const struct fam_rows *ro
     dr_str_add(out, "}')");
 }
 
-void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
-                const struct fam_rows *rows, const struct fam_columns *source, struct dr_str *out)
+void family_add_in(const struct family_db *db, const struct family_columns *target,
+                   const struct family_rows *rows, const struct family_columns *source,
+                   struct dr_str *out)
 {
     bool is_tuple = target->count > 1;
     if (rows->count == 0) {
@@ -159,10 +161,10 @@ void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
     for (size_t i = 0; i < rows->count; i++) {
         dr_str_add(out, i > 0 ? "," : "");
         for (size_t k = 0; k < target->count; k++) {
-            const struct fam_column *c = target->at[k];
+            const struct family_column *c = target->at[k];
             const struct dr_value *v = value_of(rows, i, source->at[k]);
             dr_str_add(out, k > 0 ? "," : is_tuple ? "(" : "");
-            fam_add_literal(c, v, out);
+            family_add_literal(c, v, out);
             if (is_tuple && db->sql->engine == DR_SQL_POSTGRES &&
                 (!c->is_number || v->type != DR_V_INT)) {
                 dr_str_addf(out, "::%s",
@@ -174,14 +176,14 @@ void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
     dr_str_add(out, is_tuple ? db->sql->tuples_close : ")");
 }
 
-const char *fam_by_key(struct fam_db *db, const struct fam_rows *rows)
+const char *family_by_key(struct family_db *db, const struct family_rows *rows)
 {
     struct dr_str text = {0};
-    fam_add_in(db, &rows->table->key, rows, &rows->table->key, &text);
-    return fam_take(db, &text);
+    family_add_in(db, &rows->table->key, rows, &rows->table->key, &text);
+    return family_take(db, &text);
 }
 
-void fam_add_unstamped(const struct fam_table *t, struct dr_str *out)
+void family_add_unstamped(const struct family_table *t, struct dr_str *out)
 {
     for (uint32_t i = 0; i < t->described->column_count; i++) {
         if (t->described->column[i].is_stamped) {

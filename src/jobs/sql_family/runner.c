@@ -16,20 +16,20 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
     if (store == NULL) {
         return dr_fail(err, DR_INPUT, "this kind of operation needs an SQL database");
     }
-    *impl_out = dr_calloc(1, sizeof(struct fam_run));
+    *impl_out = dr_calloc(1, sizeof(struct family_run));
     return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static void end_step(void *impl)
 {
-    struct fam_run *r = impl;
-    fam_undo_close(r);
-    fam_db_close(&r->db); /* rolls back a transaction that failed */
-    fam_journal_close(r);
+    struct family_run *r = impl;
+    family_undo_close(r);
+    family_db_close(&r->db); /* rolls back a transaction that failed */
+    family_journal_close(r);
     if (r->keys != NULL) {
         dr_archive_read_close(r->keys);
     }
-    fam_model_destroy(r->model);
+    family_model_destroy(r->model);
     json_decref(r->job);
     json_decref(r->command);
     dr_str_fini(&r->encoded);
@@ -42,64 +42,66 @@ static void close_runner(void *impl)
     dr_free(impl);
 }
 
-static void begin_step(struct fam_run *r, const struct dr_step_env *env, struct dr_lease *l)
+static void begin_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
 {
-    struct fam_db *db = &r->db;
+    struct family_db *db = &r->db;
     const char *request = NULL;
     r->env = env;
     r->lease = l;
-    r->step = l->kind == DR_STEP_ERASE    ? FAM_ERASE
-              : l->kind == DR_STEP_VERIFY ? FAM_VERIFY
-                                          : FAM_COLLECT;
-    fam_db_open(db, l->store_url);
+    r->step = l->kind == DR_STEP_ERASE    ? FAMILY_ERASE
+              : l->kind == DR_STEP_VERIFY ? FAMILY_VERIFY
+                                          : FAMILY_COLLECT;
+    family_db_open(db, l->store_url);
     db->holds = dr_store_legal_holds(env->session.store);
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = env->request(env->arg, &request, &db->err);
     }
-    if (request != NULL && fam_ok(db)) {
+    if (request != NULL && family_ok(db)) {
         db->rc = dr_json_parse("job", request, strlen(request), &r->job, &db->err);
     }
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
     }
-    r->with_archive = !fam_flag(r->job, "irreversible");
-    if (fam_ok(db) && l->is_undo) {
-        fam_undo_open(r);
-    } else if (fam_ok(db) && r->step == FAM_ERASE) {
-        fam_journal_open(r);
+    r->with_archive = !family_flag(r->job, "irreversible");
+    if (family_ok(db) && l->is_undo) {
+        family_undo_open(r);
+    } else if (family_ok(db) && r->step == FAMILY_ERASE) {
+        family_journal_open(r);
     }
 }
 
-static void read_model(struct fam_run *r)
+static void read_model(struct family_run *r)
 {
-    const char *planned = fam_string(r->command, "shape");
+    const char *planned = family_string(r->command, "shape");
     dr_mono_ms start = dr_mono_now();
-    fam_model_destroy(r->model);
-    r->model = fam_model_create(&r->db, r->job);
+    family_model_destroy(r->model);
+    r->model = family_model_create(&r->db, r->job);
     dr_mono_ms valid_ms = (dr_mono_now() - start) * MODEL_VALID_FACTOR;
     r->model_until = start + (valid_ms > MODEL_VALID_MS ? valid_ms : MODEL_VALID_MS);
     if (r->model == NULL) {
         return;
     }
-    fam_model_guard(r->model, r->job);
-    if (planned == NULL || strcmp(planned, fam_model_shape(r->model)) != 0) {
-        fam_fail(&r->db, DR_CONFLICT,
-                 "the tables or their foreign keys have changed since the plan was made; stop this "
-                 "operation and run the job again");
+    family_model_guard(r->model, r->job);
+    if (planned == NULL || strcmp(planned, family_model_shape(r->model)) != 0) {
+        family_fail(
+            &r->db, DR_CONFLICT,
+            "the tables or their foreign keys have changed since the plan was made; stop this "
+            "operation and run the job again");
     }
 }
 
-static bool run_step(struct fam_run *r, const struct dr_budget *budget,
+static bool run_step(struct family_run *r, const struct dr_budget *budget,
                      struct dr_step_report *report)
 {
     switch (r->step) {
-    case FAM_COLLECT:
-        fam_collect(r);
+    case FAMILY_COLLECT:
+        family_collect(r);
         return true;
-    case FAM_ERASE:
-        return r->lease->is_undo ? fam_undo_batch(r, report) : fam_erase_batch(r, budget, report);
-    case FAM_VERIFY:
-        return fam_verify_batch(r, report);
+    case FAMILY_ERASE:
+        return r->lease->is_undo ? family_undo_batch(r, report)
+                                 : family_erase_batch(r, budget, report);
+    case FAMILY_VERIFY:
+        return family_verify_batch(r, report);
     }
     return false;
 }
@@ -108,23 +110,23 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               const struct dr_budget *budget, struct dr_cursor *cursor,
                               struct dr_step_report *report, struct dr_err *err)
 {
-    struct fam_run *r = impl;
+    struct family_run *r = impl;
     uint64_t done = lease->mark.done;
     (void)cursor; /* the purge has its position in the journal, and the rollback in the mark */
     if (r->lease == NULL) {
         begin_step(r, env, lease);
     }
-    if (fam_ok(&r->db) && !lease->is_undo &&
+    if (family_ok(&r->db) && !lease->is_undo &&
         (r->model == NULL || dr_mono_now() >= r->model_until)) {
         read_model(r);
     }
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.
      */
-    if (fam_ok(&r->db) && lease->mark.done == done) {
+    if (family_ok(&r->db) && lease->mark.done == done) {
         dr_arena_reset(r->db.arena);
         report->is_done = run_step(r, budget, report);
     }
-    return fam_result(&r->db, err);
+    return family_result(&r->db, err);
 }
 
 const struct dr_runner dr_sql_family_runner = {

@@ -11,29 +11,30 @@
 enum { BLOCK_BYTES = 4096 };
 
 struct tree {
-    struct fam_db *db;
+    struct family_db *db;
     json_t *lines;
     json_t *tables; /* [schema, name, rows that go] */
     json_t *names;  /* of the tables that may be changed, in each form that can be protected */
 };
 
-static const char *names_of(struct fam_db *db, const struct fam_columns *list, const char *between)
+static const char *names_of(struct family_db *db, const struct family_columns *list,
+                            const char *between)
 {
     struct dr_str text = {0};
     for (size_t i = 0; i < list->count; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
     }
-    return fam_take(db, &text);
+    return family_take(db, &text);
 }
 
 /* An index that starts with all the columns, or consists of some of them and is the key. */
-static const char *index_of(const struct fam_link *l)
+static const char *index_of(const struct family_link *l)
 {
-    for (const struct fam_index *index = l->child->indexes; index != NULL; index = index->next) {
+    for (const struct family_index *index = l->child->indexes; index != NULL; index = index->next) {
         size_t used = 0;
         for (size_t i = 0; i < index->columns.count; i++) {
-            const struct fam_column *c = index->columns.at[i];
-            if (fam_columns_have(&l->from, c)) {
+            const struct family_column *c = index->columns.at[i];
+            if (family_columns_have(&l->from, c)) {
                 used++;
             } else if (json_object_get(l->when_values, c->name) == NULL) {
                 break;
@@ -48,7 +49,7 @@ static const char *index_of(const struct fam_link *l)
 }
 
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
-static const char *with_backticks(struct fam_db *db, const char *sql)
+static const char *with_backticks(struct family_db *db, const char *sql)
 {
     struct dr_str text = {0};
     bool is_in_name = false;
@@ -62,22 +63,23 @@ static const char *with_backticks(struct fam_db *db, const char *sql)
             is_in_name = !is_in_name;
         }
     }
-    return fam_take(db, &text);
+    return family_take(db, &text);
 }
 
-static const char *advice_of(struct fam_db *db, const struct fam_link *l)
+static const char *advice_of(struct family_db *db, const struct family_link *l)
 {
-    const struct fam_table *t = l->child;
+    const struct family_table *t = l->child;
     enum dr_dialect engine = db->sql->engine;
-    const char *name = fam_quote(db, fam_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
+    const char *name =
+        family_quote(db, family_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
     bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
     const char *sql =
-        fam_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
-                 engine == DR_SQL_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+        family_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
+                    engine == DR_SQL_SQLITE ? family_quote(db, t->name) : t->quoted, l->from.text);
     return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
 }
 
-static void add_names(struct tree *tree, const struct fam_table *t)
+static void add_names(struct tree *tree, const struct family_table *t)
 {
     dr_json_push(&tree->names, json_string(t->schema));
     dr_json_push(&tree->names, json_string(t->name));
@@ -85,38 +87,38 @@ static void add_names(struct tree *tree, const struct fam_table *t)
 }
 
 /* The model is built breadth first, so the first link to a table is on a shortest way to it. */
-static const struct fam_link *nearest_link(const struct fam_table *t)
+static const struct family_link *nearest_link(const struct family_table *t)
 {
-    const struct fam_link *l = t->links_up;
-    while (l != NULL && l->action != FAM_DELETE) {
+    const struct family_link *l = t->links_up;
+    while (l != NULL && l->action != FAMILY_DELETE) {
         l = l->next_up;
     }
     return l;
 }
 
-/* The children of a table are listed once, so this is at most FAM_TABLES_MAX calls deep. */
-static void add_children(struct tree *tree, const struct fam_table *t, int depth)
+/* The children of a table are listed once, so this is at most FAMILY_TABLES_MAX calls deep. */
+static void add_children(struct tree *tree, const struct family_table *t, int depth)
 {
     static const char *const actions[] = {"keep", "delete", "set null", "set default"};
-    struct fam_db *db = tree->db;
-    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+    struct family_db *db = tree->db;
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
         const char *index = index_of(l);
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
-        const char *via = fam_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
-                                   names_of(db, &l->to, ", "),
-                                   l->is_legal      ? ", under legal hold"
-                                   : l->is_guard    ? ", could not be put back"
-                                   : l->is_boundary ? ", other tenants"
-                                                    : l->when);
+        const char *via = family_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
+                                      names_of(db, &l->to, ", "),
+                                      l->is_legal      ? ", under legal hold"
+                                      : l->is_guard    ? ", could not be put back"
+                                      : l->is_boundary ? ", other tenants"
+                                                       : l->when);
         dr_json_push(&tree->lines,
                      json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
                                "table", l->child->shown, "parent", t->shown, "via", via, "declared",
                                l->is_declared, "action", actions[l->action], "rows",
                                (json_int_t)l->rows, "index", index, "advice",
                                index == NULL ? advice_of(db, l) : NULL));
-        if (l->action != FAM_KEEP) {
+        if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
         }
         if (l->child->seed == NULL && l == nearest_link(l->child)) {
@@ -126,7 +128,7 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
 }
 
 /* Takes the reference of `promise`. */
-static json_t *describe(const struct fam_model *m, const json_t *job, json_t *promise)
+static json_t *describe(const struct family_model *m, const json_t *job, json_t *promise)
 {
     struct tree tree = {
         .db = m->db, .lines = json_array(), .tables = json_array(), .names = json_array()};
@@ -135,7 +137,7 @@ static json_t *describe(const struct fam_model *m, const json_t *job, json_t *pr
     json_int_t rows = 0;
     json_int_t unchosen = 0;
     for (size_t i = m->order_count; i-- > 0;) {
-        const struct fam_table *t = m->order[i];
+        const struct family_table *t = m->order[i];
         json_int_t going = (json_int_t)(t->chosen - t->kept);
         rows += (json_int_t)t->rows;
         dr_json_push(&tree.tables, json_pack("[s, s, I]", t->schema, t->name, (json_int_t)t->rows));
@@ -152,11 +154,11 @@ static json_t *describe(const struct fam_model *m, const json_t *job, json_t *pr
         add_children(&tree, t, 1);
     }
     return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}",
-                     "held", (json_int_t)fam_legal_total(m), "layout", "chosen", chosen, "kept",
+                     "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept",
                      kept, "tree", tree.lines, "rehearsed_rows",
-                     (json_int_t)fam_count(promise, "rehearsed"), "promise", promise, "tables",
-                     tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names, "shape",
-                     fam_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
+                     (json_int_t)family_count_of(promise, "rehearsed"), "promise", promise,
+                     "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
+                     "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
                      json_object_get(job, "moment"));
 }
 
@@ -172,9 +174,9 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
         rc = dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err);
     }
     json_t *moment = json_object_get(extra, "moment");
-    if (rc == DR_OK && fam_string(moment, "where") == NULL) {
+    if (rc == DR_OK && family_string(moment, "where") == NULL) {
         rc = dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
-                     fam_string(job, "table"));
+                     family_string(job, "table"));
     }
     if (rc == DR_OK && json_object_set(job, "moment", moment) != 0) {
         rc = dr_fail_nomem(err);
@@ -194,44 +196,44 @@ static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
     return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-void fam_survey_keep(struct fam_db *db, json_t *extra, struct dr_survey *s)
+void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
 {
     char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    fam_have(db, s->extra != NULL);
+    family_have(db, s->extra != NULL);
     dr_free(text);
     json_decref(extra);
 }
 
-enum dr_code fam_survey_end(struct fam_run *r, struct dr_err *err)
+enum dr_code family_survey_end(struct family_run *r, struct dr_err *err)
 {
-    enum dr_code rc = fam_result(&r->db, err);
-    fam_restorer_fini(&r->restorer);
-    fam_journal_close(r);
+    enum dr_code rc = family_result(&r->db, err);
+    family_restorer_fini(&r->restorer);
+    family_journal_close(r);
     dr_str_fini(&r->encoded);
-    fam_model_destroy(r->model);
-    fam_db_close(&r->db);
+    family_model_destroy(r->model);
+    family_db_close(&r->db);
     return rc;
 }
 
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
-    struct fam_run r = {.job = job, .step = FAM_ERASE};
-    struct fam_db *db = &r.db;
-    fam_db_open(db, request->store_url);
+    struct family_run r = {.job = job, .step = FAMILY_ERASE};
+    struct family_db *db = &r.db;
+    family_db_open(db, request->store_url);
     db->holds = dr_store_legal_holds(store);
-    r.model = fam_model_create(db, job);
+    r.model = family_model_create(db, job);
     if (r.model != NULL) {
-        fam_model_guard(r.model, job);
+        family_model_guard(r.model, job);
     }
-    if (r.model != NULL && fam_ok(db)) {
-        fam_slices_fix(r.model, request, job, s->collection);
-        fam_census_choose(r.model);
-        fam_census_count(r.model);
-        fam_survey_keep(db, describe(r.model, job, fam_promise(&r)), s);
+    if (r.model != NULL && family_ok(db)) {
+        family_slices_fix(r.model, request, job, s->collection);
+        family_census_choose(r.model);
+        family_census_count(r.model);
+        family_survey_keep(db, describe(r.model, job, family_promise(&r)), s);
     }
-    return fam_survey_end(&r, err);
+    return family_survey_end(&r, err);
 }
 
 enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,

@@ -13,64 +13,65 @@
 #include "engine/queue/documents.h"
 
 /* Rows that differ only in a column that has been dropped are identical now. */
-static uint64_t *hash_rows(struct fam_restorer *x, const struct fam_section *s)
+static uint64_t *hash_rows(struct family_restorer *x, const struct family_section *s)
 {
     if (s->identity.columns.count > 0 || s->reset != NULL) {
         return NULL;
     }
-    const struct dr_sql_place place = fam_place(x, &s->shape);
-    uint64_t *hash = fam_alloc(x->db, s->count, sizeof *hash);
+    const struct dr_sql_place place = family_place(x, &s->shape);
+    uint64_t *hash = family_alloc(x->db, s->count, sizeof *hash);
     for (size_t i = 0; hash != NULL && i < s->count; i++) {
         hash[i] = s->identity.salt;
         for (uint32_t k = 0; s->row[i].value != NULL && k < s->shape.column_count; k++) {
             if (!s->shape.column[k].is_rowid && (place.table == NULL || place.column[k] != NULL)) {
-                hash[i] = fam_value_hash(hash[i], &s->row[i].value[k]);
+                hash[i] = family_value_hash(hash[i], &s->row[i].value[k]);
             }
         }
     }
     return hash;
 }
 
-void fam_twins_set(struct fam_restorer *x, struct fam_section *s)
+void family_twins_set(struct family_restorer *x, struct family_section *s)
 {
     const uint64_t *hash = x->twins.count + x->family_twins.count > 0 ? hash_rows(x, s) : NULL;
     for (size_t i = 0; i < s->count; i++) {
         s->row[i].twins = hash == NULL ? 0
-                                       : (int64_t)(fam_counts_get(&x->twins, hash[i]) +
-                                                   fam_counts_get(&x->family_twins, hash[i]));
+                                       : (int64_t)(family_counts_get(&x->twins, hash[i]) +
+                                                   family_counts_get(&x->family_twins, hash[i]));
     }
 }
 
-void fam_twins_add(struct fam_restorer *x, const struct fam_section *s, struct fam_counts *counts)
+void family_twins_add(struct family_restorer *x, const struct family_section *s,
+                      struct family_counts *counts)
 {
     const uint64_t *hash = hash_rows(x, s);
     for (size_t i = 0; hash != NULL && i < s->count; i++) {
-        fam_counts_set(x->db, counts, hash[i], fam_counts_get(counts, hash[i]) + 1);
+        family_counts_set(x->db, counts, hash[i], family_counts_get(counts, hash[i]) + 1);
     }
 }
 
 /* Records in x->twins how many rows like these the table holds. */
-static void survey_section(struct fam_restorer *x, struct fam_section *s)
+static void survey_section(struct family_restorer *x, struct family_section *s)
 {
     const uint64_t *hash = hash_rows(x, s);
     if (hash == NULL) {
         return;
     }
-    fam_look(x, &(struct dr_sql_part){&s->shape, s->row, s->count});
-    for (size_t i = 0; fam_ok(x->db) && i < s->count; i++) {
+    family_look(x, &(struct dr_sql_part){&s->shape, s->row, s->count});
+    for (size_t i = 0; family_ok(x->db) && i < s->count; i++) {
         if (s->row[i].copies > 0) {
-            fam_counts_set(x->db, &x->twins, hash[i], (uint64_t)s->row[i].copies);
+            family_counts_set(x->db, &x->twins, hash[i], (uint64_t)s->row[i].copies);
         }
     }
 }
 
-bool fam_twins_are_scattered(struct fam_run *r, const struct fam_entry *e)
+bool family_twins_are_scattered(struct family_run *r, const struct family_entry *e)
 {
-    const char *chosen = fam_string(r->job, "table"); /* NULL: any table may be */
+    const char *chosen = family_string(r->job, "table"); /* NULL: any table may be */
     if (r->db.sql->engine != DR_SQL_SQLITE) {
         return false;
     }
-    const struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
+    const struct family_sections all = family_sections_parse(&r->db, e->manifest);
     for (size_t i = 0; i < all.count; i++) {
         const struct dr_sql_shape *shape = &all.at[i].shape;
         if (shape->key.count == 0 && (chosen == NULL || strcasecmp(chosen, shape->table) == 0)) {
@@ -80,23 +81,24 @@ bool fam_twins_are_scattered(struct fam_run *r, const struct fam_entry *e)
     return false;
 }
 
-static bool survey_frame(struct fam_run *r, const struct fam_entry *e)
+static bool survey_frame(struct family_run *r, const struct family_entry *e)
 {
-    if (fam_flag(json_object_get(e->manifest, "after"), "begun") || fam_twins_are_scattered(r, e)) {
-        struct fam_sections all = fam_frame_sections(r, e);
+    if (family_flag(json_object_get(e->manifest, "after"), "begun") ||
+        family_twins_are_scattered(r, e)) {
+        struct family_sections all = family_frame_sections(r, e);
         r->walk.has_split_family = true;
-        fam_begin(&r->db);
+        family_begin(&r->db);
         for (size_t i = 0; i < all.count; i++) {
             survey_section(&r->restorer, &all.at[i]);
         }
-        fam_rollback(&r->db);
+        family_rollback(&r->db);
     }
     return true;
 }
 
-static const char *document_of(struct fam_run *r)
+static const char *document_of(struct family_run *r)
 {
-    return fam_text(&r->db, DR_DOCUMENTS_OF_OP "twins.json", (long long)r->lease->op_id);
+    return family_text(&r->db, DR_DOCUMENTS_OF_OP "twins.json", (long long)r->lease->op_id);
 }
 
 /* The counts are kept by hashes of rows, so an encrypted operation seals them. */
@@ -114,59 +116,60 @@ static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
     return stored;
 }
 
-static void open_left(struct fam_run *r, json_t **saved)
+static void open_left(struct family_run *r, json_t **saved)
 {
     char *text = NULL;
-    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins", fam_string(*saved, "sealed"),
+    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins", family_string(*saved, "sealed"),
                                    &text, &r->db.err);
     json_decref(*saved);
     *saved = NULL;
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->db.rc = dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
     }
     dr_free(text);
 }
 
 /* The file no longer counts once the purge has gone on. */
-static bool load_left(struct fam_run *r)
+static bool load_left(struct family_run *r)
 {
     json_t *saved = NULL;
-    if (fam_ok(&r->db)) {
+    if (family_ok(&r->db)) {
         r->db.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
     }
     if (saved != NULL && r->lease->key.is_set) {
         open_left(r, &saved);
     }
-    const bool is_valid = saved != NULL && fam_count(saved, "done") == (uint64_t)r->state.done &&
-                          fam_count(saved, "first") == (uint64_t)r->state.first_frame;
+    const bool is_valid = saved != NULL &&
+                          family_count_of(saved, "done") == (uint64_t)r->state.done &&
+                          family_count_of(saved, "first") == (uint64_t)r->state.first_frame;
     if (is_valid) {
-        fam_counts_from_json(&r->db, json_object_get(saved, "twins"), &r->restorer.twins);
+        family_counts_from_json(&r->db, json_object_get(saved, "twins"), &r->restorer.twins);
     }
     json_decref(saved);
     return is_valid;
 }
 
-static void save_left(struct fam_run *r)
+static void save_left(struct family_run *r)
 {
     json_t *saved =
         json_pack("{s:I, s:I, s:o}", "done", r->state.done, "first", r->state.first_frame, "twins",
-                  fam_counts_to_json(&r->restorer.twins));
+                  family_counts_to_json(&r->restorer.twins));
     saved = seal_left(&r->lease->key, saved);
     char *text = saved == NULL ? NULL : dr_json_text(saved);
-    if (fam_have(&r->db, text != NULL) && fam_ok(&r->db)) {
+    if (family_have(&r->db, text != NULL) && family_ok(&r->db)) {
         r->db.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
     }
     dr_free(text);
     json_decref(saved);
 }
 
-void fam_twins_find_left(struct fam_run *r)
+void family_twins_find_left(struct family_run *r)
 {
     const struct dr_undo *undo = r->env->undo;
     if (load_left(r)) {
         return;
     }
-    fam_each_frame(r, survey_frame);
+    family_each_frame(r, survey_frame);
     if (undo->choice != NULL && undo->restore.mode == DR_RESTORE_WRITE &&
         r->walk.has_split_family) {
         save_left(r);

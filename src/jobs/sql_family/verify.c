@@ -14,44 +14,44 @@
 
 enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
 
-static void check_keys(struct fam_run *r, const struct fam_rows *keys)
+static void check_keys(struct family_run *r, const struct family_rows *keys)
 {
-    uint64_t present = fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s", keys->table->quoted,
-                                  fam_by_key(&r->db, keys));
+    uint64_t present = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s",
+                                     keys->table->quoted, family_by_key(&r->db, keys));
     r->present += present;
-    r->matching += present > 0 ? fam_keys_matching(r, keys) : 0;
+    r->matching += present > 0 ? family_keys_matching(r, keys) : 0;
 }
 
-static uint64_t count_selected(const struct fam_model *m)
+static uint64_t count_selected(const struct family_model *m)
 {
     uint64_t count = 0;
-    fam_enter_zone(m->db, m->zone);
+    family_enter_zone(m->db, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
-        const struct fam_table *t = m->order[i];
+        const struct family_table *t = m->order[i];
         if (t->seed != NULL) {
-            count += fam_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
+            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
         }
     }
-    fam_leave_zone(m->db, m->zone);
+    family_leave_zone(m->db, m->zone);
     return count;
 }
 
-static json_t *tables_json(const struct fam_run *r)
+static json_t *tables_json(const struct family_run *r)
 {
     json_t *tables = json_array();
     for (size_t i = 0; i < r->model->table_count; i++) {
-        const struct fam_table *t = r->model->table[i];
-        json_int_t changed = (json_int_t)fam_count(r->state.changed, t->shown);
+        const struct family_table *t = r->model->table[i];
+        json_int_t changed = (json_int_t)family_count_of(r->state.changed, t->shown);
         if (t->is_purged || changed > 0) {
             dr_json_push(&tables, json_pack("{s:s, s:I, s:I}", "table", t->shown, "deleted",
-                                            (json_int_t)fam_count(r->state.deleted, t->shown),
+                                            (json_int_t)family_count_of(r->state.deleted, t->shown),
                                             "changed", changed));
         }
     }
     return tables;
 }
 
-static json_t *head_json(const struct fam_run *r)
+static json_t *head_json(const struct family_run *r)
 {
     char when[WHEN_BYTES];
     const json_t *tenant = json_object_get(r->job, "tenant");
@@ -60,13 +60,13 @@ static json_t *head_json(const struct fam_run *r)
         schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
     const bool is_private = dr_uid_is_private(r->lease->op_uid);
     json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
-                              "note", is_private ? NULL : fam_string(r->job, "note"), "database",
+                              "note", is_private ? NULL : family_string(r->job, "note"), "database",
                               database, "schema", schema);
     dr_json_put(&facts, "selection",
                 is_private       ? json_string("the rows of an erased person")
-                : tenant != NULL ? json_sprintf("%s = %s", fam_string(tenant, "column"),
-                                                fam_string(tenant, "value"))
-                                 : fam_selection_json(r));
+                : tenant != NULL ? json_sprintf("%s = %s", family_string(tenant, "column"),
+                                                family_string(tenant, "value"))
+                                 : family_selection_json(r));
     dr_json_put(&facts, "started",
                 json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
     dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));
@@ -76,41 +76,41 @@ static json_t *head_json(const struct fam_run *r)
 
 /* A hold may be younger than the collected keys, so the census is taken again. Returns how many of
  * the keys that still match are not kept by anything. */
-static uint64_t count_remaining(struct fam_run *r, uint64_t *held_out)
+static uint64_t count_remaining(struct family_run *r, uint64_t *held_out)
 {
-    struct fam_model *m = r->model;
+    struct family_model *m = r->model;
     const bool is_whole = m->is_whole;
     uint64_t free_rows = 0;
     if (!m->has_holds) {
         return r->matching;
     }
     m->is_whole = false;
-    fam_slices_attach_stored(r);
-    fam_census_choose(m);
+    family_slices_attach_stored(r);
+    family_census_choose(m);
     dr_sqldb_unpin(r->db.server);
     m->is_whole = is_whole;
     for (size_t i = 0; i < m->order_count; i++) {
         free_rows += m->order[i]->chosen - m->order[i]->kept;
     }
-    *held_out = fam_legal_total(m);
-    if (fam_ok(&r->db)) {
+    *held_out = family_legal_total(m);
+    if (family_ok(&r->db)) {
         r->db.rc = dr_queue_note_held(r->env->queue, r->lease, *held_out, &r->db.err);
     }
     return free_rows < r->matching ? free_rows : r->matching;
 }
 
-static void certify(struct fam_run *r, struct dr_step_report *report)
+static void certify(struct family_run *r, struct dr_step_report *report)
 {
     uint64_t chosen = 0;
     uint64_t kept = 0;
     uint64_t held = 0;
-    fam_keys_totals(r, &chosen, &kept);
-    (void)fam_journal_inspect(r);
-    const bool has_lost_commits = fam_journal_has_lost_commits(r);
+    family_keys_totals(r, &chosen, &kept);
+    (void)family_journal_inspect(r);
+    const bool has_lost_commits = family_journal_has_lost_commits(r);
     const uint64_t selected = count_selected(r->model);
     const uint64_t remaining = count_remaining(r, &held);
     const bool is_verified = !has_lost_commits && remaining == 0 && r->state.orphans == 0;
-    if (!fam_ok(&r->db)) {
+    if (!family_ok(&r->db)) {
         return;
     }
     report->late = selected > kept + r->matching ? selected - kept - r->matching : 0;
@@ -142,50 +142,50 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
         }
     }
     dr_json_put(&facts, "tables", tables_json(r));
-    if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db) && !r->model->is_whole) {
+    if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
         r->db.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
     json_decref(facts);
     dr_fault_mark("family.certified");
     if (!is_verified) {
-        fam_fail(&r->db, DR_CONFLICT,
-                 "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
-                 " orphans remain, because kept rows depend on them now or the server has lost "
-                 "commits; stop this operation and run the job again",
-                 remaining, (uint64_t)r->state.orphans);
+        family_fail(&r->db, DR_CONFLICT,
+                    "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
+                    " orphans remain, because kept rows depend on them now or the server has lost "
+                    "commits; stop this operation and run the job again",
+                    remaining, (uint64_t)r->state.orphans);
     }
 }
 
-static bool is_certified(struct fam_run *r)
+static bool is_certified(struct family_run *r)
 {
     json_t *facts = NULL;
     if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
-        (void)fam_keys_at_end(r);
+        (void)family_keys_at_end(r);
         return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
-               fam_result(&r->db, NULL) != DR_OK;
+               family_result(&r->db, NULL) != DR_OK;
     }
     r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
-    bool is_there = fam_flag(facts, "verified");
+    bool is_there = family_flag(facts, "verified");
     json_decref(facts);
     return is_there;
 }
 
-bool fam_verify_batch(struct fam_run *r, struct dr_step_report *report)
+bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
 {
     /* Without an archive the keys are removed at the end, so the check cannot be repeated. */
     bool is_checked = !r->with_archive && is_certified(r);
-    if (!is_checked && !fam_keys_at_end(r)) {
-        struct fam_rows keys = fam_keys_next(r, KEYS_PER_BATCH);
+    if (!is_checked && !family_keys_at_end(r)) {
+        struct family_rows keys = family_keys_next(r, KEYS_PER_BATCH);
         if (keys.count > 0 && keys.table->key.count > 0) {
             check_keys(r, &keys);
         }
-        fam_keys_advance(r, keys.count);
+        family_keys_advance(r, keys.count);
         return false;
     }
     if (!is_checked) {
         certify(r, report);
     }
-    if (!r->with_archive && fam_ok(&r->db)) {
+    if (!r->with_archive && family_ok(&r->db)) {
         r->db.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
     }
     return true;

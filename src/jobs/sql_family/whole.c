@@ -17,9 +17,9 @@ struct links {
     bool is_tangled; /* it is not enough to empty the children first and then the parents */
 };
 
-static void note(struct fam_db *db, json_t *set, const char *name, uint64_t rows)
+static void note(struct family_db *db, json_t *set, const char *name, uint64_t rows)
 {
-    fam_have(db, json_object_set_new_nocheck(set, name, json_integer((json_int_t)rows)) == 0);
+    family_have(db, json_object_set_new_nocheck(set, name, json_integer((json_int_t)rows)) == 0);
 }
 
 /* A sharded SQLite store names its tables in another way, and has no foreign keys to follow. */
@@ -36,9 +36,10 @@ static bool is_wanted(const struct dr_request *r, const struct dr_collection *c)
     return is_named;
 }
 
-static void note_children(struct fam_db *db, const char *schema, const char *name, struct links *l)
+static void note_children(struct family_db *db, const char *schema, const char *name,
+                          struct links *l)
 {
-    struct dr_sql_table *t = fam_describe(db, schema, name, DR_SQL_CHILDREN);
+    struct dr_sql_table *t = family_describe(db, schema, name, DR_SQL_CHILDREN);
     if (t != NULL && t->key.count == 0 && t->is_transactional && t->dialect != DR_SQL_SQLITE) {
         note(db, l->keyless, name, 0);
     }
@@ -58,7 +59,7 @@ static void note_children(struct fam_db *db, const char *schema, const char *nam
 }
 
 /* NULL if plain walks can empty the tables. */
-static json_t *find_linked(struct fam_db *db, const char *schema, struct links *l)
+static json_t *find_linked(struct family_db *db, const char *schema, struct links *l)
 {
     json_t *linked = json_array();
     const char *name;
@@ -77,57 +78,58 @@ static json_t *find_linked(struct fam_db *db, const char *schema, struct links *
             dr_json_push(&linked, json_string(name));
         }
     }
-    if (!fam_have(db, linked != NULL) || !l->is_tangled) {
+    if (!family_have(db, linked != NULL) || !l->is_tangled) {
         json_decref(linked);
         return NULL;
     }
     return linked;
 }
 
-static bool has_row(struct fam_db *db, const struct fam_table *t, const char *condition)
+static bool has_row(struct family_db *db, const struct family_table *t, const char *condition)
 {
-    return fam_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, condition) > 0;
+    return family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, condition) > 0;
 }
 
 /* Refuses a table that could not be emptied. */
-static void guard_whole(struct fam_db *db, const json_t *job, const struct fam_table *t)
+static void guard_whole(struct family_db *db, const json_t *job, const struct family_table *t)
 {
-    if (t->restorable.sql != NULL && has_row(db, t, fam_text(db, "NOT %s", t->restorable.sql))) {
-        fam_fail(db, DR_REFUSED, "%s cannot be emptied: rows would stay because %s", t->shown,
-                 t->restorable.reason);
+    if (t->restorable.sql != NULL && has_row(db, t, family_text(db, "NOT %s", t->restorable.sql))) {
+        family_fail(db, DR_REFUSED, "%s cannot be emptied: rows would stay because %s", t->shown,
+                    t->restorable.reason);
     }
-    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
-        if (l->action == FAM_KEEP && !l->is_guard &&
-            (fam_flag(job, "drop_when_empty") ||
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action == FAMILY_KEEP && !l->is_guard &&
+            (family_flag(job, "drop_when_empty") ||
              has_row(db, l->child,
-                     fam_text(db, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
-                              t->quoted)))) {
-            fam_fail(db, DR_REFUSED,
-                     "%s refers to %s but is not part of this job; name it with --collection, or "
-                     "remove its %s first",
-                     l->child->shown, t->shown,
-                     fam_flag(job, "drop_when_empty") ? "foreign key" : "references");
+                     family_text(db, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
+                                 t->quoted)))) {
+            family_fail(
+                db, DR_REFUSED,
+                "%s refers to %s but is not part of this job; name it with --collection, or "
+                "remove its %s first",
+                l->child->shown, t->shown,
+                family_flag(job, "drop_when_empty") ? "foreign key" : "references");
         }
     }
 }
 
-static json_t *survey_linked(struct fam_run *r, const json_t *wanted)
+static json_t *survey_linked(struct family_run *r, const json_t *wanted)
 {
-    struct fam_model *m = r->model = fam_model_create(&r->db, r->job);
+    struct family_model *m = r->model = family_model_create(&r->db, r->job);
     if (m == NULL) {
         return NULL;
     }
     uint64_t rows = 0;
-    fam_model_guard(m, r->job);
+    family_model_guard(m, r->job);
     for (size_t i = 0; i < m->order_count; i++) {
-        struct fam_table *t = m->order[i];
-        t->rows = t->chosen = t->seed == NULL ? 0 : fam_count(wanted, t->name);
+        struct family_table *t = m->order[i];
+        t->rows = t->chosen = t->seed == NULL ? 0 : family_count_of(wanted, t->name);
         rows += t->rows;
         guard_whole(&r->db, r->job, t);
     }
     return json_pack("{s:O, s:s, s:I, s:o, s:b}", DR_LINKED_TABLES,
-                     json_object_get(r->job, DR_LINKED_TABLES), "shape", fam_model_shape(m), "rows",
-                     (json_int_t)rows, "promise", fam_promise(r), "may_miss_links",
+                     json_object_get(r->job, DR_LINKED_TABLES), "shape", family_model_shape(m),
+                     "rows", (json_int_t)rows, "promise", family_promise(r), "may_miss_links",
                      m->may_miss_links);
 }
 
@@ -139,20 +141,20 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
         return DR_OK;
     }
     struct links l = {json_object(), json_object(), json_object(), json_object(), false};
-    struct fam_run run = {.job = json_copy(r->json), .step = FAM_ERASE};
-    struct fam_db *db = &run.db;
+    struct family_run run = {.job = json_copy(r->json), .step = FAMILY_ERASE};
+    struct family_db *db = &run.db;
     for (uint32_t i = 0; i < s->collection_count; i++) {
         if (is_wanted(r, &s->collection[i])) {
             note(db, l.wanted, s->collection[i].table, s->collection[i].rows_total);
         }
     }
-    if (fam_ok(db) && json_object_size(l.wanted) > 0) {
-        fam_db_open(db, r->store_url);
+    if (family_ok(db) && json_object_size(l.wanted) > 0) {
+        family_db_open(db, r->store_url);
         db->holds = dr_store_legal_holds(store);
         json_t *linked = find_linked(db, r->database, &l);
         if (linked != NULL &&
-            fam_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {
-            fam_survey_keep(db, survey_linked(&run, l.wanted), s);
+            family_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {
+            family_survey_keep(db, survey_linked(&run, l.wanted), s);
         }
     }
     json_decref(l.wanted);
@@ -160,7 +162,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
     json_decref(l.children);
     json_decref(l.keyless);
     json_decref(run.job);
-    return fam_survey_end(&run, err);
+    return family_survey_end(&run, err);
 }
 
 enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_survey *s,

@@ -9,7 +9,7 @@
 
 enum { VALUE_BYTES_MAX = 256, SPACING = 8 };
 
-static void add_equal(const struct fam_column *c, const struct dr_value *v, struct dr_str *out)
+static void add_equal(const struct family_column *c, const struct dr_value *v, struct dr_str *out)
 {
     if (v->type == DR_V_NULL) {
         dr_str_addf(out, " AND %s IS NULL", c->quoted);
@@ -25,7 +25,7 @@ static void add_equal(const struct fam_column *c, const struct dr_value *v, stru
     }
 }
 
-static bool is_comparable(const struct fam_db *db, const struct dr_sql_column *c,
+static bool is_comparable(const struct family_db *db, const struct dr_sql_column *c,
                           const struct dr_value *v)
 {
     bool is_opaque = db->sql->engine == DR_SQL_MARIADB &&
@@ -36,9 +36,9 @@ static bool is_comparable(const struct fam_db *db, const struct dr_sql_column *c
 
 /* The witnesses are rows 1, 8, 64 and so on of those with a key. A row without one is costly to
  * find and easily mistaken, so it serves only until a better one comes. */
-static bool is_witness(struct fam_frame *f, const struct fam_table *t)
+static bool is_witness(struct family_frame *f, const struct family_table *t)
 {
-    if (!fam_has_own_key(t)) {
+    if (!family_has_own_key(t)) {
         return f->rows == 1;
     }
     uint64_t n = ++f->keyed_rows;
@@ -51,8 +51,8 @@ static bool is_witness(struct fam_frame *f, const struct fam_table *t)
     return n == 1;
 }
 
-void fam_witness_offer(struct fam_run *r, const struct fam_table *t,
-                       const struct fam_layout *layout, const struct dr_value *value)
+void family_witness_offer(struct family_run *r, const struct family_table *t,
+                          const struct family_layout *layout, const struct dr_value *value)
 {
     struct dr_str sql = {0};
     r->frame.rows++;
@@ -61,29 +61,30 @@ void fam_witness_offer(struct fam_run *r, const struct fam_table *t,
     }
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE 1 = 1", t->quoted);
     for (size_t k = 0; k < layout->columns.count; k++) {
-        const struct fam_column *c = layout->columns.at[k];
-        if ((fam_has_own_key(t) && fam_columns_have(&t->key, c)) ||
+        const struct family_column *c = layout->columns.at[k];
+        if ((family_has_own_key(t) && family_columns_have(&t->key, c)) ||
             is_comparable(&r->db, c->described, &value[k])) {
             add_equal(c, &value[k], &sql);
         }
     }
     /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */
-    const char *text = fam_take(&r->db, &sql);
+    const char *text = family_take(&r->db, &sql);
     const struct dr_value query = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     dr_json_push(&r->frame.witnesses,
-                 json_pack("[o, i]", dr_value_to_json(&query), fam_has_own_key(t) ? 0 : -1));
+                 json_pack("[o, i]", dr_value_to_json(&query), family_has_own_key(t) ? 0 : -1));
 }
 
-static json_int_t ask(struct fam_db *db, const json_t *witness, const char *lock)
+static json_int_t ask(struct family_db *db, const json_t *witness, const char *lock)
 {
     struct dr_value query = {0};
-    if (fam_ok(db)) {
+    if (family_ok(db)) {
         db->rc = dr_value_from_json(json_array_get(witness, 0), db->arena, &query, &db->err);
     }
-    return (json_int_t)fam_query(db, NULL, NULL, "%.*s%s", (int)query.len, fam_cell(&query), lock);
+    return (json_int_t)family_query(db, NULL, NULL, "%.*s%s", (int)query.len, family_cell(&query),
+                                    lock);
 }
 
-void fam_witness_complete(struct fam_run *r)
+void family_witness_complete(struct family_run *r)
 {
     for (size_t i = 0; i < json_array_size(r->frame.witnesses); i++) {
         const json_t *witness = json_array_get(r->frame.witnesses, i);
@@ -95,17 +96,17 @@ void fam_witness_complete(struct fam_run *r)
 
 /* The application may have changed witnesses since, so it has committed only if all of them are
  * gone. One that no longer fits its table says nothing. The lock waits for a COMMIT under way. */
-bool fam_witness_says_committed(struct fam_db *db, const json_t *witnesses)
+bool family_witness_says_committed(struct family_db *db, const json_t *witnesses)
 {
     bool is_gone = true;
-    for (size_t i = 0; is_gone && fam_ok(db) && i < json_array_size(witnesses); i++) {
+    for (size_t i = 0; is_gone && family_ok(db) && i < json_array_size(witnesses); i++) {
         const json_t *witness = json_array_get(witnesses, i);
-        fam_begin(db);
+        family_begin(db);
         is_gone = ask(db, witness, db->sql->lock) <= json_integer_value(json_array_get(witness, 1));
-        if (db->rc == DR_NOT_FOUND || db->rc == DR_INPUT || fam_is_refusal(db)) {
-            (void)fam_result(db, NULL);
+        if (db->rc == DR_NOT_FOUND || db->rc == DR_INPUT || family_is_refusal(db)) {
+            (void)family_result(db, NULL);
         }
-        fam_rollback(db);
+        family_rollback(db);
     }
     return is_gone;
 }
