@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* "older_than": a time in a hash's field or in a string. Keys have no schema, so each value is read
- * by its own form. RD_LUA_OLD decides the same inside the scripts that erase. */
+ * by its own form. REDIS_LUA_OLD decides the same inside the scripts that erase. */
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ enum { TIME_BYTES_MAX = 40, BLOCK_BYTES = 1024, DAY_S = 86400 };
 #define DAY TWO TWO "-" TWO "-" TWO
 #define MOMENT DAY "[T ]" TWO ":" TWO ":" TWO "?(.+([0-9]))?( )"
 
-enum dr_code rd_age_read(struct rd_spec *p, const json_t *job, struct dr_err *err)
+enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
     const json_t *planned = json_object_get(job, "planned_age");
     if (json_object_get(job, "older_than") == NULL) {
@@ -45,7 +45,7 @@ static int64_t first_s(const struct dr_age *age)
     return age->type == DR_TIME_UNKNOWN ? DR_TIME_PLAUSIBLE_FROM_S : dr_age_first_s(age, age->type);
 }
 
-const char *rd_age_text(struct rd_store *s)
+const char *redis_age_text(struct redis_store *s)
 {
     const struct dr_age *age = s->spec->age;
     const char *forms = "";
@@ -66,7 +66,7 @@ const char *rd_age_text(struct rd_store *s)
                                  age->column == NULL ? "" : age->column);
 }
 
-static bool is_old_number(struct rd_spec *p, double number)
+static bool is_old_number(struct redis_spec *p, double number)
 {
     const int64_t cutoff_s = p->age->cutoff / DR_SECOND_MS;
     p->forms_seen |= 1U << dr_time_guess(number);
@@ -86,7 +86,7 @@ static bool has_form(const char *text, const char *form)
     return fnmatch(form, text, FNM_EXTMATCH) == 0;
 }
 
-static bool is_old_text(struct rd_spec *p, const char *text, int64_t local_s)
+static bool is_old_text(struct redis_spec *p, const char *text, int64_t local_s)
 {
     const bool is_day = has_form(text, DAY);
     const bool has_zone = has_form(text, MOMENT "@(Z|UTC|[+-]" TWO "?(?(:)" TWO "))");
@@ -108,7 +108,7 @@ static bool is_old_text(struct rd_spec *p, const char *text, int64_t local_s)
     return true;
 }
 
-static bool is_old(struct rd_spec *p, const redisReply *r, int64_t local_s)
+static bool is_old(struct redis_spec *p, const redisReply *r, int64_t local_s)
 {
     p->times_asked++;
     if (r->type != REDIS_REPLY_STRING || r->len > TIME_BYTES_MAX || strlen(r->str) != r->len) {
@@ -120,32 +120,32 @@ static bool is_old(struct rd_spec *p, const redisReply *r, int64_t local_s)
                : is_old_text(p, r->str, local_s);
 }
 
-enum dr_code rd_age_check(struct rd_store *s, const char *node, const struct dr_item *item,
-                          size_t count, bool *fits, struct dr_err *err)
+enum dr_code redis_age_check(struct redis_store *s, const char *node, const struct dr_item *item,
+                             size_t count, bool *fits, struct dr_err *err)
 {
-    struct rd_spec *p = s->spec;
-    struct rd_call *call = NULL;
-    const char *const of_hash[] = {"HGET", RD_THE_KEY, p->age->column, NULL};
-    const char *const of_string[] = {"GETRANGE", RD_THE_KEY, "0", "40", NULL};
+    struct redis_spec *p = s->spec;
+    struct redis_call *call = NULL;
+    const char *const of_hash[] = {"HGET", REDIS_THE_KEY, p->age->column, NULL};
+    const char *const of_string[] = {"GETRANGE", REDIS_THE_KEY, "0", "40", NULL};
     const char *const *words = p->age->column != NULL ? of_hash : of_string;
     const int64_t local_s = dr_age_local_s(p->age, p->age->cutoff / DR_SECOND_MS, p->usual_s);
-    enum dr_code rc = rd_ask_each(s, node, words, item, count, &call, err);
+    enum dr_code rc = redis_ask_each(s, node, words, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
-        if (r->type == REDIS_REPLY_ERROR && !rd_is_error(r, "WRONGTYPE")) {
-            rc = rd_fail_reply(call[i].to, r, words[0], err);
+        if (r->type == REDIS_REPLY_ERROR && !redis_is_error(r, "WRONGTYPE")) {
+            rc = redis_fail_reply(call[i].to, r, words[0], err);
         }
         const dr_wall_ms oldest = p->age->oldest_overdue;
         fits[i] = fits[i] && is_old(p, r, local_s);
-        if (dr_legal_has_holds(s->holds) && !rd_legal_admits(s, &item[i])) {
+        if (dr_legal_has_holds(s->holds) && !redis_legal_admits(s, &item[i])) {
             p->age->oldest_overdue = oldest; /* a held key is not overdue */
         }
     }
-    rd_calls_free(call, count);
+    redis_calls_free(call, count);
     return rc;
 }
 
-enum dr_code rd_age_guard(const struct rd_spec *p, struct dr_err *err)
+enum dr_code redis_age_guard(const struct redis_spec *p, struct dr_err *err)
 {
     const struct dr_age *age = p->age;
     const char *place = age->column != NULL ? age->column : "the value";

@@ -13,24 +13,25 @@ enum {
     SHOWN_KEY_BYTES = 200,
 };
 
-enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct dr_item *key,
-                            int64_t *expires_ms_out, struct dr_err *err)
+enum dr_code redis_read_expiry(struct redis_store *s, const char *node, const struct dr_item *key,
+                               int64_t *expires_ms_out, struct dr_err *err)
 {
     for (;;) { /* twice where a server turns out to lack PEXPIRETIME */
         const bool is_relative = s->lacks_pexpiretime;
         const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
-        struct rd_call *call = NULL;
-        enum dr_code rc = rd_ask_each(s, node, RD_WORDS(command, RD_THE_KEY), key, 1, &call, err);
+        struct redis_call *call = NULL;
+        enum dr_code rc =
+            redis_ask_each(s, node, REDIS_WORDS(command, REDIS_THE_KEY), key, 1, &call, err);
         if (rc != DR_OK) {
             return rc;
         }
         const redisReply *r = call->reply;
-        const bool is_repeated = !is_relative && rd_is_unknown_command(r);
+        const bool is_repeated = !is_relative && redis_is_unknown_command(r);
         *expires_ms_out = r->integer + (is_relative && r->integer >= 0 ? dr_wall_now() : 0);
         if (r->type != REDIS_REPLY_INTEGER && !is_repeated) {
-            rc = rd_fail_reply(call->to, r, command, err);
+            rc = redis_fail_reply(call->to, r, command, err);
         }
-        rd_calls_free(call, 1);
+        redis_calls_free(call, 1);
         if (!is_repeated) {
             return rc;
         }
@@ -41,61 +42,61 @@ enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct d
 /* ---- comparing ---- */
 
 struct comparison {
-    const struct rd_big_type *type;
+    const struct redis_big_type *type;
     int64_t horizon_ms;
-    const struct rd_digest *was;
-    struct rd_digest is;
+    const struct redis_digest *was;
+    struct redis_digest is;
 };
 
 static enum dr_code compare_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct comparison *c = arg;
     (void)err;
-    rd_digest_add(&c->is, c->type, c->horizon_ms, piece);
+    redis_digest_add(&c->is, c->type, c->horizon_ms, piece);
     return c->is.elements > c->was->elements ? DR_STOPPED : DR_OK;
 }
 
-enum dr_code rd_big_has_contents(struct rd_store *s, const char *node, const struct dr_item *key,
-                                 const struct rd_value *was, int64_t horizon_ms, bool *has_out,
-                                 struct dr_err *err)
+enum dr_code redis_big_has_contents(struct redis_store *s, const char *node,
+                                    const struct dr_item *key, const struct redis_value *was,
+                                    int64_t horizon_ms, bool *has_out, struct dr_err *err)
 {
-    struct comparison c = {.type = rd_big_type_of(was->type, was->type_bytes),
+    struct comparison c = {.type = redis_big_type_of(was->type, was->type_bytes),
                            .horizon_ms = horizon_ms,
                            .was = &was->big.digest};
     enum dr_code rc = c.type == NULL
                           ? dr_fail(err, DR_CORRUPT, "redis: an archived key has an unknown type")
-                          : rd_big_read(s, node, key, c.type, compare_piece, &c, err);
-    *has_out = rc == DR_OK && rd_digest_same(&c.is, c.was);
+                          : redis_big_read(s, node, key, c.type, compare_piece, &c, err);
+    *has_out = rc == DR_OK && redis_digest_same(&c.is, c.was);
     return rc == DR_STOPPED ? DR_OK : rc;
 }
 
-enum dr_code rd_big_compare(struct rd_store *s, const char *node, const struct dr_item *key,
-                            const struct rd_value *was, int64_t horizon_ms, enum rd_verdict *out,
-                            struct dr_err *err)
+enum dr_code redis_big_compare(struct redis_store *s, const char *node, const struct dr_item *key,
+                               const struct redis_value *was, int64_t horizon_ms,
+                               enum redis_verdict *out, struct dr_err *err)
 {
-    struct rd_value is = {0};
+    struct redis_value is = {0};
     bool is_same = false;
-    enum dr_code rc = rd_read_expiry(s, node, key, &is.expires_ms, err);
-    if (rc == DR_OK && is.expires_ms != -2 && rd_expiry_same(s, was, &is)) {
-        rc = rd_big_has_contents(s, node, key, was, horizon_ms, &is_same, err);
+    enum dr_code rc = redis_read_expiry(s, node, key, &is.expires_ms, err);
+    if (rc == DR_OK && is.expires_ms != -2 && redis_expiry_same(s, was, &is)) {
+        rc = redis_big_has_contents(s, node, key, was, horizon_ms, &is_same, err);
     }
-    *out = is.expires_ms == -2 ? RD_ABSENT : is_same ? RD_UNCHANGED : RD_CHANGED;
+    *out = is.expires_ms == -2 ? REDIS_ABSENT : is_same ? REDIS_UNCHANGED : REDIS_CHANGED;
     return rc;
 }
 
 /* ---- archiving ---- */
 
 struct taking {
-    const struct rd_big_type *type;
+    const struct redis_big_type *type;
     const struct dr_parts *parts; /* NULL: the item holds everything */
     struct dr_str pieces;         /* those that are in no part yet */
-    struct rd_value value;
-    struct rd_limits wanted;
+    struct redis_value value;
+    struct redis_limits wanted;
 };
 
 static enum dr_code store_part(struct taking *t, struct dr_err *err)
 {
-    struct rd_big *big = &t->value.big;
+    struct redis_big *big = &t->value.big;
     uint64_t number = 0;
     enum dr_code rc = t->parts->put(t->parts->arg, t->pieces.data, t->pieces.len, &number, err);
     big->first_part = big->part_count == 0 ? number : big->first_part;
@@ -115,42 +116,42 @@ static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *e
     enum dr_code rc = is_full && t->parts != NULL ? store_part(t, err) : DR_OK;
     dr_str_addn(&t->pieces, piece.at, piece.bytes);
     t->value.big.bytes += piece.bytes;
-    rd_digest_add(&t->value.big.digest, t->type, 0, piece);
-    rd_piece_measure(t->type, piece, &t->wanted);
+    redis_digest_add(&t->value.big.digest, t->type, 0, piece);
+    redis_piece_measure(t->type, piece, &t->wanted);
     return rc == DR_OK && t->pieces.is_short ? dr_fail_nomem(err) : rc;
 }
 
 /* No command creates an empty stream, or a consumer group exactly as it was. */
-static enum dr_code is_simple_stream(struct rd_store *s, const char *node,
+static enum dr_code is_simple_stream(struct redis_store *s, const char *node,
                                      const struct dr_item *key, bool *is_out, struct dr_err *err)
 {
-    struct rd_call *call = NULL;
+    struct redis_call *call = NULL;
     enum dr_code rc =
-        rd_ask_each(s, node, RD_WORDS("XINFO", "STREAM", RD_THE_KEY), key, 1, &call, err);
-    *is_out = rc == DR_OK && rd_reply_number(call->reply, "groups") == 0 &&
-              rd_reply_number(call->reply, "length") > 0 &&
-              rd_reply_number(call->reply, "entries-added") > 0; /* from 7.0 on */
-    rd_calls_free(call, 1);
+        redis_ask_each(s, node, REDIS_WORDS("XINFO", "STREAM", REDIS_THE_KEY), key, 1, &call, err);
+    *is_out = rc == DR_OK && redis_reply_number(call->reply, "groups") == 0 &&
+              redis_reply_number(call->reply, "length") > 0 &&
+              redis_reply_number(call->reply, "entries-added") > 0; /* from 7.0 on */
+    redis_calls_free(call, 1);
     return rc;
 }
 
-static enum dr_code may_use_pieces(struct rd_store *s, const char *node, const struct dr_item *key,
-                                   const struct rd_big_type *type, bool *may_out,
-                                   struct dr_err *err)
+static enum dr_code may_use_pieces(struct redis_store *s, const char *node,
+                                   const struct dr_item *key, const struct redis_big_type *type,
+                                   bool *may_out, struct dr_err *err)
 {
     *may_out = false;
     if (type == NULL || s->has_proxy) {
         return DR_OK;
     }
-    enum dr_code rc = rd_check_piece_rights(s, node, key, type, err);
+    enum dr_code rc = redis_check_piece_rights(s, node, key, type, err);
     *may_out = rc == DR_OK;
-    if (rc == DR_OK && type->kind == RD_BIG_STREAM) {
+    if (rc == DR_OK && type->kind == REDIS_BIG_STREAM) {
         return is_simple_stream(s, node, key, may_out, err);
     }
     return rc == DR_DENIED ? DR_OK : rc;
 }
 
-void rd_explain_kept(const struct dr_item *key, struct dr_err *err)
+void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
 {
     char shown[SHOWN_KEY_BYTES + 1] = "";
     for (size_t i = 0; i < key->key_len && i < SHOWN_KEY_BYTES; i++) {
@@ -170,7 +171,7 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     dr_str_init(&text);
     t->value.payload = t->pieces.data;
     t->value.payload_bytes = t->pieces.len;
-    enum dr_code rc = rd_value_encode(&t->value, &text, err);
+    enum dr_code rc = redis_value_encode(&t->value, &text, err);
     if (rc == DR_OK) {
         rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
     }
@@ -178,12 +179,12 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     return rc;
 }
 
-enum dr_code rd_big_take(struct rd_store *s, const struct dr_range *range,
-                         const struct dr_item *key, const char *type, struct dr_batch *batch,
-                         bool *needs_whole_out, struct dr_err *err)
+enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
+                            const struct dr_item *key, const char *type, struct dr_batch *batch,
+                            bool *needs_whole_out, struct dr_err *err)
 {
     const char *node = range->node;
-    struct taking t = {.type = rd_big_type_of(type, strlen(type)),
+    struct taking t = {.type = redis_big_type_of(type, strlen(type)),
                        .parts =
                            range->parts != NULL && range->parts->put != NULL ? range->parts : NULL,
                        .value = {.is_big = true, .type = type, .type_bytes = strlen(type)}};
@@ -194,18 +195,18 @@ enum dr_code rd_big_take(struct rd_store *s, const struct dr_range *range,
         return rc;
     }
     dr_str_init(&t.pieces);
-    rc = rd_big_read(s, node, key, t.type, keep_piece, &t, err);
+    rc = redis_big_read(s, node, key, t.type, keep_piece, &t, err);
     if (rc == DR_OK) {
-        rc = rd_check_limits(s, node, key, t.wanted, err);
+        rc = redis_check_limits(s, node, key, t.wanted, err);
     }
     if (rc == DR_OK) {
-        rc = rd_read_expiry(s, node, key, &t.value.expires_ms, err);
+        rc = redis_read_expiry(s, node, key, &t.value.expires_ms, err);
     }
     if (rc == DR_OK && t.pieces.len > 0 && t.value.expires_ms != -2) {
         rc = add_item(&t, key, batch, err);
     }
     if (rc == DR_REFUSED) {
-        rd_explain_kept(key, err);
+        redis_explain_kept(key, err);
     }
     dr_str_fini(&t.pieces);
     return rc;

@@ -8,14 +8,14 @@
 
 #include "store/redis/big_private.h"
 
-enum { PAGE_FIRST = 4, PAGE_MAX = RD_PIECE_ELEMENTS, PAGE_GROWTH = 2, TEXT_BYTES = 48 };
+enum { PAGE_FIRST = 4, PAGE_MAX = REDIS_PIECE_ELEMENTS, PAGE_GROWTH = 2, TEXT_BYTES = 48 };
 
 struct reading {
-    struct rd_store *s;
+    struct redis_store *s;
     const char *node;
     const struct dr_item *key;
-    const struct rd_big_type *type;
-    rd_piece_visitor visit;
+    const struct redis_big_type *type;
+    redis_piece_visitor visit;
     void *arg;
     struct dr_str piece;
     uint64_t elements, bytes; /* so far */
@@ -24,24 +24,24 @@ struct reading {
     bool is_end;
 };
 
-static enum dr_code exchange(const struct reading *r, struct rd_call *call, struct dr_err *err)
+static enum dr_code exchange(const struct reading *r, struct redis_call *call, struct dr_err *err)
 {
-    call->slot = rd_slot_of(r->s, r->key->key, r->key->key_len);
-    return rd_exchange(r->s, r->node, call, 1, NULL, err);
+    call->slot = redis_slot_of(r->s, r->key->key, r->key->key_len);
+    return redis_exchange(r->s, r->node, call, 1, NULL, err);
 }
 
 /* The key is the word that is NULL. No memory is taken: a key may have millions of pages. */
-static enum dr_code ask(const struct reading *r, int argc, const char **argv, struct rd_call *out,
-                        struct dr_err *err)
+static enum dr_code ask(const struct reading *r, int argc, const char **argv,
+                        struct redis_call *out, struct dr_err *err)
 {
-    size_t bytes[RD_TRIAL_WORDS_MAX];
+    size_t bytes[REDIS_TRIAL_WORDS_MAX];
     for (int i = 0; i < argc; i++) {
         bytes[i] = argv[i] == NULL ? r->key->key_len : strlen(argv[i]);
         argv[i] = argv[i] == NULL ? r->key->key : argv[i];
     }
-    struct rd_call call = {.argc = argc, .argv = argv, .bytes = bytes};
+    struct redis_call call = {.argc = argc, .argv = argv, .bytes = bytes};
     enum dr_code rc = exchange(r, &call, err);
-    *out = (struct rd_call){.reply = call.reply, .to = call.to};
+    *out = (struct redis_call){.reply = call.reply, .to = call.to};
     return rc;
 }
 
@@ -58,7 +58,7 @@ static enum dr_code flush_piece(struct reading *r, struct dr_err *err)
 static enum dr_code begin_element(struct reading *r, size_t string_count, size_t bytes,
                                   struct dr_err *err)
 {
-    enum dr_code rc = r->piece.len + bytes > RD_PIECE_BYTES ? flush_piece(r, err) : DR_OK;
+    enum dr_code rc = r->piece.len + bytes > REDIS_PIECE_BYTES ? flush_piece(r, err) : DR_OK;
     dr_element_begin(&r->piece, string_count);
     r->elements++;
     r->bytes += bytes;
@@ -85,9 +85,10 @@ static bool is_pair(const redisReply *r)
            r->element[0]->type == REDIS_REPLY_STRING;
 }
 
-static enum dr_code fail_page(const struct reading *r, const struct rd_call *c, struct dr_err *err)
+static enum dr_code fail_page(const struct reading *r, const struct redis_call *c,
+                              struct dr_err *err)
 {
-    return rd_fail_reply(c->to, c->reply, r->type->read_command, err);
+    return redis_fail_reply(c->to, c->reply, r->type->read_command, err);
 }
 
 /* ---- the elements of a page ---- */
@@ -113,7 +114,7 @@ static enum dr_code add_elements(struct reading *r, const redisReply *list,
         rc =
             begin_element(r, strings + (expiry >= 0), first->len + (second ? second->len : 0), err);
         dr_element_add(&r->piece, first->str, first->len);
-        if (second != NULL && r->type->kind == RD_BIG_ZSET) {
+        if (second != NULL && r->type->kind == REDIS_BIG_ZSET) {
             add_score(r, second);
         } else if (second != NULL) {
             dr_element_add(&r->piece, second->str, second->len);
@@ -134,9 +135,9 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
     const size_t fields = list->elements / 2;
     char count[TEXT_BYTES];
     (void)snprintf(count, sizeof count, "%zu", fields);
-    struct rd_call c = {.argc = (int)(FIXED_WORDS + fields),
-                        .argv = dr_calloc(FIXED_WORDS + fields, sizeof *c.argv),
-                        .bytes = dr_calloc(FIXED_WORDS + fields, sizeof *c.bytes)};
+    struct redis_call c = {.argc = (int)(FIXED_WORDS + fields),
+                           .argv = dr_calloc(FIXED_WORDS + fields, sizeof *c.argv),
+                           .bytes = dr_calloc(FIXED_WORDS + fields, sizeof *c.bytes)};
     const char *fixed[FIXED_WORDS] = {"HPEXPIRETIME", r->key->key, "FIELDS", count};
     enum dr_code rc = c.argv == NULL || c.bytes == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < FIXED_WORDS + fields; i++) {
@@ -149,13 +150,13 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
     }
     if (rc == DR_OK && c.reply->type == REDIS_REPLY_ARRAY && c.reply->elements == fields) {
         rc = add_elements(r, list, c.reply, err);
-    } else if (rc == DR_OK && rd_is_unknown_command(c.reply)) {
+    } else if (rc == DR_OK && redis_is_unknown_command(c.reply)) {
         r->s->lacks_field_expiry = true;
         rc = add_elements(r, list, NULL, err);
-    } else if (rc == DR_OK && !rd_is_error(c.reply, "WRONGTYPE")) {
-        rc = rd_fail_reply(c.to, c.reply, "HPEXPIRETIME", err);
+    } else if (rc == DR_OK && !redis_is_error(c.reply, "WRONGTYPE")) {
+        rc = redis_fail_reply(c.to, c.reply, "HPEXPIRETIME", err);
     }
-    rd_calls_free(&c, 1);
+    redis_calls_free(&c, 1);
     dr_free(c.argv);
     dr_free(c.bytes);
     return rc;
@@ -179,17 +180,17 @@ static enum dr_code add_entry(struct reading *r, const redisReply *id, const red
 
 /* ---- pages ---- */
 
-static enum dr_code read_chunk(struct reading *r, struct rd_call *c, struct dr_err *err)
+static enum dr_code read_chunk(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char from[TEXT_BYTES];
     char last[TEXT_BYTES];
     (void)snprintf(from, sizeof from, "%" PRIu64, r->bytes);
-    (void)snprintf(last, sizeof last, "%" PRIu64, r->bytes + RD_CHUNK_BYTES - 1);
+    (void)snprintf(last, sizeof last, "%" PRIu64, r->bytes + REDIS_CHUNK_BYTES - 1);
     enum dr_code rc = ask(r, 4, (const char *[]){"GETRANGE", NULL, from, last}, c, err);
     if (rc != DR_OK || c->reply->type != REDIS_REPLY_STRING) {
         return rc != DR_OK ? rc : fail_page(r, c, err);
     }
-    r->is_end = c->reply->len < RD_CHUNK_BYTES;
+    r->is_end = c->reply->len < REDIS_CHUNK_BYTES;
     if (c->reply->len > 0) {
         rc = begin_element(r, 1, c->reply->len, err);
         dr_element_add(&r->piece, c->reply->str, c->reply->len);
@@ -197,14 +198,14 @@ static enum dr_code read_chunk(struct reading *r, struct rd_call *c, struct dr_e
     return rc;
 }
 
-static enum dr_code read_by_rank(struct reading *r, struct rd_call *c, struct dr_err *err)
+static enum dr_code read_by_rank(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char from[TEXT_BYTES];
     char last[TEXT_BYTES];
     const char *words[] = {r->type->read_command, NULL, from, last, "WITHSCORES"};
     (void)snprintf(from, sizeof from, "%" PRIu64, r->elements);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->elements + r->page_elements - 1);
-    enum dr_code rc = ask(r, r->type->kind == RD_BIG_ZSET ? 5 : 4, words, c, err);
+    enum dr_code rc = ask(r, r->type->kind == REDIS_BIG_ZSET ? 5 : 4, words, c, err);
     if (rc != DR_OK || !is_list_of_strings(c->reply, r->type->strings)) {
         return rc != DR_OK ? rc : fail_page(r, c, err);
     }
@@ -212,7 +213,7 @@ static enum dr_code read_by_rank(struct reading *r, struct rd_call *c, struct dr
     return add_elements(r, c->reply, NULL, err);
 }
 
-static enum dr_code read_by_scan(struct reading *r, struct rd_call *c, struct dr_err *err)
+static enum dr_code read_by_scan(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char count[TEXT_BYTES];
     const char *words[] = {r->type->read_command, NULL, r->cursor, "COUNT", count};
@@ -225,12 +226,12 @@ static enum dr_code read_by_scan(struct reading *r, struct rd_call *c, struct dr
     const redisReply *list = c->reply->element[1];
     dr_copy_text(r->cursor, sizeof r->cursor, c->reply->element[0]->str);
     r->is_end = strcmp(r->cursor, "0") == 0;
-    return r->type->kind == RD_BIG_HASH && !r->s->lacks_field_expiry && list->elements > 0
+    return r->type->kind == REDIS_BIG_HASH && !r->s->lacks_field_expiry && list->elements > 0
                ? add_fields(r, list, err)
                : add_elements(r, list, NULL, err);
 }
 
-static enum dr_code read_entries(struct reading *r, struct rd_call *c, struct dr_err *err)
+static enum dr_code read_entries(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char count[TEXT_BYTES];
     const char *words[] = {"XRANGE", NULL, r->cursor, "+", "COUNT", count};
@@ -249,18 +250,18 @@ static enum dr_code read_entries(struct reading *r, struct rd_call *c, struct dr
     return rc;
 }
 
-static enum dr_code read_page(struct reading *r, struct rd_call *c, struct dr_err *err)
+static enum dr_code read_page(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     switch (r->type->kind) {
-    case RD_BIG_STRING:
+    case REDIS_BIG_STRING:
         return read_chunk(r, c, err);
-    case RD_BIG_LIST:
-    case RD_BIG_ZSET:
+    case REDIS_BIG_LIST:
+    case REDIS_BIG_ZSET:
         return read_by_rank(r, c, err);
-    case RD_BIG_SET:
-    case RD_BIG_HASH:
+    case REDIS_BIG_SET:
+    case REDIS_BIG_HASH:
         return read_by_scan(r, c, err);
-    case RD_BIG_STREAM:
+    case REDIS_BIG_STREAM:
         break;
     }
     return read_entries(r, c, err);
@@ -268,7 +269,7 @@ static enum dr_code read_page(struct reading *r, struct rd_call *c, struct dr_er
 
 static void size_next_page(struct reading *r, uint64_t elements, uint64_t bytes)
 {
-    const uint64_t fitting = elements == 0 ? PAGE_MAX : RD_PIECE_BYTES * elements / (bytes + 1);
+    const uint64_t fitting = elements == 0 ? PAGE_MAX : REDIS_PIECE_BYTES * elements / (bytes + 1);
     uint64_t most = r->page_elements * PAGE_GROWTH;
     most = most < PAGE_MAX ? most : PAGE_MAX;
     r->page_elements = fitting == 0 ? 1 : fitting < most ? fitting : most;
@@ -280,28 +281,28 @@ static enum dr_code add_stream_state(struct reading *r, struct dr_err *err)
 {
     char added[TEXT_BYTES];
     char groups[TEXT_BYTES];
-    struct rd_call c;
+    struct redis_call c;
     enum dr_code rc = ask(r, 3, (const char *[]){"XINFO", "STREAM", NULL}, &c, err);
     if (rc == DR_OK && c.reply->type == REDIS_REPLY_ARRAY) {
-        (void)snprintf(added, sizeof added, "%lld", rd_reply_number(c.reply, "entries-added"));
-        (void)snprintf(groups, sizeof groups, "%lld", rd_reply_number(c.reply, "groups"));
+        (void)snprintf(added, sizeof added, "%lld", redis_reply_number(c.reply, "entries-added"));
+        (void)snprintf(groups, sizeof groups, "%lld", redis_reply_number(c.reply, "groups"));
         rc = begin_element(r, 5, 0, err);
         add_text(r, "");
-        add_text(r, rd_reply_field(c.reply, "last-generated-id"));
+        add_text(r, redis_reply_field(c.reply, "last-generated-id"));
         add_text(r, added);
-        add_text(r, rd_reply_field(c.reply, "max-deleted-entry-id"));
+        add_text(r, redis_reply_field(c.reply, "max-deleted-entry-id"));
         add_text(r, groups);
-    } else if (rc == DR_OK && !rd_is_error(c.reply, "ERR no such key") &&
-               !rd_is_error(c.reply, "WRONGTYPE")) {
-        rc = rd_fail_reply(c.to, c.reply, "XINFO STREAM", err);
+    } else if (rc == DR_OK && !redis_is_error(c.reply, "ERR no such key") &&
+               !redis_is_error(c.reply, "WRONGTYPE")) {
+        rc = redis_fail_reply(c.to, c.reply, "XINFO STREAM", err);
     }
-    rd_calls_free(&c, 1);
+    redis_calls_free(&c, 1);
     return rc;
 }
 
-enum dr_code rd_big_read(struct rd_store *s, const char *node, const struct dr_item *key,
-                         const struct rd_big_type *type, rd_piece_visitor visit, void *arg,
-                         struct dr_err *err)
+enum dr_code redis_big_read(struct redis_store *s, const char *node, const struct dr_item *key,
+                            const struct redis_big_type *type, redis_piece_visitor visit, void *arg,
+                            struct dr_err *err)
 {
     struct reading r = {.s = s,
                         .node = node,
@@ -314,18 +315,18 @@ enum dr_code rd_big_read(struct rd_store *s, const char *node, const struct dr_i
     enum dr_code rc = DR_OK;
     dr_str_init(&r.piece);
     while (rc == DR_OK && !r.is_end) {
-        struct rd_call call = {0};
+        struct redis_call call = {0};
         const uint64_t elements = r.elements;
         const uint64_t bytes = r.bytes;
         rc = read_page(&r, &call, err);
-        if (rd_is_error(call.reply, "WRONGTYPE")) {
+        if (redis_is_error(call.reply, "WRONGTYPE")) {
             r.is_end = true;
             rc = DR_OK;
         }
-        rd_calls_free(&call, 1);
+        redis_calls_free(&call, 1);
         size_next_page(&r, r.elements - elements, r.bytes - bytes);
     }
-    if (rc == DR_OK && type->kind == RD_BIG_STREAM) {
+    if (rc == DR_OK && type->kind == REDIS_BIG_STREAM) {
         rc = add_stream_state(&r, err);
     }
     if (rc == DR_OK) {

@@ -7,33 +7,34 @@
 
 #include "store/redis/redis_private.h"
 
-static enum dr_code note_values(const struct rd_call *c, struct rd_value *value, struct dr_err *err)
+static enum dr_code note_values(const struct redis_call *c, struct redis_value *value,
+                                struct dr_err *err)
 {
     if (c->reply->type != REDIS_REPLY_ARRAY || c->reply->elements != c->keys) {
-        return rd_fail_reply(c->to, c->reply, "MGET", err);
+        return redis_fail_reply(c->to, c->reply, "MGET", err);
     }
     for (size_t i = 0; i < c->keys; i++) {
         const redisReply *r = c->reply->element[i];
-        value[i] = (struct rd_value){.is_plain = true,
-                                     .expires_ms = -1,
-                                     .payload = r->type == REDIS_REPLY_STRING ? r->str : NULL,
-                                     .payload_bytes = r->len};
+        value[i] = (struct redis_value){.is_plain = true,
+                                        .expires_ms = -1,
+                                        .payload = r->type == REDIS_REPLY_STRING ? r->str : NULL,
+                                        .payload_bytes = r->len};
     }
     return DR_OK;
 }
 
-static enum dr_code read_values(struct rd_store *s, const char *node, const struct dr_item *item,
-                                size_t per_command, struct rd_look *l, struct dr_err *err)
+static enum dr_code read_values(struct redis_store *s, const char *node, const struct dr_item *item,
+                                size_t per_command, struct redis_look *l, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    rd_calls_free(l->call, l->call_count);
+    redis_calls_free(l->call, l->call_count);
     l->call_count = 0;
     for (size_t i = 0, run = 0; rc == DR_OK && i < l->count; i += run) {
-        run = rd_run_length(s, item, i, l->count, per_command);
-        rc = rd_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err);
+        run = redis_run_length(s, item, i, l->count, per_command);
+        rc = redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err);
     }
     if (rc == DR_OK) {
-        rc = rd_exchange(s, node, l->call, l->call_count, NULL, err);
+        rc = redis_exchange(s, node, l->call, l->call_count, NULL, err);
     }
     for (size_t c = 0, i = 0; rc == DR_OK && c < l->call_count; i += l->call[c++].keys) {
         rc = note_values(&l->call[c], &l->value[i], err);
@@ -41,8 +42,9 @@ static enum dr_code read_values(struct rd_store *s, const char *node, const stru
     return rc;
 }
 
-static enum dr_code read_expiries(struct rd_store *s, const char *node, const struct dr_item *item,
-                                  struct rd_look *l, struct dr_err *err)
+static enum dr_code read_expiries(struct redis_store *s, const char *node,
+                                  const struct dr_item *item, struct redis_look *l,
+                                  struct dr_err *err)
 {
     const bool is_relative = s->lacks_pexpiretime;
     const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
@@ -50,20 +52,20 @@ static enum dr_code read_expiries(struct rd_store *s, const char *node, const st
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
         if (l->value[i].payload != NULL) {
-            rc = rd_call_make(s, &l->call[l->call_count++], command, &item[i], 1, err);
+            rc = redis_call_make(s, &l->call[l->call_count++], command, &item[i], 1, err);
         }
     }
     if (rc == DR_OK) {
-        rc = rd_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
+        rc = redis_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
     }
     const int64_t origin = is_relative ? dr_wall_now() : 0;
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
         if (l->value[i].payload == NULL) {
             continue;
         }
-        const struct rd_call *c = &l->call[at++];
+        const struct redis_call *c = &l->call[at++];
         if (c->reply->type != REDIS_REPLY_INTEGER) {
-            rc = rd_fail_reply(c->to, c->reply, command, err);
+            rc = redis_fail_reply(c->to, c->reply, command, err);
         } else if (c->reply->integer == -2) {
             l->value[i].payload = NULL; /* gone in between */
         } else {
@@ -74,7 +76,8 @@ static enum dr_code read_expiries(struct rd_store *s, const char *node, const st
 }
 
 /* Asks once per batch whether any key of the database expires. */
-static enum dr_code note_expiries(const struct rd_store *s, struct rd_node *n, struct dr_err *err)
+static enum dr_code note_expiries(const struct redis_store *s, struct redis_node *n,
+                                  struct dr_err *err)
 {
     static const char *words[] = {"INFO", "keyspace"};
     char db[16];
@@ -84,51 +87,52 @@ static enum dr_code note_expiries(const struct rd_store *s, struct rd_node *n, s
         return DR_OK;
     }
     n->expiries_mark = s->mark;
-    enum dr_code rc = n->lacks_info ? DR_OK : rd_ask(n, &reply, err, 2, words);
+    enum dr_code rc = n->lacks_info ? DR_OK : redis_ask(n, &reply, err, 2, words);
     (void)snprintf(db, sizeof db, "db%u", s->db);
     n->has_no_expiries =
         reply != NULL && reply->type == REDIS_REPLY_STRING &&
-        strstr(rd_info_field(reply->str, db, line, sizeof line), ",expires=0,") != NULL;
+        strstr(redis_info_field(reply->str, db, line, sizeof line), ",expires=0,") != NULL;
     freeReplyObject(reply);
     return rc;
 }
 
-static enum dr_code read_dumps(struct rd_store *s, const char *node, const struct dr_item *item,
-                               struct rd_look *l, struct dr_err *err)
+static enum dr_code read_dumps(struct redis_store *s, const char *node, const struct dr_item *item,
+                               struct redis_look *l, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
-        rc = rd_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err);
+        rc = redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err);
     }
     if (rc == DR_OK) {
-        rc = rd_exchange(s, node, l->call, l->call_count, NULL, err);
+        rc = redis_exchange(s, node, l->call, l->call_count, NULL, err);
     }
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
         const redisReply *r = l->call[i].reply;
         l->value[i] =
-            (struct rd_value){.expires_ms = -1, .payload = r->str, .payload_bytes = r->len};
+            (struct redis_value){.expires_ms = -1, .payload = r->str, .payload_bytes = r->len};
         if (r->type != REDIS_REPLY_STRING && r->type != REDIS_REPLY_NIL) {
-            rc = rd_fail_reply(l->call[i].to, r, "DUMP", err);
+            rc = redis_fail_reply(l->call[i].to, r, "DUMP", err);
         }
     }
     return rc;
 }
 
-static enum dr_code read_strings(struct rd_store *s, const char *node, const struct dr_item *item,
-                                 struct rd_look *l, struct dr_err *err)
+static enum dr_code read_strings(struct redis_store *s, const char *node,
+                                 const struct dr_item *item, struct redis_look *l,
+                                 struct dr_err *err)
 {
-    enum dr_code rc = read_values(s, node, item, rd_pace_of(s, "MGET")->keys, l, err);
+    enum dr_code rc = read_values(s, node, item, redis_pace_of(s, "MGET")->keys, l, err);
     if (rc == DR_BUSY && s->is_cluster) { /* a moving slot serves only single keys */
         rc = read_values(s, node, item, 1, l, err);
     }
     return rc;
 }
 
-enum dr_code rd_look_in_bulk(struct rd_store *s, const char *node, const struct dr_item *item,
-                             size_t count, bool are_strings, struct rd_look *out,
-                             struct dr_err *err)
+enum dr_code redis_look_in_bulk(struct redis_store *s, const char *node, const struct dr_item *item,
+                                size_t count, bool are_strings, struct redis_look *out,
+                                struct dr_err *err)
 {
-    *out = (struct rd_look){.count = count};
+    *out = (struct redis_look){.count = count};
     out->call = dr_arena_alloc(s->scratch, 2 * count * sizeof *out->call);
     out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
     if (out->call == NULL || out->value == NULL) {
@@ -145,15 +149,15 @@ enum dr_code rd_look_in_bulk(struct rd_store *s, const char *node, const struct 
         const size_t first = out->call_count;
         rc = read_expiries(s, node, item, out, err);
         if (rc == DR_UNSUPPORTED && !s->lacks_pexpiretime &&
-            rd_is_unknown_command(out->call[first].reply)) {
+            redis_is_unknown_command(out->call[first].reply)) {
             s->lacks_pexpiretime = true;
-            rd_calls_free(out->call + first, out->call_count - first);
+            redis_calls_free(out->call + first, out->call_count - first);
             out->call_count = first;
             rc = read_expiries(s, node, item, out, err);
         }
     }
     if (rc != DR_OK) {
-        rd_look_free(out);
+        redis_look_free(out);
     }
     return rc;
 }

@@ -15,7 +15,7 @@ enum { PREFIXES_MAX = 10000, PREFIX_PARTS_MAX = 3 };
 enum { MEASURED_MAX = 1000 };
 
 struct census {
-    struct rd_store *s;
+    struct redis_store *s;
     struct dr_range range;
     struct dr_batch *batch;
     bool wants_names, is_exact;
@@ -102,14 +102,14 @@ static enum dr_code note_batch(struct census *c, struct dr_err *err)
     const struct dr_batch *b = c->batch;
     const size_t room = c->measured < MEASURED_MAX ? MEASURED_MAX - c->measured : 0;
     const size_t count = c->wants_names || b->count < room ? b->count : room;
-    struct rd_call *call = NULL;
+    struct redis_call *call = NULL;
     c->found += b->count;
     if (count == 0 || c->s->has_proxy) {
         return DR_OK;
     }
-    enum dr_code rc =
-        rd_ask_each(c->s, c->range.node, RD_WORDS("MEMORY", "USAGE", RD_THE_KEY, "SAMPLES", "64"),
-                    b->item, count, &call, err);
+    enum dr_code rc = redis_ask_each(c->s, c->range.node,
+                                     REDIS_WORDS("MEMORY", "USAGE", REDIS_THE_KEY, "SAMPLES", "64"),
+                                     b->item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply; /* a refusal costs only the figure */
         const uint64_t bytes = r->type == REDIS_REPLY_INTEGER ? (uint64_t)r->integer : 0;
@@ -117,7 +117,7 @@ static enum dr_code note_batch(struct census *c, struct dr_err *err)
         c->measured_bytes += bytes;
         rc = !c->wants_names || note_name(c, &b->item[i], bytes) ? DR_OK : dr_fail_nomem(err);
     }
-    rd_calls_free(call, count);
+    redis_calls_free(call, count);
     return rc;
 }
 
@@ -139,7 +139,7 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
     while (rc == DR_OK && *share_out < 1 &&
            (looked == 0 || (looked < keys_max && dr_mono_now() < until))) {
         dr_batch_reset(c->batch);
-        rc = rd_scan(c->s, &c->range, &budget, at, c->batch, err);
+        rc = redis_scan(c->s, &c->range, &budget, at, c->batch, err);
         if (rc == DR_OK) {
             *at = c->batch->after;
             looked += c->batch->looked;
@@ -196,7 +196,7 @@ static json_t *commonest_prefixes(const struct census *c)
 }
 
 /* By the clock of the first server that tells its time, or else by ours. */
-static dr_wall_ms read_clock(struct rd_store *s)
+static dr_wall_ms read_clock(struct redis_store *s)
 {
     dr_wall_ms now = 0;
     for (uint32_t i = 0;
@@ -206,7 +206,7 @@ static dr_wall_ms read_clock(struct rd_store *s)
         redisReply *r = NULL;
         uint64_t seconds = 0;
         if (s->node[i]->c != NULL &&
-            rd_ask(s->node[i], &r, &ignored, 1, (const char *[]){"TIME"}) == DR_OK &&
+            redis_ask(s->node[i], &r, &ignored, 1, (const char *[]){"TIME"}) == DR_OK &&
             r->type == REDIS_REPLY_ARRAY && r->elements == 2 && r->element[0]->str != NULL &&
             dr_parse_u64(r->element[0]->str, &seconds)) {
             now = (dr_wall_ms)(seconds + 1) * 1000;
@@ -226,7 +226,7 @@ static json_t *describe_age(const struct dr_age *age)
 static enum dr_code count_servers(struct census *c, const struct dr_collection *all,
                                   uint64_t servers, uint64_t keys_max, struct dr_err *err)
 {
-    struct rd_spec *p = c->s->spec;
+    struct redis_spec *p = c->s->spec;
     enum dr_code rc = DR_OK;
     if (p->age != NULL) {
         dr_age_fix(p->age, p->age->now, read_clock(c->s) - 1); /* which rounds up */
@@ -240,11 +240,11 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
             rc = DR_OK;
         }
     }
-    return rc == DR_OK && c->s->spec->age != NULL ? rd_age_guard(c->s->spec, err) : rc;
+    return rc == DR_OK && c->s->spec->age != NULL ? redis_age_guard(c->s->spec, err) : rc;
 }
 
-enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
-                       const struct dr_collection *all, json_t **out, struct dr_err *err)
+enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
+                          const struct dr_collection *all, json_t **out, struct dr_err *err)
 {
     const json_t *wish = json_object_get(job, "census");
     const json_t *listed = json_object_get(job, "keys");
@@ -263,7 +263,7 @@ enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
     *out = NULL;
     enum dr_code rc = dr_batch_create(&c.batch, err);
     if (rc == DR_OK) {
-        rd_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
+        redis_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
         rc = count_servers(&c, all, servers,
                            (uint64_t)json_integer_value(json_object_get(wish, "keys")), err);
     }

@@ -8,48 +8,49 @@
 
 #include "store/redis/redis_private.h"
 
-void rd_node_drop(struct rd_node *n)
+void redis_node_drop(struct redis_node *n)
 {
     if (n->c != NULL) {
-        rd_tls_close(n);
+        redis_tls_close(n);
         redisFree(n->c);
         n->c = NULL;
     }
     n->watch_mark = 0;
     n->has_asked_no_touch = false;
-    n->traffic = (struct rd_traffic){.shared_until = n->traffic.shared_until};
+    n->traffic = (struct redis_traffic){.shared_until = n->traffic.shared_until};
 }
 
-void rd_node_destroy(struct rd_node *n)
+void redis_node_destroy(struct redis_node *n)
 {
     if (n != NULL) {
-        rd_node_drop(n);
+        redis_node_drop(n);
         dr_free(n->name);
         dr_free(n->host);
         dr_free(n);
     }
 }
 
-bool rd_is_error(const redisReply *r, const char *prefix)
+bool redis_is_error(const redisReply *r, const char *prefix)
 {
     return r != NULL && r->type == REDIS_REPLY_ERROR &&
            strncmp(r->str, prefix, strlen(prefix)) == 0;
 }
 
-bool rd_is_unknown_command(const redisReply *r)
+bool redis_is_unknown_command(const redisReply *r)
 {
-    return rd_is_error(r, "ERR unknown command") || rd_is_error(r, "ERR unknown subcommand") ||
-           rd_is_error(r, "ERR Unknown subcommand") || rd_is_error(r, "ERR invalid command") ||
-           rd_is_error(r, "ERR unsupported command");
+    return redis_is_error(r, "ERR unknown command") ||
+           redis_is_error(r, "ERR unknown subcommand") ||
+           redis_is_error(r, "ERR Unknown subcommand") ||
+           redis_is_error(r, "ERR invalid command") || redis_is_error(r, "ERR unsupported command");
 }
 
-bool rd_is_unavailable(const redisReply *r)
+bool redis_is_unavailable(const redisReply *r)
 {
-    return rd_is_unknown_command(r) || rd_is_error(r, "NOPERM");
+    return redis_is_unknown_command(r) || redis_is_error(r, "NOPERM");
 }
 
-enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *what,
-                           struct dr_err *err)
+enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const char *what,
+                              struct dr_err *err)
 {
     static const struct {
         const char *prefix;
@@ -83,7 +84,7 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (strncmp(r->str, rules[i].prefix, strlen(rules[i].prefix)) == 0) {
             if (rules[i].code == DR_UNREACHABLE || rules[i].code == DR_DENIED) {
-                rd_node_drop(n);
+                redis_node_drop(n);
             }
             return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what, r->str,
                            rules[i].advice);
@@ -92,18 +93,18 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
     return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, r->str);
 }
 
-static enum dr_code fail_lost(struct rd_node *n, bool is_write, struct dr_err *err)
+static enum dr_code fail_lost(struct redis_node *n, bool is_write, struct dr_err *err)
 {
     char why[160];
     if (n->c->err == REDIS_ERR_IO && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-        (void)snprintf(why, sizeof why, "no answer within %d ms", RD_COMMAND_MS);
+        (void)snprintf(why, sizeof why, "no answer within %d ms", REDIS_COMMAND_MS);
     } else {
         (void)snprintf(why, sizeof why, "%s", n->c->errstr);
     }
     n->has_hung_up = n->c->err == REDIS_ERR_EOF ||
                      (n->c->err == REDIS_ERR_IO && (errno == ECONNRESET || errno == EPIPE));
     bool is_nomem = n->c->err == REDIS_ERR_OOM;
-    rd_node_drop(n);
+    redis_node_drop(n);
     if (is_write) {
         return dr_fail(err, DR_UNKNOWN, "redis %s: %s after a change was sent", n->name, why);
     }
@@ -150,25 +151,25 @@ static bool append_command(redisContext *c, int argc, const char **argv, const s
     return redisAppendFormattedCommand(c, buf, (size_t)(at - buf)) == REDIS_OK;
 }
 
-enum dr_code rd_append(struct rd_node *n, int argc, const char **argv, const size_t *bytes,
-                       struct dr_err *err)
+enum dr_code redis_append(struct redis_node *n, int argc, const char **argv, const size_t *bytes,
+                          struct dr_err *err)
 {
     if (n->c == NULL) {
         return dr_fail(err, DR_UNREACHABLE, "redis %s: the connection was lost", n->name);
     }
     const size_t buffered = sdslen(n->c->obuf);
     if (!append_command(n->c, argc, argv, bytes)) {
-        rd_node_drop(n); /* nothing was sent yet, but what is buffered may be half a command */
+        redis_node_drop(n); /* nothing was sent yet, but what is buffered may be half a command */
         return dr_fail_nomem(err);
     }
     n->traffic.sent_bytes += sdslen(n->c->obuf) - buffered;
     return DR_OK;
 }
 
-void rd_flush(struct rd_node *n)
+void redis_flush(struct redis_node *n)
 {
     if (n->tls != NULL) {
-        (void)rd_tls_flush(n); /* the next rd_receive reports a failure */
+        (void)redis_tls_flush(n); /* the next redis_receive reports a failure */
         return;
     }
     int is_done = n->c == NULL;
@@ -176,7 +177,8 @@ void rd_flush(struct rd_node *n)
     }
 }
 
-enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out, struct dr_err *err)
+enum dr_code redis_receive(struct redis_node *n, bool is_write, redisReply **out,
+                           struct dr_err *err)
 {
     void *reply = NULL;
     *out = NULL;
@@ -184,7 +186,8 @@ enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out, stru
         return dr_fail(err, is_write ? DR_UNKNOWN : DR_UNREACHABLE,
                        "redis %s: the connection was lost", n->name);
     }
-    const int status = n->tls != NULL ? rd_tls_get_reply(n, &reply) : redisGetReply(n->c, &reply);
+    const int status =
+        n->tls != NULL ? redis_tls_get_reply(n, &reply) : redisGetReply(n->c, &reply);
     if (status != REDIS_OK || reply == NULL) {
         return fail_lost(n, is_write, err);
     }
@@ -192,16 +195,16 @@ enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out, stru
     return DR_OK;
 }
 
-enum dr_code rd_receive_transaction(struct rd_node *n, size_t count, redisReply **refusal_out,
-                                    redisReply **exec_out, struct dr_err *err)
+enum dr_code redis_receive_transaction(struct redis_node *n, size_t count, redisReply **refusal_out,
+                                       redisReply **exec_out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         redisReply *reply = NULL;
-        rc = rd_receive(n, true, &reply, err);
+        rc = redis_receive(n, true, &reply, err);
         if (i + 1 == count) {
             *exec_out = reply;
-        } else if (rd_is_error(reply, "") && *refusal_out == NULL) {
+        } else if (redis_is_error(reply, "") && *refusal_out == NULL) {
             *refusal_out = reply;
         } else {
             freeReplyObject(reply);
@@ -210,15 +213,15 @@ enum dr_code rd_receive_transaction(struct rd_node *n, size_t count, redisReply 
     return rc;
 }
 
-enum dr_code rd_ask(struct rd_node *n, redisReply **out, struct dr_err *err, int argc,
-                    const char **argv)
+enum dr_code redis_ask(struct redis_node *n, redisReply **out, struct dr_err *err, int argc,
+                       const char **argv)
 {
     *out = NULL;
-    enum dr_code rc = rd_append(n, argc, argv, NULL, err);
-    return rc == DR_OK ? rd_receive(n, false, out, err) : rc;
+    enum dr_code rc = redis_append(n, argc, argv, NULL, err);
+    return rc == DR_OK ? redis_receive(n, false, out, err) : rc;
 }
 
-const char *rd_info_field(const char *info, const char *field, char *buf, size_t buf_bytes)
+const char *redis_info_field(const char *info, const char *field, char *buf, size_t buf_bytes)
 {
     size_t length = strlen(field);
     buf[0] = '\0';
@@ -237,11 +240,11 @@ const char *rd_info_field(const char *info, const char *field, char *buf, size_t
     return buf;
 }
 
-uint64_t rd_info_number(const char *info, const char *field)
+uint64_t redis_info_number(const char *info, const char *field)
 {
     char text[32];
     uint64_t number = 0;
-    return dr_parse_u64(rd_info_field(info, field, text, sizeof text), &number) ? number : 0;
+    return dr_parse_u64(redis_info_field(info, field, text, sizeof text), &number) ? number : 0;
 }
 
 static const redisReply *find_field(const redisReply *r, const char *field, int type)
@@ -255,19 +258,19 @@ static const redisReply *find_field(const redisReply *r, const char *field, int 
     return NULL;
 }
 
-const char *rd_reply_field(const redisReply *r, const char *field)
+const char *redis_reply_field(const redisReply *r, const char *field)
 {
     const redisReply *value = find_field(r, field, REDIS_REPLY_STRING);
     return value == NULL ? "" : value->str;
 }
 
-long long rd_reply_number(const redisReply *r, const char *field)
+long long redis_reply_number(const redisReply *r, const char *field)
 {
     const redisReply *value = find_field(r, field, REDIS_REPLY_INTEGER);
     return value == NULL ? -1 : value->integer;
 }
 
-const char *rd_printable(struct dr_arena *a, const redisReply *r)
+const char *redis_printable(struct dr_arena *a, const redisReply *r)
 {
     char *text = dr_arena_memdup(a, r->str, r->len + 1);
     for (size_t i = 0; text != NULL && i < r->len; i++) {

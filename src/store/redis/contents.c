@@ -32,27 +32,29 @@ static const char script[] =
     "redis.call('UNLINK', KEYS[2])\n"
     "return not ok and -1 or same and 1 or 0";
 
-enum dr_code rd_compare_contents(struct rd_store *s, const char *node, const struct dr_item *item,
-                                 const struct rd_value *was, enum rd_likeness *out,
-                                 struct dr_err *err)
+enum dr_code redis_compare_contents(struct redis_store *s, const char *node,
+                                    const struct dr_item *item, const struct redis_value *was,
+                                    enum redis_likeness *out, struct dr_err *err)
 {
     struct dr_item name;
-    *out = RD_NOT_COMPARABLE;
+    *out = REDIS_NOT_COMPARABLE;
     if (was->payload_bytes > DUMP_BYTES_MAX) {
         return DR_OK;
     }
-    enum dr_code rc = rd_temporary_name(s, item, "trash", dr_random(), &name, err);
+    enum dr_code rc = redis_temporary_name(s, item, "trash", dr_random(), &name, err);
     if (rc != DR_OK) {
         return rc;
     }
     const char *argv[] = {"EVAL", script, "2", item->key, name.key, was->payload};
     size_t bytes[] = {4, sizeof script - 1, 1, item->key_len, name.key_len, was->payload_bytes};
-    struct rd_call call = {
-        .argc = 6, .argv = argv, .bytes = bytes, .slot = rd_slot_of(s, item->key, item->key_len)};
-    rc = rd_exchange(s, node, &call, 1, NULL, err);
+    struct redis_call call = {.argc = 6,
+                              .argv = argv,
+                              .bytes = bytes,
+                              .slot = redis_slot_of(s, item->key, item->key_len)};
+    rc = redis_exchange(s, node, &call, 1, NULL, err);
     if (rc == DR_OK && call.reply->type == REDIS_REPLY_INTEGER && call.reply->integer >= 0) {
-        *out = call.reply->integer == 1 ? RD_ALIKE : RD_UNLIKE;
+        *out = call.reply->integer == 1 ? REDIS_ALIKE : REDIS_UNLIKE;
     }
-    rd_calls_free(&call, 1);
+    redis_calls_free(&call, 1);
     return rc;
 }

@@ -93,7 +93,7 @@ static uint64_t skip_string(struct reader *r)
     return r->is_broken ? 0 : length;
 }
 
-static struct outline read_outline(const struct rd_value *v)
+static struct outline read_outline(const struct redis_value *v)
 {
     struct outline o = {.memory_bytes = (uint64_t)v->payload_bytes * UNREAD_FACTOR};
     const uint8_t *payload = v->payload;
@@ -130,12 +130,12 @@ static struct outline read_outline(const struct rd_value *v)
     return o;
 }
 
-uint64_t rd_dump_memory(const struct rd_value *v)
+uint64_t redis_dump_memory(const struct redis_value *v)
 {
     return read_outline(v).memory_bytes;
 }
 
-bool rd_dump_same_elements(const struct rd_value *a, const struct rd_value *b)
+bool redis_dump_same_elements(const struct redis_value *a, const struct redis_value *b)
 {
     if (a->is_plain || a->payload_bytes != b->payload_bytes) {
         return false;
@@ -146,7 +146,7 @@ bool rd_dump_same_elements(const struct rd_value *a, const struct rd_value *b)
            XXH128_isEqual(x.sum, y.sum);
 }
 
-bool rd_dump_has_expiring_fields(const struct rd_value *v)
+bool redis_dump_has_expiring_fields(const struct redis_value *v)
 {
     const uint8_t type = v->is_plain ? 0 : *(const uint8_t *)v->payload;
     return type >= EXPIRING_HASH_FIRST && type <= EXPIRING_HASH_LAST;

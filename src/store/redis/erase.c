@@ -21,48 +21,50 @@ enum { TRIES_MAX = 3 };
 /* What became of a transaction. */
 enum outcome { OUT_DONE, OUT_ABORTED, OUT_ELSEWHERE };
 
-static enum dr_code append_words(struct rd_node *n, struct dr_err *err, int argc, const char **argv,
-                                 size_t *sent)
+static enum dr_code append_words(struct redis_node *n, struct dr_err *err, int argc,
+                                 const char **argv, size_t *sent)
 {
     (*sent)++;
-    return rd_append(n, argc, argv, NULL, err);
+    return redis_append(n, argc, argv, NULL, err);
 }
 
-static enum dr_code append_call(struct rd_node *n, const struct rd_call *c, size_t *sent,
+static enum dr_code append_call(struct redis_node *n, const struct redis_call *c, size_t *sent,
                                 struct dr_err *err)
 {
     (*sent)++;
-    return rd_append(n, c->argc, c->argv, c->bytes, err);
+    return redis_append(n, c->argc, c->argv, c->bytes, err);
 }
 
 /* The key leaves its name at once and is emptied behind it; if we die before that, the expiry
  * clears it away. */
-static enum dr_code append_rename(struct er_run *run, struct rd_node *n, const struct dr_item *item,
-                                  const struct dr_item *trash, size_t *sent, struct dr_err *err)
+static enum dr_code append_rename(struct redis_erase_run *run, struct redis_node *n,
+                                  const struct dr_item *item, const struct dr_item *trash,
+                                  size_t *sent, struct dr_err *err)
 {
     static const char keep_ms[] = "3600000";
-    struct rd_call call;
-    enum dr_code rc = rd_call_make(run->s, &call, "RENAME", item, 1, err);
+    struct redis_call call;
+    enum dr_code rc = redis_call_make(run->s, &call, "RENAME", item, 1, err);
     if (rc == DR_OK) {
-        rc = rd_call_add(run->s, &call, trash->key, trash->key_len, err);
+        rc = redis_call_add(run->s, &call, trash->key, trash->key_len, err);
     }
     if (rc == DR_OK) {
         rc = append_call(n, &call, sent, err);
     }
     if (rc == DR_OK) {
-        rc = rd_call_make(run->s, &call, "PEXPIRE", trash, 1, err);
+        rc = redis_call_make(run->s, &call, "PEXPIRE", trash, 1, err);
     }
     if (rc == DR_OK) {
-        rc = rd_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1, err);
+        rc = redis_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1, err);
     }
     return rc == DR_OK ? append_call(n, &call, sent, err) : rc;
 }
 
 /* Big values first and apart, the others many to a command. */
-static enum dr_code append_group(struct er_run *run, struct rd_node *n, const struct er_group *g,
-                                 size_t *sent, struct dr_err *err)
+static enum dr_code append_group(struct redis_erase_run *run, struct redis_node *n,
+                                 const struct redis_erase_group *g, size_t *sent,
+                                 struct dr_err *err)
 {
-    struct rd_call call;
+    struct redis_call call;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < g->count;) {
         if (g->more[i].trash.key != NULL) {
@@ -75,7 +77,7 @@ static enum dr_code append_group(struct er_run *run, struct rd_node *n, const st
                g->more[i + some].trash.key == NULL) {
             some++;
         }
-        rc = rd_call_make(run->s, &call, er_command(run->s), &g->item[i], some, err);
+        rc = redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some, err);
         if (rc == DR_OK) {
             rc = append_call(n, &call, sent, err);
         }
@@ -85,8 +87,9 @@ static enum dr_code append_group(struct er_run *run, struct rd_node *n, const st
 }
 
 /* Count what EXEC says, in the order of append_group. */
-static enum dr_code count_exec(struct er_run *run, struct rd_node *n, const struct er_group *g,
-                               const redisReply *r, struct dr_err *err)
+static enum dr_code count_exec(struct redis_erase_run *run, struct redis_node *n,
+                               const struct redis_erase_group *g, const redisReply *r,
+                               struct dr_err *err)
 {
     size_t at = 0;
     for (size_t i = 0; i < g->count; at++) {
@@ -98,40 +101,41 @@ static enum dr_code count_exec(struct er_run *run, struct rd_node *n, const stru
             some++;
         }
         if (is_big ? one == NULL : one == NULL || one->type != REDIS_REPLY_INTEGER) {
-            return rd_fail_reply(n, one, "EXEC", err);
+            return redis_fail_reply(n, one, "EXEC", err);
         }
         uint64_t gone = is_big ? one->type == REDIS_REPLY_STATUS : (uint64_t)one->integer;
-        er_count_unlinked(run, &g->more[i], some, gone);
+        redis_erase_count_unlinked(run, &g->more[i], some, gone);
         at += is_big; /* PEXPIRE's reply */
         i += some;
     }
     return DR_OK;
 }
 
-static void empty_trash(struct er_run *run, struct rd_node *n, const struct er_group *g)
+static void empty_trash(struct redis_erase_run *run, struct redis_node *n,
+                        const struct redis_erase_group *g)
 {
     for (size_t i = 0; i < g->count && n->c != NULL; i++) {
         struct dr_err ignored; /* the key is gone from its name; what is left of it expires */
         redisReply *reply = NULL;
-        struct rd_call call;
+        struct redis_call call;
         if (g->more[i].trash.key == NULL) {
             continue;
         }
         size_t sent = 0;
-        if (rd_shrink(run->s, n, g->more[i].trash.key, g->more[i].trash.key_len, g->more[i].type,
-                      &ignored) == DR_OK &&
-            rd_call_make(run->s, &call, er_command(run->s), &g->more[i].trash, 1, &ignored) ==
-                DR_OK &&
+        if (redis_shrink(run->s, n, g->more[i].trash.key, g->more[i].trash.key_len, g->more[i].type,
+                         &ignored) == DR_OK &&
+            redis_call_make(run->s, &call, redis_erase_command(run->s), &g->more[i].trash, 1,
+                            &ignored) == DR_OK &&
             append_call(n, &call, &sent, &ignored) == DR_OK &&
-            rd_receive(n, false, &reply, &ignored) == DR_OK) {
+            redis_receive(n, false, &reply, &ignored) == DR_OK) {
             freeReplyObject(reply);
         }
     }
 }
 
-static enum dr_code judge_exec(struct er_run *run, struct rd_node *n, const struct er_group *g,
-                               const redisReply *refusal, const redisReply *exec, enum outcome *out,
-                               struct dr_err *err)
+static enum dr_code judge_exec(struct redis_erase_run *run, struct redis_node *n,
+                               const struct redis_erase_group *g, const redisReply *refusal,
+                               const redisReply *exec, enum outcome *out, struct dr_err *err)
 {
     assert(exec != NULL);
     if (exec->type == REDIS_REPLY_ARRAY) {
@@ -146,27 +150,27 @@ static enum dr_code judge_exec(struct er_run *run, struct rd_node *n, const stru
         refusal = exec;
     }
     *out = OUT_ELSEWHERE;
-    if (rd_is_error(refusal, "MOVED ") || rd_is_error(refusal, "ASK ") ||
-        rd_is_error(refusal, "TRYAGAIN")) {
+    if (redis_is_error(refusal, "MOVED ") || redis_is_error(refusal, "ASK ") ||
+        redis_is_error(refusal, "TRYAGAIN")) {
         run->s->is_table_fresh = false;
         return DR_OK;
     }
-    if (rd_is_unknown_command(refusal) && !run->s->lacks_unlink) {
+    if (redis_is_unknown_command(refusal) && !run->s->lacks_unlink) {
         run->s->lacks_unlink = true; /* before 4.0: the same again with DEL */
         *out = OUT_ABORTED;
         return DR_OK;
     }
-    return rd_fail_reply(n, refusal, "EXEC", err);
+    return redis_fail_reply(n, refusal, "EXEC", err);
 }
 
 /* A full server refuses every transaction, but runs a script that only deletes. */
-static enum dr_code erase_when_full(struct er_run *run, const struct rd_node *n, struct er_group g,
-                                    struct dr_err *err)
+static enum dr_code erase_when_full(struct redis_erase_run *run, const struct redis_node *n,
+                                    struct redis_erase_group g, struct dr_err *err)
 {
-    if (rd_item_is_big(g.item)) {
-        return er_erase_big_when_full(run, &g, err);
+    if (redis_item_is_big(g.item)) {
+        return redis_erase_big_when_full(run, &g, err);
     }
-    enum dr_code rc = er_erase_by_script(run, &g, err);
+    enum dr_code rc = redis_erase_by_script(run, &g, err);
     if (rc == DR_OK && g.count > 0) {
         return dr_fail(err, DR_FULL,
                        "redis %s: is out of memory (OOM) and refuses both transactions and "
@@ -176,13 +180,14 @@ static enum dr_code erase_when_full(struct er_run *run, const struct rd_node *n,
     return rc;
 }
 
-static enum dr_code run_transaction(struct er_run *run, const struct rd_target *to,
-                                    const struct er_group *g, enum outcome *out, struct dr_err *err)
+static enum dr_code run_transaction(struct redis_erase_run *run, const struct redis_target *to,
+                                    const struct redis_erase_group *g, enum outcome *out,
+                                    struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
     static const char *multi[] = {"MULTI"};
     static const char *exec_word[] = {"EXEC"};
-    struct rd_node *n = to->node;
+    struct redis_node *n = to->node;
     redisReply *refusal = NULL;
     redisReply *exec = NULL;
     size_t sent = 0;
@@ -198,17 +203,17 @@ static enum dr_code run_transaction(struct er_run *run, const struct rd_target *
         rc = append_words(n, err, 1, exec_word, &sent);
     }
     if (rc != DR_OK) {
-        rd_node_drop(n); /* what is buffered must not travel with the next command */
+        redis_node_drop(n); /* what is buffered must not travel with the next command */
         return rc;
     }
-    rd_flush(n);
-    if (dr_fault_pass(ER_POINT_SENT, err) != DR_OK) {
-        rd_node_drop(n);
+    redis_flush(n);
+    if (dr_fault_pass(REDIS_ERASE_POINT_SENT, err) != DR_OK) {
+        redis_node_drop(n);
         return dr_fail(err, DR_UNKNOWN, "redis %s: a change was sent, but its reply was not read",
                        n->name);
     }
     n->watch_mark = 0; /* EXEC forgets all that is watched, whatever it answers */
-    rc = rd_receive_transaction(n, sent, &refusal, &exec, err);
+    rc = redis_receive_transaction(n, sent, &refusal, &exec, err);
     if (rc == DR_OK) {
         rc = judge_exec(run, n, g, refusal, exec, out, err);
     }
@@ -226,11 +231,11 @@ static enum dr_code run_transaction(struct er_run *run, const struct rd_target *
 
 /* ---- one key, followed wherever its slot is ---- */
 
-static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
+static enum dr_code append_look(struct redis_erase_run *run, const struct redis_target *to,
                                 const struct dr_item *item, size_t *sent, struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
-    const char *names[3] = {"WATCH", rd_item_is_plain(item) ? "GET" : "DUMP",
+    const char *names[3] = {"WATCH", redis_item_is_plain(item) ? "GET" : "DUMP",
                             run->s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME"};
     size_t count = 3;
     enum dr_code rc = DR_OK;
@@ -239,13 +244,13 @@ static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
         count = 2;
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        struct rd_call call;
-        rc = rd_call_make(run->s, &call, names[i], item, 1, err);
+        struct redis_call call;
+        rc = redis_call_make(run->s, &call, names[i], item, 1, err);
         if (rc == DR_OK && i == 1 && item->value == NULL) {
-            rc = rd_call_add(run->s, &call, "0", 1, err);
+            rc = redis_call_add(run->s, &call, "0", 1, err);
         }
         if (rc == DR_OK && i == 1 && item->value == NULL) {
-            rc = rd_call_add(run->s, &call, "1", 1, err);
+            rc = redis_call_add(run->s, &call, "1", 1, err);
         }
         if (rc == DR_OK && to->is_asking) {
             rc = append_words(to->node, err, 1, asking, sent);
@@ -255,49 +260,49 @@ static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
         }
     }
     if (rc != DR_OK) {
-        rd_node_drop(to->node);
+        redis_node_drop(to->node);
     }
     return rc;
 }
 
-static enum dr_code compare_one(struct er_run *run, const struct rd_target *to,
+static enum dr_code compare_one(struct redis_erase_run *run, const struct redis_target *to,
                                 const struct dr_item *item, redisReply **reply, size_t count,
-                                enum rd_verdict *out, struct dr_err *err)
+                                enum redis_verdict *out, struct dr_err *err)
 {
-    struct rd_value was;
+    struct redis_value was;
     const redisReply *data = reply[1];
-    if (rd_is_error(data, "WRONGTYPE")) {
-        *out = RD_CHANGED;
+    if (redis_is_error(data, "WRONGTYPE")) {
+        *out = REDIS_CHANGED;
         return DR_OK;
     }
     for (size_t i = 0; i < count; i++) {
         if (reply[i]->type == REDIS_REPLY_ERROR) {
-            return rd_fail_reply(to->node, reply[i], "look at a key", err);
+            return redis_fail_reply(to->node, reply[i], "look at a key", err);
         }
     }
     if (item->value == NULL) {
-        *out = data->len == 1 && data->str[0] == '0' ? RD_UNCHANGED
-               : data->len == 0                      ? RD_ABSENT
-                                                     : RD_CHANGED;
+        *out = data->len == 1 && data->str[0] == '0' ? REDIS_UNCHANGED
+               : data->len == 0                      ? REDIS_ABSENT
+                                                     : REDIS_CHANGED;
         return DR_OK;
     }
     long long expiry = reply[2]->integer;
     if (data->type == REDIS_REPLY_NIL || expiry == -2) {
-        *out = RD_ABSENT;
+        *out = REDIS_ABSENT;
         return DR_OK;
     }
-    struct rd_value is = {.payload = data->str, .payload_bytes = data->len, .expires_ms = -1};
+    struct redis_value is = {.payload = data->str, .payload_bytes = data->len, .expires_ms = -1};
     if (expiry >= 0) {
         is.expires_ms = expiry + (run->s->lacks_pexpiretime ? dr_wall_now() : 0);
     }
-    enum dr_code rc = rd_value_decode(item, &was, err);
-    *out = rc == DR_OK && rd_value_same(run->s, &was, &is) ? RD_UNCHANGED : RD_CHANGED;
+    enum dr_code rc = redis_value_decode(item, &was, err);
+    *out = rc == DR_OK && redis_value_same(run->s, &was, &is) ? REDIS_UNCHANGED : REDIS_CHANGED;
     return rc;
 }
 
 /* WATCH and compare on `to`; a redirection changes `to`. */
-static enum dr_code look_at_one(struct er_run *run, struct rd_target *to,
-                                const struct dr_item *item, enum rd_verdict *out,
+static enum dr_code look_at_one(struct redis_erase_run *run, struct redis_target *to,
+                                const struct dr_item *item, enum redis_verdict *out,
                                 struct dr_err *err)
 {
     redisReply *reply[6] = {0};
@@ -305,20 +310,20 @@ static enum dr_code look_at_one(struct er_run *run, struct rd_target *to,
     size_t sent = 0;
     size_t count = 0;
     bool is_out = false;
-    struct rd_target next = *to;
+    struct redis_target next = *to;
     enum dr_code rc = append_look(run, to, item, &sent, err);
     for (size_t i = 0; rc == DR_OK && i < sent; i++) {
-        rc = rd_receive(to->node, false, &reply[i], err);
+        rc = redis_receive(to->node, false, &reply[i], err);
         if (rc == DR_OK && (!to->is_asking || i % 2 == 1)) {
             kept[count++] = reply[i];
         }
     }
     for (size_t i = 0; rc == DR_OK && !is_out && i < count; i++) {
-        rc = rd_redirect(run->s, kept[i], &next, &is_out, err);
+        rc = redis_redirect(run->s, kept[i], &next, &is_out, err);
     }
     if (rc == DR_OK && is_out) {
         *to = next;
-        *out = RD_ELSEWHERE;
+        *out = REDIS_ELSEWHERE;
     } else if (rc == DR_OK) {
         rc = compare_one(run, to, item, kept, count, out, err);
     }
@@ -328,24 +333,25 @@ static enum dr_code look_at_one(struct er_run *run, struct rd_target *to,
     return rc;
 }
 
-static enum dr_code erase_one(struct er_run *run, const struct er_group *g, struct dr_err *err)
+static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_erase_group *g,
+                              struct dr_err *err)
 {
-    struct rd_target to = {0};
+    struct redis_target to = {0};
     int tries = 0;
-    uint32_t slot = rd_slot_of(run->s, g->item[0].key, g->item[0].key_len);
-    enum dr_code rc = rd_route(run->s, run->range->node, slot, &to.node, err);
-    for (int hop = 0; rc == DR_OK && hop < RD_HOPS_MAX; hop++) {
-        enum rd_verdict verdict = RD_ELSEWHERE;
+    uint32_t slot = redis_slot_of(run->s, g->item[0].key, g->item[0].key_len);
+    enum dr_code rc = redis_route(run->s, run->range->node, slot, &to.node, err);
+    for (int hop = 0; rc == DR_OK && hop < REDIS_HOPS_MAX; hop++) {
+        enum redis_verdict verdict = REDIS_ELSEWHERE;
         enum outcome outcome = OUT_ELSEWHERE;
-        rc = rd_item_is_big(g->item) ? er_look_at_big(run, &to, g->item, &verdict, err)
-                                     : look_at_one(run, &to, g->item, &verdict, err);
-        if (rc != DR_OK || verdict == RD_ELSEWHERE) {
+        rc = redis_item_is_big(g->item) ? redis_erase_look_at_big(run, &to, g->item, &verdict, err)
+                                        : look_at_one(run, &to, g->item, &verdict, err);
+        if (rc != DR_OK || verdict == REDIS_ELSEWHERE) {
             continue;
         }
-        if (verdict != RD_UNCHANGED || tries == TRIES_MAX) {
-            run->tally->absent += verdict == RD_ABSENT;
-            run->tally->changed += verdict != RD_ABSENT;
-            to.node->watch_mark = RD_WATCH_STRAY;
+        if (verdict != REDIS_UNCHANGED || tries == TRIES_MAX) {
+            run->tally->absent += verdict == REDIS_ABSENT;
+            run->tally->changed += verdict != REDIS_ABSENT;
+            to.node->watch_mark = REDIS_WATCH_STRAY;
             return DR_OK;
         }
         rc = run_transaction(run, &to, g, &outcome, err);
@@ -355,7 +361,7 @@ static enum dr_code erase_one(struct er_run *run, const struct er_group *g, stru
         tries += outcome == OUT_ABORTED;
         if (rc == DR_OK && outcome == OUT_ELSEWHERE) {
             to.is_asking = false;
-            rc = rd_route(run->s, run->range->node, slot, &to.node, err);
+            rc = redis_route(run->s, run->range->node, slot, &to.node, err);
         }
     }
     return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "redis: a key was redirected too often");
@@ -363,31 +369,33 @@ static enum dr_code erase_one(struct er_run *run, const struct er_group *g, stru
 
 /* ---- groups ---- */
 
-static struct er_group part_of(const struct er_group *g, size_t from, size_t count)
+static struct redis_erase_group part_of(const struct redis_erase_group *g, size_t from,
+                                        size_t count)
 {
-    return (struct er_group){.item = g->item + from, .more = g->more + from, .count = count};
+    return (struct redis_erase_group){
+        .item = g->item + from, .more = g->more + from, .count = count};
 }
 
 /* Compare all, keep those that are unchanged in g (moved to the front). */
-static enum dr_code compare_group(struct er_run *run, struct er_group *g, struct rd_node **node_out,
-                                  bool *is_split, struct dr_err *err)
+static enum dr_code compare_group(struct redis_erase_run *run, struct redis_erase_group *g,
+                                  struct redis_node **node_out, bool *is_split, struct dr_err *err)
 {
-    struct rd_look look = {0};
+    struct redis_look look = {0};
     uint64_t redirects = run->s->redirects;
     size_t kept = 0;
-    enum dr_code rc = rd_look(run->s, run->range->node, g->item, g->count, true, &look, err);
+    enum dr_code rc = redis_look(run->s, run->range->node, g->item, g->count, true, &look, err);
     if (rc != DR_OK) {
         return rc;
     }
     *node_out = look.call[0].to;
-    (*node_out)->watch_mark = RD_WATCH_STRAY;
+    (*node_out)->watch_mark = REDIS_WATCH_STRAY;
     *is_split = redirects != run->s->redirects;
     for (size_t i = 0; rc == DR_OK && !*is_split && i < g->count; i++) {
-        struct rd_value was;
-        rc = rd_value_decode(&g->item[i], &was, err);
+        struct redis_value was;
+        rc = redis_value_decode(&g->item[i], &was, err);
         if (look.value[i].payload == NULL) {
             run->tally->absent++;
-        } else if (rc == DR_OK && !rd_value_same(run->s, &was, &look.value[i])) {
+        } else if (rc == DR_OK && !redis_value_same(run->s, &was, &look.value[i])) {
             run->tally->changed++;
         } else {
             g->item[kept] = g->item[i];
@@ -397,20 +405,21 @@ static enum dr_code compare_group(struct er_run *run, struct er_group *g, struct
     if (!*is_split) {
         g->count = kept;
     }
-    rd_look_free(&look);
+    redis_look_free(&look);
     return rc;
 }
 
 /* Depth is the logarithm of a group's size. */
-static enum dr_code erase_compared(struct er_run *run, struct er_group g, struct dr_err *err)
+static enum dr_code erase_compared(struct redis_erase_run *run, struct redis_erase_group g,
+                                   struct dr_err *err)
 {
-    struct rd_target to = {0};
+    struct redis_target to = {0};
     enum outcome outcome = OUT_ELSEWHERE;
     bool is_split = false;
     if (g.count == 1 || g.item[0].value == NULL) {
         enum dr_code rc = DR_OK;
         for (size_t i = 0; rc == DR_OK && i < g.count; i++) {
-            struct er_group one = part_of(&g, i, 1);
+            struct redis_erase_group one = part_of(&g, i, 1);
             rc = erase_one(run, &one, err);
         }
         return rc;
@@ -426,55 +435,59 @@ static enum dr_code erase_compared(struct er_run *run, struct er_group g, struct
         return rc;
     }
     size_t half = g.count / 2;
-    struct er_group first = part_of(&g, 0, half);
-    struct er_group second = part_of(&g, half, g.count - half);
+    struct redis_erase_group first = part_of(&g, 0, half);
+    struct redis_erase_group second = part_of(&g, half, g.count - half);
     rc = half > 0 ? erase_compared(run, first, err) : DR_OK;
     return rc == DR_OK ? erase_compared(run, second, err) : rc;
 }
 
 /* The WATCHes of the read are still in force: nothing need be read again. */
-static enum dr_code erase_watched(struct er_run *run, struct er_group g, struct dr_err *err)
+static enum dr_code erase_watched(struct redis_erase_run *run, struct redis_erase_group g,
+                                  struct dr_err *err)
 {
-    struct rd_target to = {0};
+    struct redis_target to = {0};
     enum outcome outcome = OUT_ELSEWHERE;
-    enum dr_code rc = rd_route(run->s, run->range->node,
-                               rd_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err);
+    enum dr_code rc =
+        redis_route(run->s, run->range->node,
+                    redis_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err);
     if (rc == DR_OK && to.node->watch_mark == run->s->mark) {
         rc = run_transaction(run, &to, &g, &outcome, err);
         if (rc != DR_OK || outcome == OUT_DONE) {
             return rc;
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < g.count; i += RD_KEYS_PER_COMMAND) {
+    for (size_t i = 0; rc == DR_OK && i < g.count; i += REDIS_KEYS_PER_COMMAND) {
         size_t left = g.count - i;
         rc = erase_compared(
-            run, part_of(&g, i, left < RD_KEYS_PER_COMMAND ? left : RD_KEYS_PER_COMMAND), err);
+            run, part_of(&g, i, left < REDIS_KEYS_PER_COMMAND ? left : REDIS_KEYS_PER_COMMAND),
+            err);
     }
     return rc;
 }
 
 /* The comparison that follows covers all conditions but the idle time. */
-static enum dr_code erase_big_key(struct er_run *run, const struct er_group *one,
+static enum dr_code erase_big_key(struct redis_erase_run *run, const struct redis_erase_group *one,
                                   struct dr_err *err)
 {
     bool fits = true;
-    enum dr_code rc = run->checks_conditions ? rd_check_conditions(run->s, run->range->node,
-                                                                   rd_idle_at_erase(run->s, true),
-                                                                   one->item, 1, &fits, err)
-                                             : DR_OK;
+    enum dr_code rc =
+        run->checks_conditions
+            ? redis_check_conditions(run->s, run->range->node, redis_idle_at_erase(run->s, true),
+                                     one->item, 1, &fits, err)
+            : DR_OK;
     run->tally->changed += !fits;
     return rc == DR_OK && fits ? erase_one(run, one, err) : rc;
 }
 
 /* Erases the items that are in pieces, one by one, and leaves the others in run->all. */
-static enum dr_code erase_big_keys(struct er_run *run, struct dr_err *err)
+static enum dr_code erase_big_keys(struct redis_erase_run *run, struct dr_err *err)
 {
-    struct er_group *all = &run->all;
+    struct redis_erase_group *all = &run->all;
     size_t kept = 0;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < all->count; i++) {
-        if (rd_item_is_big(&all->item[i])) {
-            const struct er_group one = part_of(all, i, 1);
+        if (redis_item_is_big(&all->item[i])) {
+            const struct redis_erase_group one = part_of(all, i, 1);
             rc = erase_big_key(run, &one, err);
         } else {
             all->item[kept] = all->item[i];
@@ -485,20 +498,20 @@ static enum dr_code erase_big_keys(struct er_run *run, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
+static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err)
 {
-    const struct er_group *all = &run->all;
+    const struct redis_erase_group *all = &run->all;
     bool is_read_here = run->batch->read_mark != 0 && run->batch->read_mark == run->s->mark;
     uint64_t watched = is_read_here ? run->s->watched : 0;
-    bool are_strings = all->item[0].value == NULL || rd_item_is_plain(&all->item[0]);
+    bool are_strings = all->item[0].value == NULL || redis_item_is_plain(&all->item[0]);
     enum dr_code rc =
-        are_strings && !run->s->lacks_eval ? er_erase_by_script(run, &run->all, err) : DR_OK;
+        are_strings && !run->s->lacks_eval ? redis_erase_by_script(run, &run->all, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < all->count;) {
         size_t upto = i < watched ? (size_t)watched : all->count;
         upto = upto > all->count ? all->count : upto;
-        size_t most = i < watched ? RD_WATCHED_MAX : RD_KEYS_PER_COMMAND;
-        size_t some = rd_run_length(run->s, all->item, i, upto, most);
-        struct er_group g = part_of(all, i, some);
+        size_t most = i < watched ? REDIS_WATCHED_MAX : REDIS_KEYS_PER_COMMAND;
+        size_t some = redis_run_length(run->s, all->item, i, upto, most);
+        struct redis_erase_group g = part_of(all, i, some);
         rc = i < watched ? erase_watched(run, g, err) : erase_compared(run, g, err);
         i += some;
     }
@@ -506,23 +519,23 @@ static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
 }
 
 /* A job on any keys has strings and dumps in one batch, and watches nothing while it reads. */
-static enum dr_code erase_mixed(struct er_run *run, struct dr_err *err)
+static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0, some = 0; rc == DR_OK && i < run->all.count; i += some) {
-        const bool is_plain = rd_item_is_plain(&run->all.item[i]);
-        for (some = 1;
-             i + some < run->all.count && rd_item_is_plain(&run->all.item[i + some]) == is_plain;) {
+        const bool is_plain = redis_item_is_plain(&run->all.item[i]);
+        for (some = 1; i + some < run->all.count &&
+                       redis_item_is_plain(&run->all.item[i + some]) == is_plain;) {
             some++;
         }
-        struct er_group left = part_of(&run->all, i, some);
+        struct redis_erase_group left = part_of(&run->all, i, some);
         if (run->checks_conditions || !run->s->lacks_eval) {
-            rc = er_erase_by_script(run, &left, err);
+            rc = redis_erase_by_script(run, &left, err);
         }
         run->tally->changed += run->checks_conditions ? left.count : 0; /* their slot is moving */
         for (size_t k = 0, n = 0; rc == DR_OK && !run->checks_conditions && k < left.count;
              k += n) {
-            n = rd_run_length(run->s, left.item, k, left.count, RD_KEYS_PER_COMMAND);
+            n = redis_run_length(run->s, left.item, k, left.count, REDIS_KEYS_PER_COMMAND);
             rc = erase_compared(run, part_of(&left, k, n), err);
         }
     }
@@ -531,17 +544,17 @@ static enum dr_code erase_mixed(struct er_run *run, struct dr_err *err)
 
 /* ---- the whole ---- */
 
-static enum dr_code erase_all(struct er_run *run, struct dr_err *err)
+static enum dr_code erase_all(struct redis_erase_run *run, struct dr_err *err)
 {
-    const struct rd_spec *p = run->spec;
+    const struct redis_spec *p = run->spec;
     const bool has_values = run->batch->item[0].value != NULL;
     run->checks_conditions =
-        rd_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_values);
+        redis_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_values);
     if (p->expiry_from_ms > 0) {
-        return er_expire(run, err);
+        return redis_erase_expire(run, err);
     }
     if (!has_values && !p->zero_values && !run->checks_conditions) {
-        return er_unlink(run, err);
+        return redis_erase_unlink(run, err);
     }
     enum dr_code rc = erase_big_keys(run, err);
     if (rc != DR_OK || run->all.count == 0) {
@@ -550,30 +563,30 @@ static enum dr_code erase_all(struct er_run *run, struct dr_err *err)
     return p->keys.is_general ? erase_mixed(run, err) : erase_values(run, err);
 }
 
-enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code redis_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                         struct dr_tally *tally, struct dr_err *err)
 {
-    struct rd_store *s = impl;
-    struct er_run run = {.s = s, .range = range, .batch = batch, .tally = tally};
+    struct redis_store *s = impl;
+    struct redis_erase_run run = {.s = s, .range = range, .batch = batch, .tally = tally};
     dr_arena_reset(s->scratch);
     dr_str_init(&run.log_text);
-    enum dr_code rc = rd_spec_use(s, range->spec, &run.spec, err);
+    enum dr_code rc = redis_spec_use(s, range->spec, &run.spec, err);
     if (rc == DR_OK) {
-        rc = rd_prepare(s, range->node, err);
+        rc = redis_prepare(s, range->node, err);
     }
     if (rc == DR_OK) {
-        run.keys_per_command = run.spec->log_path != NULL ? 1 : RD_KEYS_PER_COMMAND;
-        rc = er_prepare(&run, err);
+        run.keys_per_command = run.spec->log_path != NULL ? 1 : REDIS_KEYS_PER_COMMAND;
+        rc = redis_erase_prepare(&run, err);
     }
     if (rc == DR_OK) {
         rc = erase_all(&run, err);
     }
     if (rc == DR_OK) {
-        rc = rd_sentinel_confirm(s, err);
+        rc = redis_sentinel_confirm(s, err);
     }
     if (rc == DR_OK && dr_fault_pass("store.redis.erase.acked", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "redis: a change was made, but its reply was lost");
     }
-    enum dr_code logged = er_finish(&run, rc == DR_OK ? err : NULL);
+    enum dr_code logged = redis_erase_finish(&run, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? logged : rc;
 }

@@ -35,8 +35,8 @@
 static const char script[] = "local call, K, A, unfit = redis.call, KEYS, ARGV\n" BODY;
 /* With the job's conditions as ARGV 8. They come first, since comparing may reset idle times. */
 static const char conditional_script[] =
-    RD_LUA_FITS("8") "local unfit = {}\n"
-                     "for i = 1, #K do unfit[i] = not fits(K[i]) end\n" BODY;
+    REDIS_LUA_FITS("8") "local unfit = {}\n"
+                        "for i = 1, #K do unfit[i] = not fits(K[i]) end\n" BODY;
 
 enum { FIXED_WORDS = 11, EXCHANGE_KEYS = 4096, INFO_WORTH_KEYS = 8 };
 enum {
@@ -48,20 +48,20 @@ enum {
 };
 enum { PACKED_BYTES_MAX = 24 }; /* of one key, without its value */
 
-static void add_bytes(struct rd_call *c, const void *word, size_t bytes)
+static void add_bytes(struct redis_call *c, const void *word, size_t bytes)
 {
     c->argv[c->argc] = word;
     c->bytes[c->argc++] = bytes;
 }
 
 /* False if `text` is NULL because memory was short. */
-static bool add_text(struct rd_call *c, const char *text)
+static bool add_text(struct redis_call *c, const char *text)
 {
     add_bytes(c, text, text == NULL ? 0 : strlen(text));
     return text != NULL;
 }
 
-static bool add_number(struct rd_store *s, struct rd_call *c, int64_t number)
+static bool add_number(struct redis_store *s, struct redis_call *c, int64_t number)
 {
     return add_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
 }
@@ -77,8 +77,8 @@ static uint8_t *pack(uint8_t *at, uint8_t tag, uint64_t number)
 
 /* One argument costs the server much less than two for each key. Items without a value are those
  * of "zero_values". */
-static enum dr_code add_values(struct rd_store *s, struct rd_call *c, const struct dr_item *item,
-                               struct dr_err *err)
+static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
+                               const struct dr_item *item, struct dr_err *err)
 {
     size_t room = PACKED_BYTES_MAX;
     size_t expiring = 0;
@@ -92,8 +92,8 @@ static enum dr_code add_values(struct rd_store *s, struct rd_call *c, const stru
     }
     uint8_t *at = pack(start, PACK_ARRAY, c->keys);
     for (size_t i = 0; i < c->keys; i++) {
-        struct rd_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
-        enum dr_code rc = item[i].value == NULL ? DR_OK : rd_value_decode(&item[i], &was, err);
+        struct redis_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
+        enum dr_code rc = item[i].value == NULL ? DR_OK : redis_value_decode(&item[i], &was, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -111,26 +111,26 @@ static enum dr_code add_values(struct rd_store *s, struct rd_call *c, const stru
     return DR_OK;
 }
 
-static const char *comparing_command(const struct er_run *run, const struct dr_item *item)
+static const char *comparing_command(const struct redis_erase_run *run, const struct dr_item *item)
 {
     if (item->value == NULL) {
         return run->checks_conditions ? "" : "MGET";
     }
-    return rd_item_is_plain(item) ? "MGET" : "DUMP";
+    return redis_item_is_plain(item) ? "MGET" : "DUMP";
 }
 
-static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
+static enum dr_code make_call(const struct redis_erase_run *run, struct redis_call *c,
                               const struct dr_item *item, size_t count, struct dr_err *err)
 {
-    struct rd_store *s = run->s;
+    struct redis_store *s = run->s;
     const size_t words = FIXED_WORDS + count;
     const bool is_relative = s->lacks_pexpiretime;
     const char *expiry = is_relative ? "PTTL" : "PEXPIRETIME";
-    *c = (struct rd_call){.keys = count,
-                          .slot = rd_slot_of(s, item->key, item->key_len),
-                          .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
-                          .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
-    enum dr_code rc = rd_route(s, run->range->node, c->slot, &c->to, err);
+    *c = (struct redis_call){.keys = count,
+                             .slot = redis_slot_of(s, item->key, item->key_len),
+                             .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
+                             .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
+    enum dr_code rc = redis_route(s, run->range->node, c->slot, &c->to, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -141,14 +141,15 @@ static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
         add_bytes(c, item[i].key, item[i].key_len);
     }
     is_made =
-        is_made && add_text(c, er_command(s)) && add_text(c, comparing_command(run, item)) &&
+        is_made && add_text(c, redis_erase_command(s)) &&
+        add_text(c, comparing_command(run, item)) &&
         add_text(c, item->value == NULL ? "" : expiry) &&
         add_number(s, c, is_relative ? dr_wall_now() : 0) &&
-        add_number(s, c, is_relative ? RD_EXPIRY_SLACK_MS : 0) &&
+        add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0) &&
         add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
     rc = is_made ? add_values(s, c, item, err) : dr_fail_nomem(err);
     if (rc == DR_OK && run->checks_conditions &&
-        !add_text(c, rd_conditions_text(s, item->value != NULL))) {
+        !add_text(c, redis_conditions_text(s, item->value != NULL))) {
         rc = dr_fail_nomem(err);
     }
     return rc;
@@ -156,29 +157,29 @@ static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
 
 /* Counts the reply for the items from `first` on, or moves them to the front, where `left` counts
  * them. */
-static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, size_t first,
-                                struct er_group *left, struct dr_err *err)
+static enum dr_code count_reply(struct redis_erase_run *run, const struct redis_call *c,
+                                size_t first, struct redis_erase_group *left, struct dr_err *err)
 {
     const redisReply *r = c->reply;
     if (r->type == REDIS_REPLY_INTEGER && (uint64_t)r->integer <= c->keys) {
-        er_count_unlinked(run, &left->more[first], c->keys, (uint64_t)r->integer);
+        redis_erase_count_unlinked(run, &left->more[first], c->keys, (uint64_t)r->integer);
         return DR_OK;
     }
     const bool is_done = r->type == REDIS_REPLY_STRING && r->len == c->keys;
     /* Any refusal comes before the script's first write. Transactions cope with a moving slot, and
      * report other errors without the wrapping that old servers put around those of a script. */
     if (!is_done && (run->s->has_proxy || r->type != REDIS_REPLY_ERROR ||
-                     (run->checks_conditions && !rd_is_error(r, "TRYAGAIN")))) {
-        return rd_fail_reply(c->to, r, "EVAL", err);
+                     (run->checks_conditions && !redis_is_error(r, "TRYAGAIN")))) {
+        return redis_fail_reply(c->to, r, "EVAL", err);
     }
-    run->s->lacks_eval = run->s->lacks_eval || rd_is_unavailable(r);
+    run->s->lacks_eval = run->s->lacks_eval || redis_is_unavailable(r);
     for (size_t i = first; i < first + c->keys; i++) {
         if (!is_done) {
             left->item[left->count] = left->item[i];
             left->more[left->count++] = left->more[i];
         } else if (r->str[i - first] == 'e') {
             run->tally->erased++;
-            er_note_erased(run, &left->more[i]);
+            redis_erase_note_erased(run, &left->more[i]);
         } else if (r->str[i - first] == 'a') {
             run->tally->absent++;
         } else {
@@ -194,36 +195,38 @@ static size_t count_fitting(const struct dr_item *item, size_t count)
     size_t some = 1;
     for (size_t bytes = item->value_len; some < count; some++) {
         bytes += item[some].value_len;
-        if (bytes > RD_BIG_BYTES) {
+        if (bytes > REDIS_BIG_BYTES) {
             break;
         }
     }
     return some;
 }
 
-enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err)
+enum dr_code redis_erase_by_script(struct redis_erase_run *run, struct redis_erase_group *g,
+                                   struct dr_err *err)
 {
-    struct rd_store *s = run->s;
-    struct er_group left = {.item = g->item, .more = g->more};
-    struct rd_call call[RD_PIPE_CALLS];
+    struct redis_store *s = run->s;
+    struct redis_erase_group left = {.item = g->item, .more = g->more};
+    struct redis_call call[REDIS_PIPE_CALLS];
     enum dr_code rc = DR_OK;
     /* A few calls at a time, so that the clock reading inside them stays fresh. */
-    const size_t most = s->lacks_pexpiretime ? RD_PIPE_CALLS : EXCHANGE_KEYS;
+    const size_t most = s->lacks_pexpiretime ? REDIS_PIPE_CALLS : EXCHANGE_KEYS;
     for (size_t first = 0; rc == DR_OK && first < g->count;) {
         size_t calls = 0;
         for (size_t i = first, some = 0;
-             rc == DR_OK && i < g->count && i - first < most && calls < RD_PIPE_CALLS; i += some) {
-            some = rd_run_length(s, g->item, i, g->count, rd_pace_of(s, "EVAL")->keys);
+             rc == DR_OK && i < g->count && i - first < most && calls < REDIS_PIPE_CALLS;
+             i += some) {
+            some = redis_run_length(s, g->item, i, g->count, redis_pace_of(s, "EVAL")->keys);
             some = count_fitting(&g->item[i], some);
             rc = make_call(run, &call[calls++], &g->item[i], some, err);
         }
         if (rc == DR_OK) {
-            rc = rd_exchange(s, run->range->node, call, calls, ER_POINT_SENT, err);
+            rc = redis_exchange(s, run->range->node, call, calls, REDIS_ERASE_POINT_SENT, err);
         }
         for (size_t c = 0; rc == DR_OK && c < calls; first += call[c++].keys) {
             rc = count_reply(run, &call[c], first, &left, err);
         }
-        rd_calls_free(call, calls);
+        redis_calls_free(call, calls);
     }
     *g = left;
     return rc;

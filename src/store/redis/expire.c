@@ -13,11 +13,11 @@
 /* ARGV: the new expiry, the last one of the plan, the archived one ("": any), the conditions.
  * The reply is 1: set, 0: the key no longer fits, -2: it is gone. */
 static const char set_script[] =
-    RD_LUA_FITS("4") "local t = call('PEXPIRETIME', K[1])\n"
-                     "if t == -2 then return t end\n"
-                     "if t >= 0 and t <= A[2] + 0 or A[3] ~= '' and t ~= A[3] + 0\n"
-                     " or not fits(K[1]) then return 0 end\n"
-                     "return call('PEXPIREAT', K[1], A[1])";
+    REDIS_LUA_FITS("4") "local t = call('PEXPIRETIME', K[1])\n"
+                        "if t == -2 then return t end\n"
+                        "if t >= 0 and t <= A[2] + 0 or A[3] ~= '' and t ~= A[3] + 0\n"
+                        " or not fits(K[1]) then return 0 end\n"
+                        "return call('PEXPIREAT', K[1], A[1])";
 
 /* ARGV: the expiry that was set, the archived one, and "1" to write. The reply is an `undoing`. */
 static const char undo_script[] =
@@ -35,53 +35,54 @@ enum undoing { AS_BEFORE, TAKEN_BACK, OTHER_EXPIRY, EXPIRED, DELETED };
 
 enum { CALLS_MAX = 4096 };
 
-static const char *number_text(struct rd_store *s, int64_t number)
+static const char *number_text(struct redis_store *s, int64_t number)
 {
     return dr_arena_printf(s->scratch, "%" PRId64, number);
 }
 
 /* "" for an item without a value. NULL when memory is short or the item is malformed. */
-static const char *archived_expiry(struct rd_store *s, const struct dr_item *item)
+static const char *archived_expiry(struct redis_store *s, const struct dr_item *item)
 {
-    struct rd_value was;
-    return item->value == NULL                          ? ""
-           : rd_value_decode(item, &was, NULL) == DR_OK ? number_text(s, was.expires_ms)
-                                                        : NULL;
+    struct redis_value was;
+    return item->value == NULL                             ? ""
+           : redis_value_decode(item, &was, NULL) == DR_OK ? number_text(s, was.expires_ms)
+                                                           : NULL;
 }
 
-static enum dr_code check_replies(const struct rd_call *call, size_t count, struct dr_err *err)
+static enum dr_code check_replies(const struct redis_call *call, size_t count, struct dr_err *err)
 {
     for (size_t i = 0; i < count; i++) {
         if (call[i].reply->type != REDIS_REPLY_INTEGER) {
-            return rd_fail_reply(call[i].to, call[i].reply, "EVAL", err);
+            return redis_fail_reply(call[i].to, call[i].reply, "EVAL", err);
         }
     }
     return DR_OK;
 }
 
-enum dr_code er_expire(struct er_run *run, struct dr_err *err)
+enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
 {
-    struct rd_store *s = run->s;
-    const struct rd_spec *p = run->spec;
-    const struct er_group *all = &run->all;
+    struct redis_store *s = run->s;
+    const struct redis_spec *p = run->spec;
+    const struct redis_erase_group *all = &run->all;
     const char *last = number_text(s, p->expiry_from_ms + (int64_t)p->expiry_spread_ms);
-    const char *conditions = rd_conditions_text(s, all->item->value != NULL);
-    struct rd_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
+    const char *conditions = redis_conditions_text(s, all->item->value != NULL);
+    struct redis_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
     enum dr_code rc =
         call == NULL || last == NULL || conditions == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
     for (; rc == DR_OK && made < all->count; made++) {
-        const char *at = number_text(s, rd_planned_expiry(p, &all->item[made]));
+        const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
         const char *was = archived_expiry(s, &all->item[made]);
         call[made].reply = NULL;
-        rc = at == NULL || was == NULL ? dr_fail_nomem(err)
-                                       : rd_call_words(s, &call[made], &all->item[made],
-                                                       RD_WORDS("EVAL", set_script, "1", RD_THE_KEY,
-                                                                at, last, was, conditions),
-                                                       err);
+        rc = at == NULL || was == NULL
+                 ? dr_fail_nomem(err)
+                 : redis_call_words(s, &call[made], &all->item[made],
+                                    REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last,
+                                                was, conditions),
+                                    err);
     }
     if (rc == DR_OK) {
-        rc = rd_exchange(s, run->range->node, call, made, ER_POINT_SENT, err);
+        rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
     }
     if (rc == DR_OK) {
         rc = check_replies(call, made, err);
@@ -91,36 +92,36 @@ enum dr_code er_expire(struct er_run *run, struct dr_err *err)
         run->tally->changed += call[i].reply->integer == 0;
         run->tally->absent += call[i].reply->integer < 0;
         if (call[i].reply->integer == 1) {
-            er_note_erased(run, &all->more[i]);
+            redis_erase_note_erased(run, &all->more[i]);
         }
     }
-    rd_calls_free(call, made);
+    redis_calls_free(call, made);
     return rc;
 }
 
-enum dr_code rd_probe_expiries(struct rd_store *s, const char *node, struct dr_item *item,
-                               size_t count, struct dr_tally *tally, struct dr_err *err)
+enum dr_code redis_probe_expiries(struct redis_store *s, const char *node, struct dr_item *item,
+                                  size_t count, struct dr_tally *tally, struct dr_err *err)
 {
-    struct rd_call *call = NULL;
+    struct redis_call *call = NULL;
     enum dr_code rc =
-        rd_ask_each(s, node, RD_WORDS("PEXPIRETIME", RD_THE_KEY), item, count, &call, err);
+        redis_ask_each(s, node, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY), item, count, &call, err);
     if (rc == DR_OK) {
         rc = check_replies(call, count, err);
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const int64_t is = call[i].reply->integer;
-        item[i].has_stayed = is != -2 && is != rd_planned_expiry(s->spec, &item[i]);
+        item[i].has_stayed = is != -2 && is != redis_planned_expiry(s->spec, &item[i]);
         tally->same += item[i].has_stayed;
         tally->absent += !item[i].has_stayed;
     }
-    rd_calls_free(call, count);
+    redis_calls_free(call, count);
     return rc;
 }
 
 /* ---- the rollback ---- */
 
 struct undo {
-    struct rd_store *s;
+    struct redis_store *s;
     const struct dr_range *range;
     const struct dr_batch *batch;
     struct dr_tally *tally;
@@ -147,26 +148,26 @@ static enum dr_code count_undoing(struct undo *u, uint64_t i, enum undoing what,
 
 static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, struct dr_err *err)
 {
-    struct rd_store *s = u->s;
+    struct redis_store *s = u->s;
     const struct dr_restore *restore = u->range->restore;
     const bool is_writing = restore == NULL || restore->mode == DR_RESTORE_WRITE;
-    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
     for (; rc == DR_OK && made < count; made++) {
         const struct dr_item *item = &u->batch->item[first + made];
-        const char *set = number_text(s, rd_planned_expiry(s->spec, item));
+        const char *set = number_text(s, redis_planned_expiry(s->spec, item));
         const char *was = archived_expiry(s, item);
         call[made].reply = NULL;
         rc = set == NULL || was == NULL
                  ? dr_fail_nomem(err)
-                 : rd_call_words(s, &call[made], item,
-                                 RD_WORDS("EVAL", undo_script, "1", RD_THE_KEY, set, was,
-                                          is_writing ? "1" : "0"),
-                                 err);
+                 : redis_call_words(s, &call[made], item,
+                                    REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was,
+                                                is_writing ? "1" : "0"),
+                                    err);
     }
     if (rc == DR_OK) {
-        rc = rd_exchange(s, u->range->node, call, count, RD_POINT_RESTORE_SENT, err);
+        rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);
     }
     if (rc == DR_OK) {
         rc = check_replies(call, count, err);
@@ -174,13 +175,13 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = count_undoing(u, first + i, (enum undoing)call[i].reply->integer, err);
     }
-    rd_calls_free(call, made);
+    redis_calls_free(call, made);
     return rc;
 }
 
-enum dr_code rd_undo_expiries(struct rd_store *s, const struct dr_range *range,
-                              const struct dr_batch *batch, struct dr_tally *tally,
-                              bool *is_left_out, struct dr_err *err)
+enum dr_code redis_undo_expiries(struct redis_store *s, const struct dr_range *range,
+                                 const struct dr_batch *batch, struct dr_tally *tally,
+                                 bool *is_left_out, struct dr_err *err)
 {
     struct undo u = {s, range, batch, tally, is_left_out};
     enum dr_code rc = DR_OK;

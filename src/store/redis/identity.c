@@ -21,9 +21,9 @@
 enum { WORD_BYTES = 320 };
 
 struct server_facts {
-    char run_id[RD_RUN_ID_BYTES];
-    char replication_id[RD_RUN_ID_BYTES];
-    char earlier_replication_id[RD_RUN_ID_BYTES];
+    char run_id[REDIS_RUN_ID_BYTES];
+    char replication_id[REDIS_RUN_ID_BYTES];
+    char earlier_replication_id[REDIS_RUN_ID_BYTES];
     uint64_t place;
 };
 
@@ -42,14 +42,14 @@ static void add_word(char list[DR_STORE_IDENTITY_BYTES], const char *word)
     }
 }
 
-static void add_hash(const struct rd_store *s, char list[DR_STORE_IDENTITY_BYTES], uint64_t hash)
+static void add_hash(const struct redis_store *s, char list[DR_STORE_IDENTITY_BYTES], uint64_t hash)
 {
     char word[WORD_BYTES];
     (void)snprintf(word, sizeof word, "redis:%016" PRIx64 "/%" PRIu32, hash, s->db);
     add_word(list, word);
 }
 
-static void add_id(const struct rd_store *s, struct dr_store_identity *out, uint64_t seed,
+static void add_id(const struct redis_store *s, struct dr_store_identity *out, uint64_t seed,
                    const char *id)
 {
     if (id[strspn(id, "0")] != '\0') { /* all zeros stand for none */
@@ -68,40 +68,40 @@ static void add_host(struct dr_store_identity *out, const char *host, const char
 }
 
 /* A connection that a restart has closed is noticed only when it is used, hence the second try. */
-static enum dr_code ask_anew(struct rd_store *s, struct rd_node *n, int argc, const char **words,
-                             redisReply **out, struct dr_err *err)
+static enum dr_code ask_anew(struct redis_store *s, struct redis_node *n, int argc,
+                             const char **words, redisReply **out, struct dr_err *err)
 {
     enum dr_code rc = DR_UNREACHABLE;
     *out = NULL;
     for (int tries = n->c != NULL ? 2 : 1; rc == DR_UNREACHABLE && tries > 0; tries--) {
-        rc = rd_node_connect(s, n, err);
+        rc = redis_node_connect(s, n, err);
         if (rc == DR_OK && !n->is_proxy) {
-            rc = rd_ask(n, out, err, argc, words);
+            rc = redis_ask(n, out, err, argc, words);
         }
     }
     return rc;
 }
 
-static enum dr_code read_facts(struct rd_store *s, struct rd_node *n, struct server_facts *out,
-                               struct dr_err *err)
+static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
+                               struct server_facts *out, struct dr_err *err)
 {
     char path[PATH_MAX];
     redisReply *reply = NULL;
     enum dr_code rc = ask_anew(s, n, 1, (const char *[]){"INFO"}, &reply, err);
     const char *info = reply != NULL && reply->type == REDIS_REPLY_STRING ? reply->str : "";
-    (void)rd_info_field(info, "run_id", out->run_id, RD_RUN_ID_BYTES);
-    (void)rd_info_field(info, "master_replid", out->replication_id, RD_RUN_ID_BYTES);
-    (void)rd_info_field(info, "master_replid2", out->earlier_replication_id, RD_RUN_ID_BYTES);
+    (void)redis_info_field(info, "run_id", out->run_id, REDIS_RUN_ID_BYTES);
+    (void)redis_info_field(info, "master_replid", out->replication_id, REDIS_RUN_ID_BYTES);
+    (void)redis_info_field(info, "master_replid2", out->earlier_replication_id, REDIS_RUN_ID_BYTES);
     out->place = hash_text(hash_text(DR_FNV_START, n->name), n->host);
     out->place = dr_fnv1a(out->place, &n->port, sizeof n->port);
-    out->place = hash_text(out->place, rd_info_field(info, "config_file", path, sizeof path));
+    out->place = hash_text(out->place, redis_info_field(info, "config_file", path, sizeof path));
     freeReplyObject(reply);
     return rc;
 }
 
 /* ---- the database ---- */
 
-static enum dr_code add_servers(struct rd_store *s, struct dr_store_identity *out,
+static enum dr_code add_servers(struct redis_store *s, struct dr_store_identity *out,
                                 struct dr_err *err)
 {
     char folder[PATH_MAX];
@@ -111,7 +111,7 @@ static enum dr_code add_servers(struct rd_store *s, struct dr_store_identity *ou
     for (uint32_t i = 0; i < s->seed_count; i++) {
         enum dr_code rc = read_facts(s, s->node[i], &f, err);
         if (rc == DR_OK) {
-            rc = rd_read_setting(s->node[i], "dir", folder, sizeof folder, err);
+            rc = redis_read_setting(s->node[i], "dir", folder, sizeof folder, err);
         }
         if (rc != DR_OK) { /* one of several may be down; the database is then unknown */
             return rc == DR_UNREACHABLE && s->seed_count > 1 ? DR_OK : rc;
@@ -129,12 +129,12 @@ static enum dr_code add_servers(struct rd_store *s, struct dr_store_identity *ou
 }
 
 /* A sentinel may watch many sets, so its id counts only together with the set's name. */
-static void add_sentinels(const struct rd_store *s, struct dr_store_identity *out)
+static void add_sentinels(const struct redis_store *s, struct dr_store_identity *out)
 {
-    const char *name = s->option[RD_SENTINEL];
+    const char *name = s->option[REDIS_SENTINEL];
     const uint64_t seed = hash_text(DR_FNV_START, name);
     struct dr_err ignored; /* the login may lack these commands */
-    struct rd_node *n = NULL;
+    struct redis_node *n = NULL;
     redisReply *reply = NULL;
     for (uint32_t i = 0; n == NULL && i < s->sentinel_count; i++) {
         n = s->sentinel[i]->c != NULL ? s->sentinel[i] : NULL;
@@ -143,27 +143,28 @@ static void add_sentinels(const struct rd_store *s, struct dr_store_identity *ou
         return;
     }
     add_word(out->hosts, n->name);
-    if (rd_ask(n, &reply, &ignored, 2, (const char *[]){"SENTINEL", "MYID"}) == DR_OK &&
+    if (redis_ask(n, &reply, &ignored, 2, (const char *[]){"SENTINEL", "MYID"}) == DR_OK &&
         reply->type == REDIS_REPLY_STRING) {
         add_id(s, out, seed, reply->str);
     }
     freeReplyObject(reply);
-    if (rd_ask(n, &reply, &ignored, 3, (const char *[]){"SENTINEL", "SENTINELS", name}) == DR_OK &&
+    if (redis_ask(n, &reply, &ignored, 3, (const char *[]){"SENTINEL", "SENTINELS", name}) ==
+            DR_OK &&
         reply->type == REDIS_REPLY_ARRAY) {
         for (size_t i = 0; i < reply->elements; i++) {
             const redisReply *other = reply->element[i];
-            add_id(s, out, seed, rd_reply_field(other, "runid"));
-            add_host(out, rd_reply_field(other, "ip"), rd_reply_field(other, "port"));
+            add_id(s, out, seed, redis_reply_field(other, "runid"));
+            add_host(out, redis_reply_field(other, "ip"), redis_reply_field(other, "port"));
         }
     }
     freeReplyObject(reply);
 }
 
 /* A line of CLUSTER NODES begins with "ID IP:PORT@BUS". */
-static void add_cluster_node(const struct rd_store *s, const char *line,
+static void add_cluster_node(const struct redis_store *s, const char *line,
                              struct dr_store_identity *out)
 {
-    char id[RD_RUN_ID_BYTES];
+    char id[REDIS_RUN_ID_BYTES];
     char address[256];
     char *colon = sscanf(line, "%40s %255[^@ ]", id, address) == 2 ? strrchr(address, ':') : NULL;
     if (colon != NULL) {
@@ -173,7 +174,7 @@ static void add_cluster_node(const struct rd_store *s, const char *line,
     }
 }
 
-static enum dr_code add_cluster(struct rd_store *s, struct dr_store_identity *out,
+static enum dr_code add_cluster(struct redis_store *s, struct dr_store_identity *out,
                                 struct dr_err *err)
 {
     redisReply *reply = NULL;
@@ -195,7 +196,7 @@ static enum dr_code add_cluster(struct rd_store *s, struct dr_store_identity *ou
 
 /* ---- its history ---- */
 
-static enum dr_code add_history(struct rd_store *s, struct rd_node *n, uint64_t *sum,
+static enum dr_code add_history(struct redis_store *s, struct redis_node *n, uint64_t *sum,
                                 struct dr_err *err)
 {
     struct server_facts f;
@@ -206,14 +207,14 @@ static enum dr_code add_history(struct rd_store *s, struct rd_node *n, uint64_t 
 
 /* The keys of a lane may have moved anywhere, so all primaries count. One that is down gives
  * another history than the same one running, and does not stop the work on the others. */
-static enum dr_code read_history(struct rd_store *s, const char *node,
+static enum dr_code read_history(struct redis_store *s, const char *node,
                                  struct dr_store_identity *out, struct dr_err *err)
 {
-    uint16_t primary[RD_NODES_MAX];
-    const uint32_t count = s->is_cluster ? rd_primaries(s, primary) : 0;
-    struct rd_node *n = NULL;
+    uint16_t primary[REDIS_NODES_MAX];
+    const uint32_t count = s->is_cluster ? redis_primaries(s, primary) : 0;
+    struct redis_node *n = NULL;
     uint64_t sum = 0;
-    enum dr_code rc = s->is_cluster ? DR_OK : rd_node_find(s, node, false, &n, err);
+    enum dr_code rc = s->is_cluster ? DR_OK : redis_node_find(s, node, false, &n, err);
     if (n != NULL) {
         rc = add_history(s, n, &sum, err);
     }
@@ -225,17 +226,17 @@ static enum dr_code read_history(struct rd_store *s, const char *node,
     return rc;
 }
 
-enum dr_code rd_identify(void *impl, const char *node, struct dr_store_identity *out,
-                         struct dr_err *err)
+enum dr_code redis_identify(void *impl, const char *node, struct dr_store_identity *out,
+                            struct dr_err *err)
 {
-    struct rd_store *s = impl;
+    struct redis_store *s = impl;
     struct dr_err ignored;
     /* Drops the connection to a primary that the sentinels have replaced. */
-    if (s->node[0]->c != NULL && rd_sentinel_confirm(s, &ignored) != DR_OK) {
+    if (s->node[0]->c != NULL && redis_sentinel_confirm(s, &ignored) != DR_OK) {
         s->is_kind_known = false;
     }
     s->is_table_fresh = false;
-    enum dr_code rc = rd_learn(s, err);
+    enum dr_code rc = redis_learn(s, err);
     /* A question about one of several servers does not wait for the others. */
     if (rc == DR_OK && (node == NULL || s->is_cluster || s->seed_count == 1)) {
         rc = s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err);

@@ -19,7 +19,7 @@ static json_int_t add_to(json_t *group, size_t which, json_int_t more)
     return json_integer_value(count);
 }
 
-static enum dr_code note_key(struct rd_node *n, const redisReply *key, json_t *groups,
+static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t *groups,
                              struct dr_err *err)
 {
     if (key->type != REDIS_REPLY_STRING || strlen(key->str) != key->len) {
@@ -38,7 +38,7 @@ static enum dr_code note_key(struct rd_node *n, const redisReply *key, json_t *g
         return DR_OK;
     }
     redisReply *r = NULL;
-    const enum dr_code rc = rd_ask(n, &r, err, 2, (const char *[]){"PTTL", key->str});
+    const enum dr_code rc = redis_ask(n, &r, err, 2, (const char *[]){"PTTL", key->str});
     if (rc == DR_OK && r->type == REDIS_REPLY_INTEGER) {
         (void)add_to(group, ASKED, 1);
         (void)add_to(group, LASTING, r->integer == -1);
@@ -48,14 +48,14 @@ static enum dr_code note_key(struct rd_node *n, const redisReply *key, json_t *g
 }
 
 /* Moves `cursor` on, and adds the page's keys to *count. */
-static enum dr_code read_page(struct rd_node *n, char cursor[PREFIX_BYTES], json_t *groups,
+static enum dr_code read_page(struct redis_node *n, char cursor[PREFIX_BYTES], json_t *groups,
                               size_t *count, struct dr_err *err)
 {
     redisReply *r = NULL;
-    enum dr_code rc = rd_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"});
+    enum dr_code rc = redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"});
     if (rc == DR_OK &&
         (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL)) {
-        rc = rd_fail_reply(n, r, "SCAN", err);
+        rc = redis_fail_reply(n, r, "SCAN", err);
     } else if (rc == DR_OK) {
         dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
         *count += r->element[1]->elements;
@@ -68,20 +68,20 @@ static enum dr_code read_page(struct rd_node *n, char cursor[PREFIX_BYTES], json
 }
 
 /* Adds the server's keys to *total, and those that it has looked at to *count. */
-static enum dr_code sample_server(struct rd_store *s, struct rd_node *n, json_t *groups,
+static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, json_t *groups,
                                   size_t *count, double *total, struct dr_err *err)
 {
     char cursor[PREFIX_BYTES] = "0";
     redisReply *r = NULL;
     size_t own = 0;
-    enum dr_code rc = rd_node_use(s, n, err);
+    enum dr_code rc = redis_node_use(s, n, err);
     for (unsigned page = 0; rc == DR_OK && page < PAGES_MAX && own < KEYS_MAX &&
                             (page == 0 || strcmp(cursor, "0") != 0);
          page++) {
         rc = read_page(n, cursor, groups, &own, err);
     }
     if (rc == DR_OK) {
-        rc = rd_ask(n, &r, err, 1, (const char *[]){"DBSIZE"});
+        rc = redis_ask(n, &r, err, 1, (const char *[]){"DBSIZE"});
     }
     *count += own;
     *total += rc == DR_OK && r->type == REDIS_REPLY_INTEGER ? (double)r->integer : (double)own;
@@ -89,19 +89,19 @@ static enum dr_code sample_server(struct rd_store *s, struct rd_node *n, json_t 
     return rc;
 }
 
-enum dr_code rd_outline(void *impl, DR_UNUSED const char *database, json_t *tables,
-                        struct dr_err *err)
+enum dr_code redis_outline(void *impl, DR_UNUSED const char *database, json_t *tables,
+                           struct dr_err *err)
 {
-    struct rd_store *s = impl;
-    uint16_t index[RD_NODES_MAX];
+    struct redis_store *s = impl;
+    uint16_t index[REDIS_NODES_MAX];
     const char *prefix;
     json_t *group;
     json_t *groups = json_object();
     size_t count = 0;
     double total = 0;
     s->is_planning = true;
-    enum dr_code rc = rd_learn(s, err);
-    const uint32_t servers = rc == DR_OK ? rd_primaries(s, index) : 0;
+    enum dr_code rc = redis_learn(s, err);
+    const uint32_t servers = rc == DR_OK ? redis_primaries(s, index) : 0;
     for (uint32_t i = 0; rc == DR_OK && i < servers; i++) {
         rc = sample_server(s, s->node[index[i]], groups, &count, &total, err);
     }

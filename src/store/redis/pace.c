@@ -16,15 +16,15 @@ enum {
 };
 
 /* The server counts all bytes that it receives. Those that drover did not send are from others. */
-static enum dr_code listen_to(struct rd_store *s, struct rd_node *n, bool is_new_range,
+static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool is_new_range,
                               struct dr_err *err)
 {
-    struct rd_traffic *t = &n->traffic;
+    struct redis_traffic *t = &n->traffic;
     const dr_mono_ms now = dr_mono_now();
     redisReply *reply = NULL;
-    enum dr_code rc = rd_ask(n, &reply, err, 2, (const char *[]){"INFO", "stats"});
+    enum dr_code rc = redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "stats"});
     const bool has_text = rc == DR_OK && reply->type == REDIS_REPLY_STRING;
-    const uint64_t received = has_text ? rd_info_number(reply->str, "total_net_input_bytes") : 0;
+    const uint64_t received = has_text ? redis_info_number(reply->str, "total_net_input_bytes") : 0;
     freeReplyObject(reply);
     const bool is_silent =
         received > 0 && t->read_at != 0 && received - t->sent_bytes == t->others_bytes;
@@ -42,12 +42,12 @@ static enum dr_code listen_to(struct rd_store *s, struct rd_node *n, bool is_new
     return rc;
 }
 
-enum dr_code rd_pace_listen(struct rd_store *s, bool is_new_range, struct dr_err *err)
+enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct dr_err *err)
 {
     const dr_mono_ms now = dr_mono_now();
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        struct rd_node *n = s->node[i];
+        struct redis_node *n = s->node[i];
         if (n->c != NULL && !n->lacks_info && n->traffic.is_paced &&
             now - n->traffic.read_at >= LISTEN_MS) {
             rc = listen_to(s, n, is_new_range, err);
@@ -56,29 +56,29 @@ enum dr_code rd_pace_listen(struct rd_store *s, bool is_new_range, struct dr_err
     return rc;
 }
 
-bool rd_pace_overlaps(const struct rd_store *s, const struct rd_node *n)
+bool redis_pace_overlaps(const struct redis_store *s, const struct redis_node *n)
 {
-    return n->traffic.is_alone || s->number[RD_HOLD_US] == 0;
+    return n->traffic.is_alone || s->number[REDIS_HOLD_US] == 0;
 }
 
-struct rd_pace *rd_pace_of(struct rd_store *s, const char *command)
+struct redis_pace *redis_pace_of(struct redis_store *s, const char *command)
 {
-    struct rd_pace *p = s->pace;
-    while (p < &s->pace[RD_PACES_MAX - 1] && p->command != NULL &&
+    struct redis_pace *p = s->pace;
+    while (p < &s->pace[REDIS_PACES_MAX - 1] && p->command != NULL &&
            strcmp(p->command, command) != 0) {
         p++;
     }
     if (p->command == NULL) {
-        *p = (struct rd_pace){.command = command, .keys = KEYS_FIRST};
+        *p = (struct redis_pace){.command = command, .keys = KEYS_FIRST};
     }
     return p;
 }
 
-void rd_pace_note(const struct rd_store *s, struct rd_pace *p, struct rd_node *n, size_t keys,
-                  int64_t spent_us)
+void redis_pace_note(const struct redis_store *s, struct redis_pace *p, struct redis_node *n,
+                     size_t keys, int64_t spent_us)
 {
     const int64_t hold_us =
-        (int64_t)s->number[RD_HOLD_US] * (n->traffic.is_alone ? ALONE_HOLD_FACTOR : 1);
+        (int64_t)s->number[REDIS_HOLD_US] * (n->traffic.is_alone ? ALONE_HOLD_FACTOR : 1);
     n->traffic.is_paced = true;
     n->idle_us = spent_us < n->idle_us ? spent_us : n->idle_us;
     const int64_t busy_us = spent_us - n->idle_us;

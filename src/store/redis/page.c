@@ -24,7 +24,7 @@ static enum dr_code note_unclear(const redisReply *key, struct dr_batch *batch, 
     if (batch->unclear++ > 0) {
         return DR_OK;
     }
-    batch->unclear_example = rd_printable(batch->arena, key);
+    batch->unclear_example = redis_printable(batch->arena, key);
     return batch->unclear_example == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -44,7 +44,7 @@ static void sort_unique(struct dr_batch *b, uint64_t from)
     b->count = kept;
 }
 
-static enum dr_code keep_selected(struct rd_store *s, const redisReply *page,
+static enum dr_code keep_selected(struct redis_store *s, const redisReply *page,
                                   struct dr_batch *batch, struct dr_err *err)
 {
     const struct dr_key_selection *keys = &s->spec->keys;
@@ -65,41 +65,41 @@ static enum dr_code keep_selected(struct rd_store *s, const redisReply *page,
     return rc;
 }
 
-static bool filters_type(const struct rd_store *s)
+static bool filters_type(const struct redis_store *s)
 {
     return s->spec->type_count == 1 && !s->lacks_scan_type;
 }
 
-static enum dr_code ask_page(struct rd_store *s, struct rd_node *n, struct dr_err *err)
+static enum dr_code ask_page(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     char count[24];
     const char *words[] = {"SCAN",  s->rest_next, "MATCH", s->spec->keys.pattern,
                            "COUNT", count,        "TYPE",  s->spec->type[0]};
-    (void)snprintf(count, sizeof count, "%zu", rd_pace_of(s, "SCAN")->keys);
-    enum dr_code rc = rd_append(n, filters_type(s) ? 8 : 6, words, NULL, err);
-    rd_flush(n);
+    (void)snprintf(count, sizeof count, "%zu", redis_pace_of(s, "SCAN")->keys);
+    enum dr_code rc = redis_append(n, filters_type(s) ? 8 : 6, words, NULL, err);
+    redis_flush(n);
     return rc;
 }
 
 /* Moves s->rest_next behind the page. The caller frees *out, also after a failure. */
-static enum dr_code receive_page(struct rd_store *s, struct rd_node *n, redisReply **out,
+static enum dr_code receive_page(struct redis_store *s, struct redis_node *n, redisReply **out,
                                  struct dr_err *err)
 {
-    enum dr_code rc = rd_receive(n, false, out, err);
-    if (filters_type(s) && rd_is_error(*out, "ERR syntax error")) {
+    enum dr_code rc = redis_receive(n, false, out, err);
+    if (filters_type(s) && redis_is_error(*out, "ERR syntax error")) {
         s->lacks_scan_type = true;
         freeReplyObject(*out);
         *out = NULL;
         rc = ask_page(s, n, err);
         if (rc == DR_OK) {
-            rc = rd_receive(n, false, out, err);
+            rc = redis_receive(n, false, out, err);
         }
     }
     if (rc != DR_OK) {
         return rc;
     }
     const redisReply *r = *out;
-    if (rd_is_unknown_command(r)) {
+    if (redis_is_unknown_command(r)) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "redis %s: does not know SCAN, so it is a proxy or very old; name the "
                        "servers themselves in the URL",
@@ -107,7 +107,7 @@ static enum dr_code receive_page(struct rd_store *s, struct rd_node *n, redisRep
     }
     if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
         r->element[0]->type != REDIS_REPLY_STRING || r->element[1]->type != REDIS_REPLY_ARRAY) {
-        return rd_fail_reply(n, r, "SCAN", err);
+        return redis_fail_reply(n, r, "SCAN", err);
     }
     dr_copy_text(s->rest_next, sizeof s->rest_next, r->element[0]->str);
     return DR_OK;
@@ -119,11 +119,11 @@ static bool has_room(const struct dr_budget *budget, const struct dr_batch *batc
            (budget->looked_max == 0 || batch->looked < budget->looked_max);
 }
 
-enum dr_code rd_read_pages(struct rd_store *s, struct rd_node *n, const char *cursor,
-                           const struct dr_budget *budget, struct dr_batch *batch,
-                           struct dr_err *err)
+enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *n, const char *cursor,
+                              const struct dr_budget *budget, struct dr_batch *batch,
+                              struct dr_err *err)
 {
-    struct rd_pace *pace = rd_pace_of(s, "SCAN");
+    struct redis_pace *pace = redis_pace_of(s, "SCAN");
     const int64_t start_us = dr_mono_us();
     int64_t sent_us = start_us;
     dr_batch_reset(s->rest);
@@ -137,7 +137,7 @@ enum dr_code rd_read_pages(struct rd_store *s, struct rd_node *n, const char *cu
         if (rc == DR_OK) {
             const int64_t now_us = dr_mono_us();
             batch->looked += pace->keys;
-            rd_pace_note(s, pace, n, pace->keys, now_us - sent_us);
+            redis_pace_note(s, pace, n, pace->keys, now_us - sent_us);
             sent_us = now_us;
             has_next = strcmp(s->rest_next, "0") != 0 && pages < PAGES_MAX &&
                        now_us - start_us < SEARCH_US_MAX &&
@@ -150,7 +150,7 @@ enum dr_code rd_read_pages(struct rd_store *s, struct rd_node *n, const char *cu
         freeReplyObject(reply);
     }
     if (rc != DR_OK) {
-        rd_node_drop(n); /* a page may still be on its way */
+        redis_node_drop(n); /* a page may still be on its way */
     }
     batch->search_us += (uint64_t)(dr_mono_us() - start_us);
     return rc;

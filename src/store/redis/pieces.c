@@ -8,28 +8,28 @@
 
 enum { STRING_SLACK_BYTES = 1024 * 1024, EXPIRING_FIELD_STRINGS = 3 };
 
-#define K RD_THE_KEY
+#define K REDIS_THE_KEY
 /* clang-format off */
-static const struct rd_big_type types[] = {
-    {"string", "STRLEN", "GETRANGE", "SETRANGE", RD_BIG_STRING, true, 1, 0,
+static const struct redis_big_type types[] = {
+    {"string", "STRLEN", "GETRANGE", "SETRANGE", REDIS_BIG_STRING, true, 1, 0,
      {{"GETRANGE", K, "0", "0"}, {"SETRANGE", K, "0", ""}}},
-    {"list", "LLEN", "LRANGE", "RPUSH", RD_BIG_LIST, true, 1, 0,
+    {"list", "LLEN", "LRANGE", "RPUSH", REDIS_BIG_LIST, true, 1, 0,
      {{"LRANGE", K, "0", "0"}, {"RPUSH", K, "a"}}},
-    {"set", "SCARD", "SSCAN", "SADD", RD_BIG_SET, false, 1, 56,
+    {"set", "SCARD", "SSCAN", "SADD", REDIS_BIG_SET, false, 1, 56,
      {{"SSCAN", K, "0"}, {"SADD", K, "a"}}},
-    {"hash", "HLEN", "HSCAN", "HSET", RD_BIG_HASH, false, 2, 56,
+    {"hash", "HLEN", "HSCAN", "HSET", REDIS_BIG_HASH, false, 2, 56,
      {{"HSCAN", K, "0"}, {"HSET", K, "a", "b"}, {"HPEXPIRETIME", K, "FIELDS", "1", "a"},
       {"HPEXPIREAT", K, "1", "FIELDS", "1", "a"}}},
-    {"zset", "ZCARD", "ZRANGE", "ZADD", RD_BIG_ZSET, false, 2, 112,
+    {"zset", "ZCARD", "ZRANGE", "ZADD", REDIS_BIG_ZSET, false, 2, 112,
      {{"ZRANGE", K, "0", "0"}, {"ZADD", K, "0", "a"}}},
-    {"stream", "XLEN", "XRANGE", "XADD", RD_BIG_STREAM, true, 3, 0,
+    {"stream", "XLEN", "XRANGE", "XADD", REDIS_BIG_STREAM, true, 3, 0,
      {{"XRANGE", K, "-", "+"}, {"XADD", K, "1-1", "a", "b"}, {"XINFO", "STREAM", K},
       {"XSETID", K, "1-1"}}},
 };
 /* clang-format on */
 #undef K
 
-const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes)
+const struct redis_big_type *redis_big_type_of(const char *name, size_t bytes)
 {
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (strlen(types[i].name) == bytes && memcmp(types[i].name, name, bytes) == 0) {
@@ -39,11 +39,11 @@ const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes)
     return NULL;
 }
 
-uint64_t rd_big_memory(const struct rd_value *v)
+uint64_t redis_big_memory(const struct redis_value *v)
 {
-    const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
+    const struct redis_big_type *type = redis_big_type_of(v->type, v->type_bytes);
     const uint64_t bytes = v->big.bytes + v->big.bytes / 4;
-    if (type != NULL && type->kind == RD_BIG_STRING) { /* the server allocates ahead */
+    if (type != NULL && type->kind == REDIS_BIG_STRING) { /* the server allocates ahead */
         return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
     }
     return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
@@ -51,8 +51,8 @@ uint64_t rd_big_memory(const struct rd_value *v)
 
 /* ---- pieces ---- */
 
-void rd_piece_measure(const struct rd_big_type *type, struct dr_span piece,
-                      struct rd_limits *wanted)
+void redis_piece_measure(const struct redis_big_type *type, struct dr_span piece,
+                         struct redis_limits *wanted)
 {
     struct dr_element e;
     while (dr_element_next(&piece, &e)) {
@@ -60,7 +60,7 @@ void rd_piece_measure(const struct rd_big_type *type, struct dr_span piece,
             const size_t bytes = dr_element_string(&e).bytes;
             wanted->argument_bytes =
                 bytes > wanted->argument_bytes ? bytes : wanted->argument_bytes;
-            wanted->string_bytes += type->kind == RD_BIG_STRING ? bytes : 0;
+            wanted->string_bytes += type->kind == REDIS_BIG_STRING ? bytes : 0;
         }
     }
 }
@@ -71,16 +71,16 @@ static enum dr_code fail_malformed(struct dr_err *err)
 }
 
 /* Takes a piece off `rest`. False if an element is malformed. */
-static bool cut_piece(const struct rd_big_type *type, struct dr_span *rest, struct dr_span *out)
+static bool cut_piece(const struct redis_big_type *type, struct dr_span *rest, struct dr_span *out)
 {
     struct dr_span ahead = *rest;
     size_t bytes = 0;
-    for (size_t count = 0; count < RD_PIECE_ELEMENTS && ahead.bytes > 0; count++) {
+    for (size_t count = 0; count < REDIS_PIECE_ELEMENTS && ahead.bytes > 0; count++) {
         struct dr_element e;
         if (!dr_element_next(&ahead, &e) || e.string_count < type->strings) {
             return false;
         }
-        if (count > 0 && bytes + e.whole.bytes > RD_PIECE_BYTES) {
+        if (count > 0 && bytes + e.whole.bytes > REDIS_PIECE_BYTES) {
             break;
         }
         bytes += e.whole.bytes;
@@ -90,10 +90,10 @@ static bool cut_piece(const struct rd_big_type *type, struct dr_span *rest, stru
     return true;
 }
 
-enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *parts,
-                             rd_piece_visitor visit, void *arg, struct dr_err *err)
+enum dr_code redis_pieces_visit(const struct redis_value *v, const struct dr_parts *parts,
+                                redis_piece_visitor visit, void *arg, struct dr_err *err)
 {
-    const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
+    const struct redis_big_type *type = redis_big_type_of(v->type, v->type_bytes);
     const bool is_out_of_reach = v->big.part_count > 0 && (parts == NULL || parts->get == NULL);
     if (type == NULL || is_out_of_reach) {
         return fail_malformed(err);
@@ -124,12 +124,12 @@ static bool expires_before(struct dr_element e, int64_t horizon_ms)
     return strtoll(text, NULL, 10) < horizon_ms;
 }
 
-void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t horizon_ms,
-                   struct dr_span piece)
+void redis_digest_add(struct redis_digest *d, const struct redis_big_type *type, int64_t horizon_ms,
+                      struct dr_span piece)
 {
     struct dr_element e;
     while (dr_element_next(&piece, &e)) {
-        if (type->kind == RD_BIG_HASH && e.string_count == EXPIRING_FIELD_STRINGS &&
+        if (type->kind == REDIS_BIG_HASH && e.string_count == EXPIRING_FIELD_STRINGS &&
             expires_before(e, horizon_ms)) {
             continue;
         }
@@ -141,7 +141,7 @@ void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t 
     }
 }
 
-bool rd_digest_same(const struct rd_digest *a, const struct rd_digest *b)
+bool redis_digest_same(const struct redis_digest *a, const struct redis_digest *b)
 {
     return a->elements == b->elements && a->low == b->low && a->high == b->high;
 }

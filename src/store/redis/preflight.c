@@ -17,7 +17,7 @@ struct trial {
     const char *words[WORDS_MAX + 1];
 };
 
-static enum dr_code is_allowed(struct rd_node *n, const char **words, bool *is_out,
+static enum dr_code is_allowed(struct redis_node *n, const char **words, bool *is_out,
                                struct dr_err *err)
 {
     redisReply *reply = NULL;
@@ -25,14 +25,14 @@ static enum dr_code is_allowed(struct rd_node *n, const char **words, bool *is_o
     while (words[count] != NULL) {
         count++;
     }
-    enum dr_code rc = rd_ask(n, &reply, err, count, words);
-    *is_out = !rd_is_unavailable(reply);
+    enum dr_code rc = redis_ask(n, &reply, err, count, words);
+    *is_out = !redis_is_unavailable(reply);
     freeReplyObject(reply);
     return rc;
 }
 
 /* Without MULTI, the commands of a transaction would run unguarded. */
-static enum dr_code has_transactions(struct rd_store *s, struct rd_node *n, bool *has_out,
+static enum dr_code has_transactions(struct redis_store *s, struct redis_node *n, bool *has_out,
                                      struct dr_err *err)
 {
     enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", NULL}, has_out, err);
@@ -45,13 +45,13 @@ static enum dr_code has_transactions(struct rd_store *s, struct rd_node *n, bool
     }
     rc = is_allowed(n, (const char *[]){"EXEC", NULL}, has_out, err);
     if (rc == DR_OK && !*has_out) {
-        rd_node_drop(n); /* it may still be inside the transaction */
-        rc = rd_node_use(s, n, err);
+        redis_node_drop(n); /* it may still be inside the transaction */
+        rc = redis_node_use(s, n, err);
     }
     return rc;
 }
 
-static const char *make_absent_key(struct rd_store *s, const char *pattern)
+static const char *make_absent_key(struct redis_store *s, const char *pattern)
 {
     char *key = dr_arena_printf(s->scratch, "%.*s/drover-probe-%016" PRIx64,
                                 (int)strlen(pattern) - 1, pattern, dr_random());
@@ -66,17 +66,17 @@ static const char *make_absent_key(struct rd_store *s, const char *pattern)
     return key;
 }
 
-static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const json_t *job,
+static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, const json_t *job,
                                  const char *set, const char *key, struct dr_str *out,
                                  struct dr_err *err)
 {
     /* SADD has no harmless form; from 7.0 on a script can ask about it. */
     static const char may_add[] =
         "return redis.acl_check_cmd('SADD', ARGV[1], 'x') or {err = 'NOPERM sadd'}";
-    const struct rd_spec *p = s->spec;
+    const struct redis_spec *p = s->spec;
     const bool has_undo = !json_is_true(json_object_get(job, "irreversible"));
     const bool is_marked = json_is_true(json_object_get(job, "marked"));
-    const bool has_dumps = has_undo && rd_spec_has_collections(p);
+    const bool has_dumps = has_undo && redis_spec_has_collections(p);
     const char *expiry = s->lacks_pexpiretime ? "pttl" : "pexpiretime";
     /* Of the default user, only what keeps the data safe is asked. */
     const bool is_named = s->user != NULL;
@@ -87,7 +87,7 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
     const bool has_strings =
         has_undo && (!has_dumps || (p->keys.is_general && !p->are_types_given));
     const bool needs_eval =
-        rd_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_undo);
+        redis_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_undo);
     struct trial trials[] = {
         {needs_eval, "eval", {"EVAL", "return 1", "0"}},
         {p->no_ttl, "pttl", {"PTTL", key}},
@@ -134,13 +134,13 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
     return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
 }
 
-enum dr_code rd_check_rights(struct rd_store *s, struct rd_node *n, const char *spec,
-                             const json_t *job, const char *marked_set, struct dr_err *err)
+enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, const char *spec,
+                                const json_t *job, const char *marked_set, struct dr_err *err)
 {
-    struct rd_spec *p = NULL;
+    struct redis_spec *p = NULL;
     struct dr_str missing;
-    enum dr_code rc = rd_spec_use(s, spec, &p, err);
-    if (rc == DR_OK && n->is_proxy && rd_spec_has_collections(p)) {
+    enum dr_code rc = redis_spec_use(s, spec, &p, err);
+    if (rc == DR_OK && n->is_proxy && redis_spec_has_collections(p)) {
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: only strings can be deleted through a proxy",
                        n->name);
     }
@@ -174,21 +174,22 @@ enum dr_code rd_check_rights(struct rd_store *s, struct rd_node *n, const char *
 
 /* ---- big keys ---- */
 
-static enum dr_code try_command(struct rd_store *s, struct rd_node *n, const struct dr_item *name,
-                                const char *const *words, const char **missing, struct dr_err *err)
+static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
+                                const struct dr_item *name, const char *const *words,
+                                const char **missing, struct dr_err *err)
 {
-    struct rd_call call;
+    struct redis_call call;
     redisReply *reply = NULL;
-    enum dr_code rc = rd_call_words(s, &call, name, words, err);
+    enum dr_code rc = redis_call_words(s, &call, name, words, err);
     if (rc == DR_OK) {
-        rc = rd_append(n, call.argc, call.argv, call.bytes, err);
+        rc = redis_append(n, call.argc, call.argv, call.bytes, err);
     }
     if (rc == DR_OK) {
-        rc = rd_receive(n, false, &reply, err);
+        rc = redis_receive(n, false, &reply, err);
     }
     /* A server that does not know the commands for them has no fields that expire. */
     const bool is_optional = strncmp(words[0], "HPEXPIRE", strlen("HPEXPIRE")) == 0;
-    if (rd_is_unavailable(reply) && !(is_optional && rd_is_unknown_command(reply))) {
+    if (redis_is_unavailable(reply) && !(is_optional && redis_is_unknown_command(reply))) {
         *missing = words[0];
     }
     freeReplyObject(reply);
@@ -196,16 +197,16 @@ static enum dr_code try_command(struct rd_store *s, struct rd_node *n, const str
 }
 
 /* The server checks the rights for a command when it queues it, so nothing has to run. */
-static enum dr_code find_missing(struct rd_store *s, struct rd_node *n, const struct dr_item *name,
-                                 const struct rd_big_type *type, const char **missing,
-                                 struct dr_err *err)
+static enum dr_code find_missing(struct redis_store *s, struct redis_node *n,
+                                 const struct dr_item *name, const struct redis_big_type *type,
+                                 const char **missing, struct dr_err *err)
 {
-    static const char *const common[][RD_TRIAL_WORDS_MAX] = {
-        {"RENAME", RD_THE_KEY, RD_THE_KEY},
-        {"RENAMENX", RD_THE_KEY, RD_THE_KEY},
-        {"PEXPIRE", RD_THE_KEY, "1"},
-        {"PEXPIREAT", RD_THE_KEY, "1"},
-        {"PERSIST", RD_THE_KEY},
+    static const char *const common[][REDIS_TRIAL_WORDS_MAX] = {
+        {"RENAME", REDIS_THE_KEY, REDIS_THE_KEY},
+        {"RENAMENX", REDIS_THE_KEY, REDIS_THE_KEY},
+        {"PEXPIRE", REDIS_THE_KEY, "1"},
+        {"PEXPIREAT", REDIS_THE_KEY, "1"},
+        {"PERSIST", REDIS_THE_KEY},
     };
     bool is_fine = false;
     enum dr_code rc = is_allowed(n, (const char *[]){"MULTI", NULL}, &is_fine, err);
@@ -224,28 +225,29 @@ static enum dr_code find_missing(struct rd_store *s, struct rd_node *n, const st
     }
     if (rc != DR_OK || !is_fine) {
         *missing = "DISCARD";
-        rd_node_drop(n);
+        redis_node_drop(n);
     }
     return rc;
 }
 
-enum dr_code rd_check_piece_rights(struct rd_store *s, const char *node, const struct dr_item *key,
-                                   const struct rd_big_type *type, struct dr_err *err)
+enum dr_code redis_check_piece_rights(struct redis_store *s, const char *node,
+                                      const struct dr_item *key, const struct redis_big_type *type,
+                                      struct dr_err *err)
 {
     struct dr_item name;
-    struct rd_node *n = NULL;
+    struct redis_node *n = NULL;
     const char *missing = "MULTI, EXEC or WATCH";
     bool is_fine = false;
-    enum dr_code rc = rd_temporary_name(s, key, "restore", dr_random(), &name, err);
+    enum dr_code rc = redis_temporary_name(s, key, "restore", dr_random(), &name, err);
     if (rc == DR_OK) {
-        rc = rd_route(s, node, rd_slot_of(s, key->key, key->key_len), &n, err);
+        rc = redis_route(s, node, redis_slot_of(s, key->key, key->key_len), &n, err);
     }
     if (rc == DR_OK && !n->is_proxy) {
         rc = has_transactions(s, n, &is_fine, err);
     }
     if (rc == DR_OK && is_fine) {
         missing = NULL;
-        rc = try_command(s, n, &name, RD_WORDS("WATCH", RD_THE_KEY), &missing, err);
+        rc = try_command(s, n, &name, REDIS_WORDS("WATCH", REDIS_THE_KEY), &missing, err);
     }
     if (rc == DR_OK && is_fine) {
         rc = find_missing(s, n, &name, type, &missing, err);
@@ -267,23 +269,23 @@ struct traces {
 };
 
 /* Sets *is_there if the key exists, or if the user may not know. */
-static enum dr_code find_key(struct rd_store *s, const char *node, const char *key, bool *is_there,
-                             struct dr_err *err)
+static enum dr_code find_key(struct redis_store *s, const char *node, const char *key,
+                             bool *is_there, struct dr_err *err)
 {
     const struct dr_item item = {.key = key, .key_len = (uint32_t)strlen(key)};
-    struct rd_call call;
-    enum dr_code rc = rd_call_make(s, &call, "EXISTS", &item, 1, err);
+    struct redis_call call;
+    enum dr_code rc = redis_call_make(s, &call, "EXISTS", &item, 1, err);
     if (rc == DR_OK) {
-        rc = rd_exchange(s, node, &call, 1, NULL, err);
+        rc = redis_exchange(s, node, &call, 1, NULL, err);
     }
     if (rc == DR_OK && (call.reply->type != REDIS_REPLY_INTEGER || call.reply->integer > 0)) {
         *is_there = true;
     }
-    rd_calls_free(&call, 1);
+    redis_calls_free(&call, 1);
     return rc;
 }
 
-static enum dr_code find_statistics(struct rd_node *n, const char *pattern, struct traces *t,
+static enum dr_code find_statistics(struct redis_node *n, const char *pattern, struct traces *t,
                                     struct dr_err *err)
 {
     char cursor[24] = "0";
@@ -291,7 +293,7 @@ static enum dr_code find_statistics(struct rd_node *n, const char *pattern, stru
     bool has_page = !n->is_proxy;
     for (int i = 0; has_page && !t->is_known && i < SEARCH_PAGES_MAX; i++) {
         redisReply *r = NULL;
-        enum dr_code rc = rd_ask(n, &r, err, 6, words);
+        enum dr_code rc = redis_ask(n, &r, err, 6, words);
         has_page = rc == DR_OK && r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                    r->element[0]->type == REDIS_REPLY_STRING;
         if (has_page) {
@@ -307,27 +309,27 @@ static enum dr_code find_statistics(struct rd_node *n, const char *pattern, stru
     return DR_OK;
 }
 
-enum dr_code rd_check_service(struct rd_store *s, const char *spec, const json_t *job,
-                              struct dr_err *err)
+enum dr_code redis_check_service(struct redis_store *s, const char *spec, const json_t *job,
+                                 struct dr_err *err)
 {
     const char *id = json_string_value(json_array_get(json_object_get(job, "services"), 0));
-    uint16_t primary[RD_NODES_MAX];
-    const uint32_t count = rd_primaries(s, primary);
+    uint16_t primary[REDIS_NODES_MAX];
+    const uint32_t count = redis_primaries(s, primary);
     struct traces t = {0};
-    struct rd_spec *p = NULL;
+    struct redis_spec *p = NULL;
     if (id == NULL) {
         return DR_OK;
     }
     const char *key = dr_arena_printf(s->scratch, "service/id:%s/provider_key", id);
-    enum dr_code rc = key == NULL ? dr_fail_nomem(err) : rd_spec_use(s, spec, &p, err);
+    enum dr_code rc = key == NULL ? dr_fail_nomem(err) : redis_spec_use(s, spec, &p, err);
     for (uint32_t i = 0; rc == DR_OK && !t.is_known && i < count; i++) {
-        struct rd_node *n = s->node[primary[i]];
+        struct redis_node *n = s->node[primary[i]];
         rc = find_key(s, n->name, key, &t.is_known, err);
         if (rc == DR_OK) {
             rc = find_key(s, n->name, "services_set", &t.has_registry, err);
         }
         if (rc == DR_OK) {
-            rc = rd_node_use(s, n, err);
+            rc = redis_node_use(s, n, err);
         }
         if (rc == DR_OK) {
             rc = find_statistics(n, p->keys.first_pattern, &t, err);

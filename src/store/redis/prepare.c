@@ -15,50 +15,50 @@ enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
 /* A big collection that was archived in pieces gets a name to be renamed to: should we die while it
  * is shrunk, no half of it stays under its own name, where an undo would run into it. A string is
  * freed whole, by the server's background thread. */
-static enum dr_code mark_archived(struct er_run *run, size_t i, struct dr_err *err)
+static enum dr_code mark_archived(struct redis_erase_run *run, size_t i, struct dr_err *err)
 {
-    struct er_more *more = &run->all.more[i];
-    struct rd_value v;
-    enum dr_code rc = rd_value_decode(&run->all.item[i], &v, err);
-    const struct rd_big_type *type = rd_big_type_of(v.type, v.type_bytes);
-    if (rc != DR_OK || !v.is_big || type == NULL || type->kind == RD_BIG_STRING ||
-        rd_big_memory(&v) < BIG_BYTES) {
+    struct redis_erase_more *more = &run->all.more[i];
+    struct redis_value v;
+    enum dr_code rc = redis_value_decode(&run->all.item[i], &v, err);
+    const struct redis_big_type *type = redis_big_type_of(v.type, v.type_bytes);
+    if (rc != DR_OK || !v.is_big || type == NULL || type->kind == REDIS_BIG_STRING ||
+        redis_big_memory(&v) < BIG_BYTES) {
         return rc;
     }
     more->type = type->name;
-    return rd_temporary_name(run->s, &run->all.item[i], "trash", dr_random(), &more->trash, err);
+    return redis_temporary_name(run->s, &run->all.item[i], "trash", dr_random(), &more->trash, err);
 }
 
 /* A collection that is not archived will never be restored, so it is shrunk in place. */
-static enum dr_code shrink_in_place(struct er_run *run, struct dr_err *err)
+static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *err)
 {
-    struct rd_store *s = run->s;
+    struct redis_store *s = run->s;
     size_t count = run->all.count;
     const char **type = dr_arena_alloc(s->scratch, count * sizeof *type);
     uint64_t *size = dr_arena_alloc(s->scratch, count * sizeof *size);
     if (type == NULL || size == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = rd_types(s, run->range->node, run->spec, run->all.item, count, type, err);
+    enum dr_code rc = redis_types(s, run->range->node, run->spec, run->all.item, count, type, err);
     if (rc == DR_OK) {
-        rc = rd_sizes(s, run->range->node, run->all.item, type, count, size, err);
+        rc = redis_sizes(s, run->range->node, run->all.item, type, count, size, err);
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const struct dr_item *item = &run->all.item[i];
-        struct rd_node *n = NULL;
+        struct redis_node *n = NULL;
         if (size[i] < BIG_BYTES || strcmp(type[i], "string") == 0 ||
-            !rd_spec_has_type(run->spec, type[i])) {
+            !redis_spec_has_type(run->spec, type[i])) {
             continue;
         }
-        rc = rd_route(s, run->range->node, rd_slot_of(s, item->key, item->key_len), &n, err);
+        rc = redis_route(s, run->range->node, redis_slot_of(s, item->key, item->key_len), &n, err);
         if (rc == DR_OK) {
-            rc = rd_shrink(s, n, item->key, item->key_len, type[i], err);
+            rc = redis_shrink(s, n, item->key, item->key_len, type[i], err);
         }
     }
     return rc;
 }
 
-static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
+static enum dr_code handle_big(struct redis_erase_run *run, struct dr_err *err)
 {
     const bool is_archived = run->all.item[0].value != NULL;
     /* Looking for big keys would cost a job on any keys more than UNLINK does. */
@@ -87,7 +87,7 @@ static void add_escaped(struct dr_str *to, const void *data, size_t bytes)
     }
 }
 
-void er_note_erased(struct er_run *run, const struct er_more *more)
+void redis_erase_note_erased(struct redis_erase_run *run, const struct redis_erase_more *more)
 {
     more->origin->has_stayed = false;
     if (run->has_log) {
@@ -98,7 +98,7 @@ void er_note_erased(struct er_run *run, const struct er_more *more)
     }
 }
 
-static bool is_repeated(const struct er_more *more, size_t i)
+static bool is_repeated(const struct redis_erase_more *more, size_t i)
 {
     const struct dr_item *item = more[i].origin;
     for (size_t k = 0; k < i; k++) {
@@ -110,36 +110,37 @@ static bool is_repeated(const struct er_more *more, size_t i)
     return false;
 }
 
-void er_count_unlinked(struct er_run *run, const struct er_more *more, size_t count, uint64_t gone)
+void redis_erase_count_unlinked(struct redis_erase_run *run, const struct redis_erase_more *more,
+                                size_t count, uint64_t gone)
 {
     run->tally->erased += gone;
     run->tally->absent += count - gone;
     for (size_t i = 0; gone > 0 && i < count; i++) {
         if (gone == count || !is_repeated(more, i)) { /* SCAN may show a key twice */
-            er_note_erased(run, &more[i]);
+            redis_erase_note_erased(run, &more[i]);
         }
     }
 }
 
-static enum dr_code read_logged(struct er_run *run, struct dr_err *err)
+static enum dr_code read_logged(struct redis_erase_run *run, struct dr_err *err)
 {
-    struct rd_store *s = run->s;
+    struct redis_store *s = run->s;
     size_t count = run->all.count;
-    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
     for (; rc == DR_OK && made < count; made++) {
-        rc = rd_call_make(s, &call[made], "GETRANGE", &run->all.item[made], 1, err);
+        rc = redis_call_make(s, &call[made], "GETRANGE", &run->all.item[made], 1, err);
         if (rc == DR_OK) {
-            rc = rd_call_add(s, &call[made], "0", 1, err);
+            rc = redis_call_add(s, &call[made], "0", 1, err);
         }
         if (rc == DR_OK) {
-            rc = rd_call_add(s, &call[made], "4095", 4, err);
+            rc = redis_call_add(s, &call[made], "4095", 4, err);
         }
     }
     _Static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
     if (rc == DR_OK) {
-        rc = rd_exchange(s, run->range->node, call, count, NULL, err);
+        rc = redis_exchange(s, run->range->node, call, count, NULL, err);
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
@@ -149,14 +150,14 @@ static enum dr_code read_logged(struct er_run *run, struct dr_err *err)
             (struct dr_item){.key = copy, .key_len = is_text ? (uint32_t)r->len : 1};
         rc = copy == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    rd_calls_free(call, made);
+    redis_calls_free(call, made);
     return rc;
 }
 
-enum dr_code er_prepare(struct er_run *run, struct dr_err *err)
+enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err)
 {
     size_t count = (size_t)run->batch->count;
-    struct rd_store *s = run->s;
+    struct redis_store *s = run->s;
     run->all.item = dr_arena_memdup(s->scratch, run->batch->item, count * sizeof *run->all.item);
     run->all.more = dr_arena_alloc(s->scratch, count * sizeof *run->all.more);
     run->all.count = count;
@@ -176,13 +177,13 @@ enum dr_code er_prepare(struct er_run *run, struct dr_err *err)
             rc = read_logged(run, err);
         }
     }
-    if (rc != DR_OK || !rd_spec_has_collections(run->spec)) {
+    if (rc != DR_OK || !redis_spec_has_collections(run->spec)) {
         return rc;
     }
     return handle_big(run, err);
 }
 
-enum dr_code er_finish(struct er_run *run, struct dr_err *err)
+enum dr_code redis_erase_finish(struct redis_erase_run *run, struct dr_err *err)
 {
     enum dr_code rc = run->log_text.is_short ? dr_fail_nomem(err) : DR_OK;
     if (run->has_log) {

@@ -11,21 +11,21 @@
 #include "base/hash.h"
 #include "store/redis/redis_private.h"
 
-void rd_slots_hash(const struct rd_store *s, char out[RD_HASH_BYTES])
+void redis_slots_hash(const struct redis_store *s, char out[REDIS_HASH_BYTES])
 {
-    (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, s->table_hash);
+    (void)snprintf(out, REDIS_HASH_BYTES, "%016" PRIx64, s->table_hash);
 }
 
 /* A slot that moved away and back leaves the slot table as it was, but raises the configuration
  * epoch, which is the fourth field after the flags in CLUSTER NODES. */
-static bool add_epoch(struct rd_node *n, uint64_t *hash)
+static bool add_epoch(struct redis_node *n, uint64_t *hash)
 {
     static const char *words[] = {"CLUSTER", "NODES"};
     char epoch[24] = "";
     redisReply *reply = NULL;
     struct dr_err ignored;
     const bool has_text =
-        rd_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING;
+        redis_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING;
     const char *flags = has_text ? strstr(reply->str, " myself,") : NULL;
     const bool is_known = flags != NULL && sscanf(flags, "%*s %*s %*s %*s %23s", epoch) == 1;
     freeReplyObject(reply);
@@ -34,25 +34,25 @@ static bool add_epoch(struct rd_node *n, uint64_t *hash)
 }
 
 /* The replication id also changes when a server was a replica for a while. */
-static bool add_server(struct rd_store *s, struct rd_node *n, uint64_t *hash)
+static bool add_server(struct redis_store *s, struct redis_node *n, uint64_t *hash)
 {
     static const char *words[] = {"INFO", "replication"};
-    char id[RD_RUN_ID_BYTES] = "";
+    char id[REDIS_RUN_ID_BYTES] = "";
     redisReply *reply = NULL;
     struct dr_err ignored; /* the full read that follows reports it */
-    if (rd_node_use(s, n, &ignored) == DR_OK && !n->lacks_info &&
-        rd_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING) {
-        (void)rd_info_field(reply->str, "master_replid", id, sizeof id);
+    if (redis_node_use(s, n, &ignored) == DR_OK && !n->lacks_info &&
+        redis_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING) {
+        (void)redis_info_field(reply->str, "master_replid", id, sizeof id);
     }
     freeReplyObject(reply);
     *hash = dr_fnv1a(dr_fnv1a(*hash, n->run_id, strlen(n->run_id)), id, strlen(id));
     return id[0] != '\0' && (!s->is_cluster || add_epoch(n, hash));
 }
 
-void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES])
+void redis_servers_hash(struct redis_store *s, char out[REDIS_HASH_BYTES])
 {
-    uint16_t primary[RD_NODES_MAX];
-    const uint32_t count = rd_primaries(s, primary);
+    uint16_t primary[REDIS_NODES_MAX];
+    const uint32_t count = redis_primaries(s, primary);
     uint64_t hash = DR_FNV_START ^ s->table_hash;
     out[0] = '\0';
     for (uint32_t i = 0; i < count; i++) {
@@ -60,22 +60,23 @@ void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES])
             return;
         }
     }
-    (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, hash);
+    (void)snprintf(out, REDIS_HASH_BYTES, "%016" PRIx64, hash);
 }
 
-bool rd_expects_proof(const struct dr_range *range, const struct rd_spec *p)
+bool redis_expects_proof(const struct dr_range *range, const struct redis_spec *p)
 {
     return range->is_live && p->planned_servers[0] != '\0';
 }
 
-bool rd_is_proven(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p)
+bool redis_is_proven(struct redis_store *s, const struct dr_range *range,
+                     const struct redis_spec *p)
 {
-    char now[RD_HASH_BYTES];
+    char now[REDIS_HASH_BYTES];
     struct dr_err ignored;
-    if (rd_sentinel_confirm(s, &ignored) != DR_OK || !rd_expects_proof(range, p) ||
-        (s->is_cluster && rd_refresh(s, &ignored) != DR_OK)) {
+    if (redis_sentinel_confirm(s, &ignored) != DR_OK || !redis_expects_proof(range, p) ||
+        (s->is_cluster && redis_refresh(s, &ignored) != DR_OK)) {
         return false;
     }
-    rd_servers_hash(s, now);
+    redis_servers_hash(s, now);
     return strcmp(now, p->planned_servers) == 0;
 }

@@ -10,21 +10,21 @@ enum { SCRATCH_BLOCK_BYTES = 256 * 1024 };
 
 static void close_store(void *impl)
 {
-    struct rd_store *s = impl;
+    struct redis_store *s = impl;
     if (s == NULL) {
         return;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {
-        rd_node_destroy(s->node[i]);
+        redis_node_destroy(s->node[i]);
     }
     for (uint32_t i = 0; i < s->sentinel_count; i++) {
-        rd_node_destroy(s->sentinel[i]);
+        redis_node_destroy(s->sentinel[i]);
     }
-    for (int i = 0; i < RD_OPTION_COUNT; i++) {
+    for (int i = 0; i < REDIS_OPTION_COUNT; i++) {
         dr_free(s->option[i]);
     }
-    rd_tls_destroy(s);
-    rd_spec_destroy(s->spec);
+    redis_tls_destroy(s);
+    redis_spec_destroy(s->spec);
     dr_batch_destroy(s->rest);
     dr_arena_destroy(s->scratch);
     dr_free(s->user);
@@ -48,13 +48,13 @@ static void ignore_sigpipe(void)
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     *impl_out = NULL;
-    struct rd_store *s = dr_calloc(1, sizeof *s);
+    struct redis_store *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
     ignore_sigpipe();
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
-    enum dr_code rc = s->scratch == NULL ? dr_fail_nomem(err) : rd_url_parse(s, url, err);
+    enum dr_code rc = s->scratch == NULL ? dr_fail_nomem(err) : redis_url_parse(s, url, err);
     if (rc == DR_OK) {
         rc = dr_batch_create(&s->rest, err);
     }
@@ -94,18 +94,18 @@ static const struct dr_store_ops ops = {
     .open = open_store,
     .close = close_store,
     .survey = survey_filter,
-    .survey_spec = rd_survey_spec,
+    .survey_spec = redis_survey_spec,
     .epoch = read_epoch,
-    .health = rd_health,
-    .count = rd_count,
-    .scan = rd_scan,
-    .erase = rd_erase,
-    .probe = rd_probe,
-    .restore = rd_restore,
-    .identify = rd_identify,
-    .legal = &rd_legal_ops,
-    .run = rd_command,
-    .outline = rd_outline,
+    .health = redis_health,
+    .count = redis_count,
+    .scan = redis_scan,
+    .erase = redis_erase,
+    .probe = redis_probe,
+    .restore = redis_restore,
+    .identify = redis_identify,
+    .legal = &redis_legal_ops,
+    .run = redis_command,
+    .outline = redis_outline,
     .legacy = DR_LEGACY_REDIS,
 };
 

@@ -13,17 +13,18 @@
 enum { TEMPORARY_MS = 600000, FIXED_WORDS = 8 };
 
 struct building {
-    struct rd_restoring *run;
-    struct rd_entry *e;
-    struct rd_node *n;
-    const struct rd_big_type *type;
+    struct redis_restoring *run;
+    struct redis_entry *e;
+    struct redis_node *n;
+    const struct redis_big_type *type;
     struct dr_item name;
     struct dr_arena *arena; /* for the commands of one transaction */
-    struct rd_limits wanted;
-    struct rd_digest whole, lasting; /* of the archived value: all of it, and up to the horizon */
-    uint64_t raw_bytes;              /* of the pieces written */
-    uint64_t string_bytes;           /* of a string, written */
-    int64_t horizon_ms; /* fields that expire earlier may be gone before they are read back */
+    struct redis_limits wanted;
+    struct redis_digest whole,
+        lasting;           /* of the archived value: all of it, and up to the horizon */
+    uint64_t raw_bytes;    /* of the pieces written */
+    uint64_t string_bytes; /* of a string, written */
+    int64_t horizon_ms;    /* fields that expire earlier may be gone before they are read back */
     /* The open transaction. */
     size_t commands;
     const char **argv;
@@ -60,7 +61,7 @@ static void begin_command(struct building *b, const char *command)
 static void end_command(struct building *b, struct dr_err *err)
 {
     if (b->sending == DR_OK) {
-        b->sending = rd_append(b->n, b->argc, b->argv, b->bytes, err);
+        b->sending = redis_append(b->n, b->argc, b->argv, b->bytes, err);
     }
     b->commands++;
     b->argc = 0;
@@ -114,17 +115,18 @@ static enum dr_code fail_disturbed(const struct building *b, struct dr_err *err)
 /* DR_STOPPED: the entry is settled as a misfit. */
 static enum dr_code judge_error(struct building *b, const redisReply *r, struct dr_err *err)
 {
-    if (rd_is_error(r, "MOVED ") || rd_is_error(r, "ASK ")) {
+    if (redis_is_error(r, "MOVED ") || redis_is_error(r, "ASK ")) {
         return fail_disturbed(b, err);
     }
-    if (rd_is_error(r, "ERR no such key")) {
+    if (redis_is_error(r, "ERR no such key")) {
         return dr_fail(err, DR_NOT_FOUND, "redis %s: a big key vanished while it was put together",
                        b->n->name);
     }
-    enum dr_code rc = rd_is_unknown_command(r) /* the rights were checked, but for HPEXPIREAT */
-                          ? rd_reject(b->run, b->e, DR_REJECT_REFUSED,
-                                      "fields of the hash expire, which this server cannot do", err)
-                          : rd_judge_refusal(b->run, b->e, b->n, r, b->type->write_command, err);
+    enum dr_code rc =
+        redis_is_unknown_command(r) /* the rights were checked, but for HPEXPIREAT */
+            ? redis_reject(b->run, b->e, DR_REJECT_REFUSED,
+                           "fields of the hash expire, which this server cannot do", err)
+            : redis_judge_refusal(b->run, b->e, b->n, r, b->type->write_command, err);
     return rc == DR_OK ? DR_STOPPED : rc;
 }
 
@@ -138,13 +140,13 @@ static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_
     if (b->sending != DR_OK) {
         return b->sending;
     }
-    rd_flush(b->n);
-    if (dr_fault_pass(RD_POINT_RESTORE_SENT, err) != DR_OK) {
-        rd_node_drop(b->n);
+    redis_flush(b->n);
+    if (dr_fault_pass(REDIS_POINT_RESTORE_SENT, err) != DR_OK) {
+        redis_node_drop(b->n);
         return dr_fail(err, DR_UNKNOWN, "redis: a change was sent, but its reply was not read");
     }
     b->n->watch_mark = 0;
-    enum dr_code rc = rd_receive_transaction(b->n, b->commands, &refusal, exec_out, err);
+    enum dr_code rc = redis_receive_transaction(b->n, b->commands, &refusal, exec_out, err);
     if (rc == DR_OK) {
         const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
         rc = error != NULL                            ? judge_error(b, error, err)
@@ -208,11 +210,11 @@ static void send_members(struct building *b, struct dr_span piece, struct dr_err
     begin_command(b, b->type->write_command);
     while (dr_element_next(&piece, &e)) {
         const struct dr_span first = dr_element_string(&e);
-        if (b->type->kind == RD_BIG_ZSET) {
+        if (b->type->kind == REDIS_BIG_ZSET) {
             add_word(b, dr_element_string(&e));
         }
         add_word(b, first);
-        if (b->type->kind == RD_BIG_HASH) {
+        if (b->type->kind == REDIS_BIG_HASH) {
             add_word(b, dr_element_string(&e));
         }
     }
@@ -248,14 +250,14 @@ static enum dr_code send_piece(struct building *b, struct dr_span piece, struct 
     if (rc != DR_OK) {
         return rc;
     }
-    if (b->type->kind == RD_BIG_STRING) {
+    if (b->type->kind == REDIS_BIG_STRING) {
         send_chunks(b, piece, err);
-    } else if (b->type->kind == RD_BIG_STREAM) {
+    } else if (b->type->kind == REDIS_BIG_STREAM) {
         send_entries(b, piece, err);
     } else {
         send_members(b, piece, err);
     }
-    if (b->type->kind == RD_BIG_HASH) {
+    if (b->type->kind == REDIS_BIG_HASH) {
         send_field_expiries(b, piece, err);
     }
     send_command(b, "PEXPIRE", TEMPORARY_MS_TEXT, err);
@@ -267,21 +269,21 @@ static enum dr_code send_piece(struct building *b, struct dr_span piece, struct 
 /* DR_STOPPED: there is no room for the rest of the key, and the entry is settled. */
 static enum dr_code check_room(struct building *b, struct dr_err *err)
 {
-    const struct rd_entry *e = b->e;
+    const struct redis_entry *e = b->e;
     const double done = b->string_bytes > 0 ? 1 : (double)b->raw_bytes / (double)e->value.big.bytes;
-    const uint64_t need = (uint64_t)((double)e->memory_bytes * (1 - done)) + RD_PIECE_BYTES +
-                          2 * b->wanted.argument_bytes + rd_room_growth(b->n, 1, 1);
+    const uint64_t need = (uint64_t)((double)e->memory_bytes * (1 - done)) + REDIS_PIECE_BYTES +
+                          2 * b->wanted.argument_bytes + redis_room_growth(b->n, 1, 1);
     enum dr_code rc = DR_OK;
-    if (b->raw_bytes == 0 || b->n->room.kind != RD_ROOM_UNLIMITED) {
-        rc = rd_room_read(b->run->s, b->n, err);
+    if (b->raw_bytes == 0 || b->n->room.kind != REDIS_ROOM_UNLIMITED) {
+        rc = redis_room_read(b->run->s, b->n, err);
     }
     if (rc == DR_OK && !b->run->is_dry_run) {
-        rc = rd_room_await(b->run->s, b->n, need, err);
+        rc = redis_room_await(b->run->s, b->n, need, err);
     }
-    if (rc != DR_OK || rd_room_spare(b->n) >= need) {
+    if (rc != DR_OK || redis_room_spare(b->n) >= need) {
         return rc;
     }
-    rc = rd_reject_for_room(b->run, b->e, need, err);
+    rc = redis_reject_for_room(b->run, b->e, need, err);
     return rc == DR_OK ? DR_STOPPED : rc;
 }
 
@@ -292,18 +294,18 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
     redisReply *before = NULL;
     redisReply *after = NULL;
     enum dr_code rc = b->raw_bytes > 0 ? check_room(b, err) : DR_OK;
-    const bool is_blind = b->n->room.kind == RD_ROOM_UNKNOWN;
+    const bool is_blind = b->n->room.kind == REDIS_ROOM_UNKNOWN;
     if (rc == DR_OK && is_blind) {
-        rc = rd_ask(b->n, &before, err, 1, size_words);
+        rc = redis_ask(b->n, &before, err, 1, size_words);
     }
     if (rc == DR_OK) {
         rc = send_piece(b, piece, err);
     }
     if (rc == DR_OK && is_blind) {
-        rc = rd_ask(b->n, &after, err, 1, size_words);
+        rc = redis_ask(b->n, &after, err, 1, size_words);
     }
     if (rc == DR_OK && is_blind) {
-        rd_room_note_sizes(b->n, before, after, 0);
+        redis_room_note_sizes(b->n, before, after, 0);
     }
     freeReplyObject(before);
     freeReplyObject(after);
@@ -315,15 +317,15 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
 
 static enum dr_code send_alone(struct building *b, const char *command, struct dr_err *err)
 {
-    struct rd_call *call = NULL;
-    enum dr_code rc = rd_ask_each(b->run->s, b->run->node, RD_WORDS(command, RD_THE_KEY), &b->name,
-                                  1, &call, err);
+    struct redis_call *call = NULL;
+    enum dr_code rc = redis_ask_each(b->run->s, b->run->node, REDIS_WORDS(command, REDIS_THE_KEY),
+                                     &b->name, 1, &call, err);
     if (rc == DR_OK && call->reply->type == REDIS_REPLY_ERROR) {
-        rc = rd_fail_reply(call->to, call->reply, command, err);
+        rc = redis_fail_reply(call->to, call->reply, command, err);
     } else if (rc == DR_OK && call->to != b->n && strcmp(command, "WATCH") == 0) {
         rc = fail_disturbed(b, err);
     }
-    rd_calls_free(call, 1);
+    redis_calls_free(call, 1);
     return rc;
 }
 
@@ -335,14 +337,14 @@ static const char *unlink_command(const struct building *b)
 /* Settles the entry if its key exists, unless that is to be overwritten. */
 static enum dr_code judge_existing(struct building *b, struct dr_err *err)
 {
-    struct rd_restoring *run = b->run;
-    enum rd_verdict verdict = RD_ABSENT;
-    enum dr_code rc =
-        rd_big_compare(run->s, run->node, b->e->item, &b->e->value, b->horizon_ms, &verdict, err);
-    if (rc == DR_OK && verdict == RD_UNCHANGED) {
-        rd_settle(b->e, &run->tally->same);
-    } else if (rc == DR_OK && verdict == RD_CHANGED && !run->overwrite) {
-        rc = rd_reject_taken(run, b->e, err);
+    struct redis_restoring *run = b->run;
+    enum redis_verdict verdict = REDIS_ABSENT;
+    enum dr_code rc = redis_big_compare(run->s, run->node, b->e->item, &b->e->value, b->horizon_ms,
+                                        &verdict, err);
+    if (rc == DR_OK && verdict == REDIS_UNCHANGED) {
+        redis_settle(b->e, &run->tally->same);
+    } else if (rc == DR_OK && verdict == REDIS_CHANGED && !run->overwrite) {
+        rc = redis_reject_taken(run, b->e, err);
     }
     return rc;
 }
@@ -382,31 +384,32 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
 
 static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
 {
-    struct rd_restoring *run = b->run;
+    struct redis_restoring *run = b->run;
     bool is_equal = false;
     bool is_renamed = false;
     enum dr_code rc = send_alone(b, "WATCH", err);
-    b->n->watch_mark = RD_WATCH_STRAY;
+    b->n->watch_mark = REDIS_WATCH_STRAY;
     if (rc == DR_OK) {
-        rc = rd_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
-                                 &is_equal, err);
+        rc = redis_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
+                                    &is_equal, err);
     }
     if (rc != DR_OK || !is_equal) {
         return rc != DR_OK ? rc
-                           : rd_reject(run, b->e, DR_REJECT_ALTERED,
-                                       "the key was not read back as it was written", err);
+                           : redis_reject(run, b->e, DR_REJECT_ALTERED,
+                                          "the key was not read back as it was written", err);
     }
     dr_fault_mark("store.redis.restore.built");
-    rc = b->n->watch_mark == RD_WATCH_STRAY ? publish(b, &is_renamed, err) : fail_disturbed(b, err);
+    rc = b->n->watch_mark == REDIS_WATCH_STRAY ? publish(b, &is_renamed, err)
+                                               : fail_disturbed(b, err);
     if (rc == DR_OK && is_renamed) {
-        rd_settle(b->e, &run->tally->restored);
+        redis_settle(b->e, &run->tally->restored);
     } else if (rc == DR_OK) {
         rc = judge_existing(b, err);
     } else if (rc == DR_NOT_FOUND) { /* the key, or its last field, has expired meanwhile */
-        rd_settle(b->e, &run->tally->same);
+        redis_settle(b->e, &run->tally->same);
         rc = DR_OK;
     }
-    return rc == DR_OK && b->e->state != RD_SETTLED ? fail_disturbed(b, err) : rc;
+    return rc == DR_OK && b->e->state != REDIS_SETTLED ? fail_disturbed(b, err) : rc;
 }
 
 static enum dr_code build(struct building *b, struct dr_err *err)
@@ -417,14 +420,14 @@ static enum dr_code build(struct building *b, struct dr_err *err)
         rc = check_room(b, err);
     }
     if (rc == DR_OK) {
-        rc = rd_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
+        rc = redis_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
         rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
     }
     if (rc == DR_OK) {
         rc = verify_and_publish(b, err);
     }
     if (b->n->c != NULL && send_alone(b, unlink_command(b), &ignored) != DR_OK) {
-        rd_node_drop(b->n); /* what is left expires */
+        redis_node_drop(b->n); /* what is left expires */
     }
     return rc;
 }
@@ -433,24 +436,24 @@ static enum dr_code measure_piece(void *arg, struct dr_span piece, struct dr_err
 {
     struct building *b = arg;
     (void)err;
-    rd_piece_measure(b->type, piece, &b->wanted);
-    rd_digest_add(&b->whole, b->type, 0, piece);
-    rd_digest_add(&b->lasting, b->type, b->horizon_ms, piece);
+    redis_piece_measure(b->type, piece, &b->wanted);
+    redis_digest_add(&b->whole, b->type, 0, piece);
+    redis_digest_add(&b->lasting, b->type, b->horizon_ms, piece);
     return DR_OK;
 }
 
 /* Reads the archived value once. From then on the entry's digest ends at the horizon. */
 static enum dr_code measure(struct building *b, struct dr_err *err)
 {
-    struct rd_value *v = &b->e->value;
+    struct redis_value *v = &b->e->value;
     struct dr_err why;
-    enum dr_code rc = rd_pieces_visit(v, b->run->parts, measure_piece, b, &why);
-    if (rc == DR_OK && !rd_digest_same(&b->whole, &v->big.digest)) {
+    enum dr_code rc = redis_pieces_visit(v, b->run->parts, measure_piece, b, &why);
+    if (rc == DR_OK && !redis_digest_same(&b->whole, &v->big.digest)) {
         rc = dr_fail(&why, DR_CORRUPT, "the archived parts of this key do not belong together");
     }
     v->big.digest = b->lasting;
     if (rc == DR_CORRUPT) {
-        return rd_reject(b->run, b->e, DR_REJECT_DAMAGED, why.msg, err);
+        return redis_reject(b->run, b->e, DR_REJECT_DAMAGED, why.msg, err);
     }
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
@@ -458,48 +461,49 @@ static enum dr_code measure(struct building *b, struct dr_err *err)
 /* Settles the entry if it is damaged, there already, or beyond the server's limits. */
 static enum dr_code prepare(struct building *b, struct dr_err *err)
 {
-    struct rd_restoring *run = b->run;
+    struct redis_restoring *run = b->run;
     int64_t now_ms = 0;
-    enum dr_code rc = rd_read_clock(run->s, b->n, &now_ms, err);
-    b->horizon_ms = (now_ms == RD_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
+    enum dr_code rc = redis_read_clock(run->s, b->n, &now_ms, err);
+    b->horizon_ms = (now_ms == REDIS_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
     if (rc == DR_OK) {
         rc = measure(b, err);
     }
-    if (rc == DR_OK && b->e->state != RD_SETTLED) {
+    if (rc == DR_OK && b->e->state != REDIS_SETTLED) {
         rc = judge_existing(b, err);
     }
-    if (rc != DR_OK || b->e->state == RD_SETTLED) {
+    if (rc != DR_OK || b->e->state == REDIS_SETTLED) {
         return rc;
     }
-    rc = rd_check_piece_rights(run->s, run->node, b->e->item, b->type, err);
-    return rc == DR_OK ? rd_reject_beyond_limits(run, b->e, b->wanted, err) : rc;
+    rc = redis_check_piece_rights(run->s, run->node, b->e->item, b->type, err);
+    return rc == DR_OK ? redis_reject_beyond_limits(run, b->e, b->wanted, err) : rc;
 }
 
-enum dr_code rd_restore_big(struct rd_restoring *run, struct rd_entry *e, struct dr_err *err)
+enum dr_code redis_restore_big(struct redis_restoring *run, struct redis_entry *e,
+                               struct dr_err *err)
 {
     struct building b = {.run = run,
                          .e = e,
                          .n = e->node,
-                         .type = rd_big_type_of(e->value.type, e->value.type_bytes),
-                         .arena = dr_arena_create(RD_PIECE_BYTES)};
+                         .type = redis_big_type_of(e->value.type, e->value.type_bytes),
+                         .arena = dr_arena_create(REDIS_PIECE_BYTES)};
     const uint64_t number = e->value.big.digest.low;
     enum dr_code rc = b.arena == NULL ? dr_fail_nomem(err) : prepare(&b, err);
-    if (rc != DR_OK || e->state == RD_SETTLED) {
+    if (rc != DR_OK || e->state == REDIS_SETTLED) {
         goto out;
     }
     if (run->is_dry_run) {
         rc = check_room(&b, err);
         if (rc == DR_OK) {
             b.n->room.promised_bytes += e->memory_bytes;
-            rd_settle(e, &run->tally->restored);
+            redis_settle(e, &run->tally->restored);
         }
         goto out;
     }
-    rc = rd_temporary_name(run->s, e->item, "restore", number, &b.name, err);
+    rc = redis_temporary_name(run->s, e->item, "restore", number, &b.name, err);
     if (rc == DR_OK) {
         rc = build(&b, err);
     }
 out:
     dr_arena_destroy(b.arena);
-    return rc == DR_STOPPED && e->state == RD_SETTLED ? DR_OK : rc;
+    return rc == DR_STOPPED && e->state == REDIS_SETTLED ? DR_OK : rc;
 }

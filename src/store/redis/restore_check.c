@@ -8,12 +8,12 @@ enum { GROWN_FACTOR = 4 };
 /* Entries, and their items side by side as the reading functions want them. */
 struct checked {
     size_t count;
-    struct rd_entry **entry;
+    struct redis_entry **entry;
     struct dr_item *item;
 };
 
-static enum dr_code select_open(struct rd_store *s, const struct rd_group *g, struct checked *out,
-                                struct dr_err *err)
+static enum dr_code select_open(struct redis_store *s, const struct redis_group *g,
+                                struct checked *out, struct dr_err *err)
 {
     *out = (struct checked){.entry = dr_arena_alloc(s->scratch, g->count * sizeof(void *)),
                             .item = dr_arena_alloc(s->scratch, g->count * sizeof *out->item)};
@@ -21,7 +21,7 @@ static enum dr_code select_open(struct rd_store *s, const struct rd_group *g, st
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < g->count; i++) {
-        if (g->entry[i]->state == RD_WRITTEN || g->entry[i]->state == RD_TAKEN) {
+        if (g->entry[i]->state == REDIS_WRITTEN || g->entry[i]->state == REDIS_TAKEN) {
             out->entry[out->count] = g->entry[i];
             out->item[out->count++] = *g->entry[i]->item;
         }
@@ -29,71 +29,73 @@ static enum dr_code select_open(struct rd_store *s, const struct rd_group *g, st
     return DR_OK;
 }
 
-static void settle_equal(struct rd_restoring *run, struct rd_entry *e)
+static void settle_equal(struct redis_restoring *run, struct redis_entry *e)
 {
-    rd_settle(e, e->state == RD_WRITTEN ? &run->tally->restored : &run->tally->same);
+    redis_settle(e, e->state == REDIS_WRITTEN ? &run->tally->restored : &run->tally->same);
 }
 
-static enum dr_code settle_different(struct rd_restoring *run, struct rd_entry *e,
+static enum dr_code settle_different(struct redis_restoring *run, struct redis_entry *e,
                                      struct dr_err *err)
 {
-    if (run->overwrite && e->state == RD_TAKEN) {
-        e->state = RD_PENDING;
+    if (run->overwrite && e->state == REDIS_TAKEN) {
+        e->state = REDIS_PENDING;
         e->needs_write = true;
         return DR_OK;
     }
-    return rd_reject_taken(run, e, err);
+    return redis_reject_taken(run, e, err);
 }
 
-static enum dr_code settle_absent(struct rd_restoring *run, struct rd_entry *e, struct dr_err *err)
+static enum dr_code settle_absent(struct redis_restoring *run, struct redis_entry *e,
+                                  struct dr_err *err)
 {
     int64_t now_ms = 0;
-    if (e->state == RD_TAKEN) {
-        e->state = RD_PENDING;
-        return ++e->tries <= RD_WRITE_TRIES_MAX
+    if (e->state == REDIS_TAKEN) {
+        e->state = REDIS_PENDING;
+        return ++e->tries <= REDIS_WRITE_TRIES_MAX
                    ? DR_OK
-                   : rd_reject(run, e, DR_REJECT_KEY_TAKEN,
-                               "another client keeps creating and deleting the key", err);
+                   : redis_reject(run, e, DR_REJECT_KEY_TAKEN,
+                                  "another client keeps creating and deleting the key", err);
     }
     enum dr_code rc =
-        e->value.expires_ms < 0 ? DR_OK : rd_read_clock(run->s, e->node, &now_ms, err);
+        e->value.expires_ms < 0 ? DR_OK : redis_read_clock(run->s, e->node, &now_ms, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (e->value.expires_ms >= 0 && (now_ms == RD_CLOCK_UNKNOWN || e->value.expires_ms <= now_ms)) {
-        rd_settle(e, &run->tally->same);
+    if (e->value.expires_ms >= 0 &&
+        (now_ms == REDIS_CLOCK_UNKNOWN || e->value.expires_ms <= now_ms)) {
+        redis_settle(e, &run->tally->same);
         return DR_OK;
     }
-    if (rd_dump_has_expiring_fields(&e->value)) { /* a hash goes with its last field */
-        rd_settle(e, &run->tally->same);
+    if (redis_dump_has_expiring_fields(&e->value)) { /* a hash goes with its last field */
+        redis_settle(e, &run->tally->same);
         return DR_OK;
     }
-    return rd_reject(run, e, DR_REJECT_ALTERED,
-                     "the key was gone right after it was written: it was evicted, or another "
-                     "client has deleted it",
-                     err);
+    return redis_reject(run, e, DR_REJECT_ALTERED,
+                        "the key was gone right after it was written: it was evicted, or another "
+                        "client has deleted it",
+                        err);
 }
 
 /* The usual case in a few commands. What does not compare equal is looked at again. */
-static enum dr_code check_in_bulk(struct rd_restoring *run, const struct checked *c,
+static enum dr_code check_in_bulk(struct redis_restoring *run, const struct checked *c,
                                   struct dr_err *err)
 {
-    struct rd_look look = {0};
+    struct redis_look look = {0};
     run->s->mark++; /* the write may have added the first key that expires */
-    enum dr_code rc = rd_look_in_bulk(run->s, run->node, c->item, c->count,
-                                      c->entry[0]->value.is_plain, &look, err);
+    enum dr_code rc = redis_look_in_bulk(run->s, run->node, c->item, c->count,
+                                         c->entry[0]->value.is_plain, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
         if (look.value[i].payload != NULL &&
-            rd_value_equivalent(run->s, &c->entry[i]->value, &look.value[i])) {
+            redis_value_equivalent(run->s, &c->entry[i]->value, &look.value[i])) {
             settle_equal(run, c->entry[i]);
         }
     }
-    rd_look_free(&look);
+    redis_look_free(&look);
     return rc;
 }
 
 /* A key that is far bigger than the archived one differs from it, and must not be dumped. */
-static enum dr_code check_sizes(struct rd_restoring *run, const struct checked *c,
+static enum dr_code check_sizes(struct redis_restoring *run, const struct checked *c,
                                 struct dr_err *err)
 {
     uint64_t *bytes = dr_arena_alloc(run->s->scratch, c->count * sizeof *bytes);
@@ -103,15 +105,15 @@ static enum dr_code check_sizes(struct rd_restoring *run, const struct checked *
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < c->count; i++) {
-        const struct rd_value *v = &c->entry[i]->value;
-        const struct rd_big_type *known = rd_big_type_of(v->type, v->type_bytes);
+        const struct redis_value *v = &c->entry[i]->value;
+        const struct redis_big_type *known = redis_big_type_of(v->type, v->type_bytes);
         type[i] = known != NULL ? known->name : "other";
-        has_taken = has_taken || c->entry[i]->state == RD_TAKEN;
+        has_taken = has_taken || c->entry[i]->state == REDIS_TAKEN;
     }
     enum dr_code rc =
-        has_taken ? rd_sizes(run->s, run->node, c->item, type, c->count, bytes, err) : DR_OK;
+        has_taken ? redis_sizes(run->s, run->node, c->item, type, c->count, bytes, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && has_taken && i < c->count; i++) {
-        if (bytes[i] > RD_BIG_BYTES + GROWN_FACTOR * c->entry[i]->memory_bytes) {
+        if (bytes[i] > REDIS_BIG_BYTES + GROWN_FACTOR * c->entry[i]->memory_bytes) {
             rc = settle_different(run, c->entry[i], err);
         }
     }
@@ -120,72 +122,76 @@ static enum dr_code check_sizes(struct rd_restoring *run, const struct checked *
 
 /* A big key that was archived whole has just held the server once, and is not dumped again. RESTORE
  * has verified the payload's checksum. */
-static enum dr_code check_expiry(struct rd_restoring *run, struct rd_entry *e, struct dr_err *err)
+static enum dr_code check_expiry(struct redis_restoring *run, struct redis_entry *e,
+                                 struct dr_err *err)
 {
-    struct rd_value is = {0};
-    enum dr_code rc = rd_read_expiry(run->s, run->node, e->item, &is.expires_ms, err);
+    struct redis_value is = {0};
+    enum dr_code rc = redis_read_expiry(run->s, run->node, e->item, &is.expires_ms, err);
     if (rc != DR_OK || is.expires_ms == -2) {
         return rc != DR_OK ? rc : settle_absent(run, e, err);
     }
-    if (!rd_expiry_same(run->s, &e->value, &is)) {
+    if (!redis_expiry_same(run->s, &e->value, &is)) {
         return settle_different(run, e, err);
     }
     settle_equal(run, e);
     return DR_OK;
 }
 
-static enum dr_code judge_value(struct rd_restoring *run, struct rd_entry *e,
-                                const struct rd_value *is, struct dr_err *err)
+static enum dr_code judge_value(struct redis_restoring *run, struct redis_entry *e,
+                                const struct redis_value *is, struct dr_err *err)
 {
-    const struct rd_value *was = &e->value;
-    enum rd_likeness likeness = RD_UNLIKE;
+    const struct redis_value *was = &e->value;
+    enum redis_likeness likeness = REDIS_UNLIKE;
     enum dr_code rc = DR_OK;
     if (is->payload == NULL) {
         return settle_absent(run, e, err);
     }
-    if (rd_value_equivalent(run->s, was, is)) {
-        likeness = RD_ALIKE;
-    } else if (!was->is_plain && rd_expiry_same(run->s, was, is)) {
-        likeness = RD_NOT_COMPARABLE;
+    if (redis_value_equivalent(run->s, was, is)) {
+        likeness = REDIS_ALIKE;
+    } else if (!was->is_plain && redis_expiry_same(run->s, was, is)) {
+        likeness = REDIS_NOT_COMPARABLE;
     }
-    if (likeness == RD_NOT_COMPARABLE && rd_room_spare(e->node) > 2 * e->memory_bytes) {
-        rc = rd_compare_contents(run->s, run->node, e->item, was, &likeness, err);
+    if (likeness == REDIS_NOT_COMPARABLE && redis_room_spare(e->node) > 2 * e->memory_bytes) {
+        rc = redis_compare_contents(run->s, run->node, e->item, was, &likeness, err);
     }
     /* Where nothing can compare two encodings, the server's acceptance of the payload has to do. */
-    if (likeness == RD_ALIKE || (likeness == RD_NOT_COMPARABLE && e->state == RD_WRITTEN)) {
+    if (likeness == REDIS_ALIKE ||
+        (likeness == REDIS_NOT_COMPARABLE && e->state == REDIS_WRITTEN)) {
         settle_equal(run, e);
         return rc;
     }
     return rc == DR_OK ? settle_different(run, e, err) : rc;
 }
 
-static enum dr_code check_each(struct rd_restoring *run, const struct checked *c,
+static enum dr_code check_each(struct redis_restoring *run, const struct checked *c,
                                struct dr_err *err)
 {
-    struct rd_look look = {0};
-    enum dr_code rc = rd_look(run->s, run->node, c->item, c->count, false, &look, err);
+    struct redis_look look = {0};
+    enum dr_code rc = redis_look(run->s, run->node, c->item, c->count, false, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
         rc = judge_value(run, c->entry[i], &look.value[i], err);
     }
-    rd_look_free(&look);
+    redis_look_free(&look);
     return rc;
 }
 
 /* Settles the dumped keys that must not be dumped again. */
-static enum dr_code check_big(struct rd_restoring *run, const struct checked *c, struct dr_err *err)
+static enum dr_code check_big(struct redis_restoring *run, const struct checked *c,
+                              struct dr_err *err)
 {
-    struct rd_entry *first = c->entry[0];
+    struct redis_entry *first = c->entry[0];
     if (first->value.is_plain) {
         return DR_OK;
     }
-    return first->state == RD_WRITTEN && first->memory_bytes > RD_SAFE_BYTES
+    return first->state == REDIS_WRITTEN && first->memory_bytes > REDIS_SAFE_BYTES
                ? check_expiry(run, first, err)
                : check_sizes(run, c, err);
 }
 
-enum dr_code rd_check_group(struct rd_restoring *run, const struct rd_group *g, struct dr_err *err)
+enum dr_code redis_check_group(struct redis_restoring *run, const struct redis_group *g,
+                               struct dr_err *err)
 {
-    static enum dr_code (*const checks[])(struct rd_restoring *, const struct checked *,
+    static enum dr_code (*const checks[])(struct redis_restoring *, const struct checked *,
                                           struct dr_err *) = {check_big, check_in_bulk, check_each};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof checks / sizeof checks[0]; i++) {
@@ -198,26 +204,27 @@ enum dr_code rd_check_group(struct rd_restoring *run, const struct rd_group *g, 
     return rc;
 }
 
-enum dr_code rd_find_taken(struct rd_restoring *run, const struct rd_group *g, struct dr_err *err)
+enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_group *g,
+                              struct dr_err *err)
 {
     struct dr_item *item = dr_arena_alloc(run->s->scratch, g->count * sizeof *item);
-    struct rd_call *call = NULL;
+    struct redis_call *call = NULL;
     if (item == NULL) {
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < g->count; i++) {
         item[i] = *g->entry[i]->item;
     }
-    enum dr_code rc =
-        rd_ask_each(run->s, run->node, RD_WORDS("EXISTS", RD_THE_KEY), item, g->count, &call, err);
+    enum dr_code rc = redis_ask_each(run->s, run->node, REDIS_WORDS("EXISTS", REDIS_THE_KEY), item,
+                                     g->count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
         const redisReply *r = call[i].reply;
         if (r->type != REDIS_REPLY_INTEGER) {
-            rc = rd_fail_reply(call[i].to, r, "EXISTS", err);
+            rc = redis_fail_reply(call[i].to, r, "EXISTS", err);
         }
         g->entry[i]->needs_write = r->integer == 0;
-        g->entry[i]->state = r->integer == 0 ? RD_PENDING : RD_TAKEN;
+        g->entry[i]->state = r->integer == 0 ? REDIS_PENDING : REDIS_TAKEN;
     }
-    rd_calls_free(call, g->count);
-    return rc == DR_OK ? rd_check_group(run, g, err) : rc;
+    redis_calls_free(call, g->count);
+    return rc == DR_OK ? redis_check_group(run, g, err) : rc;
 }

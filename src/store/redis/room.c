@@ -31,72 +31,72 @@ static uint64_t number_after(const char *text, const char *label)
     return at == NULL ? 0 : strtoull(at + strlen(label), NULL, 10);
 }
 
-static void note_info(const struct rd_store *s, struct rd_room *room, const char *info)
+static void note_info(const struct redis_store *s, struct redis_room *room, const char *info)
 {
     char db[16];
     char line[128];
-    const uint64_t used = rd_info_number(info, "used_memory");
-    const uint64_t exempt = rd_info_number(info, "mem_not_counted_for_evict");
-    const uint64_t evicted = rd_info_number(info, "evicted_keys");
-    room->limit_bytes = rd_info_number(info, "maxmemory");
+    const uint64_t used = redis_info_number(info, "used_memory");
+    const uint64_t exempt = redis_info_number(info, "mem_not_counted_for_evict");
+    const uint64_t evicted = redis_info_number(info, "evicted_keys");
+    room->limit_bytes = redis_info_number(info, "maxmemory");
     room->used_bytes = used > exempt ? used - exempt : used;
-    room->kind = room->limit_bytes > 0 ? RD_ROOM_LIMITED : RD_ROOM_UNLIMITED;
+    room->kind = room->limit_bytes > 0 ? REDIS_ROOM_LIMITED : REDIS_ROOM_UNLIMITED;
     room->may_evict =
-        strcmp(rd_info_field(info, "maxmemory_policy", line, sizeof line), "noeviction") != 0;
+        strcmp(redis_info_field(info, "maxmemory_policy", line, sizeof line), "noeviction") != 0;
     room->is_evicting = room->read_at != 0 && dr_mono_now() - room->read_at < MEMORY_MS &&
-                        room->kind == RD_ROOM_LIMITED && evicted > room->evicted_keys;
+                        room->kind == REDIS_ROOM_LIMITED && evicted > room->evicted_keys;
     room->evicted_keys = evicted;
     (void)snprintf(db, sizeof db, "db%" PRIu32, s->db);
-    room->keys = number_after(rd_info_field(info, db, line, sizeof line), "keys=");
+    room->keys = number_after(redis_info_field(info, db, line, sizeof line), "keys=");
     room->expiring_keys = number_after(line, "expires=");
 }
 
-static enum dr_code read_without_info(struct rd_node *n, struct dr_err *err)
+static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
 {
-    struct rd_room *room = &n->room;
+    struct redis_room *room = &n->room;
     char limit[32];
     char policy[32];
     redisReply *stats = NULL;
-    enum dr_code rc = rd_read_setting(n, "maxmemory", limit, sizeof limit, err);
-    room->kind = RD_ROOM_UNKNOWN;
+    enum dr_code rc = redis_read_setting(n, "maxmemory", limit, sizeof limit, err);
+    room->kind = REDIS_ROOM_UNKNOWN;
     room->may_evict = true;
     if (rc != DR_OK || !dr_parse_u64(limit, &room->limit_bytes)) {
         return rc;
     }
     if (room->limit_bytes == 0) {
-        room->kind = RD_ROOM_UNLIMITED;
+        room->kind = REDIS_ROOM_UNLIMITED;
         return DR_OK;
     }
-    rc = rd_read_setting(n, "maxmemory-policy", policy, sizeof policy, err);
+    rc = redis_read_setting(n, "maxmemory-policy", policy, sizeof policy, err);
     room->may_evict = strcmp(policy, "noeviction") != 0;
     if (rc == DR_OK) {
-        rc = rd_ask(n, &stats, err, 2, (const char *[]){"MEMORY", "STATS"});
+        rc = redis_ask(n, &stats, err, 2, (const char *[]){"MEMORY", "STATS"});
     }
-    if (rd_reply_number(stats, "total.allocated") > 0) {
-        room->kind = RD_ROOM_LIMITED;
-        room->used_bytes = (uint64_t)rd_reply_number(stats, "total.allocated");
-        room->keys = (uint64_t)rd_reply_number(stats, "keys.count");
+    if (redis_reply_number(stats, "total.allocated") > 0) {
+        room->kind = REDIS_ROOM_LIMITED;
+        room->used_bytes = (uint64_t)redis_reply_number(stats, "total.allocated");
+        room->keys = (uint64_t)redis_reply_number(stats, "keys.count");
         room->expiring_keys = room->keys;
     } else if (!room->may_evict) {
-        room->kind = RD_ROOM_UNLIMITED; /* until the server answers OOM */
+        room->kind = REDIS_ROOM_UNLIMITED; /* until the server answers OOM */
     }
     freeReplyObject(stats);
     return rc;
 }
 
-enum dr_code rd_room_read(const struct rd_store *s, struct rd_node *n, struct dr_err *err)
+enum dr_code redis_room_read(const struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
-    struct rd_room *room = &n->room;
+    struct redis_room *room = &n->room;
     redisReply *reply = NULL;
-    enum dr_code rc = n->is_proxy ? DR_OK : rd_ask(n, &reply, err, 1, (const char *[]){"INFO"});
+    enum dr_code rc = n->is_proxy ? DR_OK : redis_ask(n, &reply, err, 1, (const char *[]){"INFO"});
     if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
         strstr(reply->str, "\nmaxmemory:") != NULL) {
         note_info(s, room, reply->str);
-    } else if (rd_is_error(reply, "") && !rd_is_unavailable(reply)) {
-        rc = rd_fail_reply(n, reply, "INFO", err);
+    } else if (redis_is_error(reply, "") && !redis_is_unavailable(reply)) {
+        rc = redis_fail_reply(n, reply, "INFO", err);
     } else if (rc == DR_OK) {
         rc = read_without_info(n, err);
-        if (room->kind != RD_ROOM_UNKNOWN || dr_mono_now() - room->read_at > MEMORY_MS) {
+        if (room->kind != REDIS_ROOM_UNKNOWN || dr_mono_now() - room->read_at > MEMORY_MS) {
             room->suspicion = 0;
         }
         room->is_evicting = room->suspicion > SUSPICION_STEP;
@@ -107,7 +107,7 @@ enum dr_code rd_room_read(const struct rd_store *s, struct rd_node *n, struct dr
 }
 
 /* Left to the application, and for what the estimates miss. */
-static uint64_t reserve_of(const struct rd_room *room)
+static uint64_t reserve_of(const struct redis_room *room)
 {
     const uint64_t share = room->limit_bytes / RESERVE_DIVISOR;
     return share < RESERVE_BYTES_MIN   ? RESERVE_BYTES_MIN
@@ -120,13 +120,13 @@ static uint64_t minus(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
-uint64_t rd_room_spare(const struct rd_node *n)
+uint64_t redis_room_spare(const struct redis_node *n)
 {
-    const struct rd_room *room = &n->room;
+    const struct redis_room *room = &n->room;
     if (room->is_evicting) {
         return 0;
     }
-    return room->kind != RD_ROOM_LIMITED
+    return room->kind != REDIS_ROOM_LIMITED
                ? UINT64_MAX
                : minus(room->limit_bytes,
                        room->used_bytes + room->promised_bytes + reserve_of(room));
@@ -148,40 +148,40 @@ static uint64_t table_growth(uint64_t keys, uint64_t added)
     return 0;
 }
 
-uint64_t rd_room_growth(const struct rd_node *n, uint64_t keys, uint64_t expiring_keys)
+uint64_t redis_room_growth(const struct redis_node *n, uint64_t keys, uint64_t expiring_keys)
 {
-    const struct rd_room *room = &n->room;
-    return room->kind == RD_ROOM_LIMITED && room->may_evict
+    const struct redis_room *room = &n->room;
+    return room->kind == REDIS_ROOM_LIMITED && room->may_evict
                ? table_growth(room->keys, keys) + table_growth(room->expiring_keys, expiring_keys)
                : 0;
 }
 
 /* A table may also grow unforeseen, such as that of a single slot. */
-size_t rd_room_keys_max(const struct rd_node *n)
+size_t redis_room_keys_max(const struct redis_node *n)
 {
-    const struct rd_room *room = &n->room;
-    const bool is_blind = room->kind == RD_ROOM_UNKNOWN && !n->is_proxy;
-    const bool is_tight = rd_room_spare(n) < room->keys * TABLE_BYTES_PER_KEY;
-    return room->may_evict && (is_blind || is_tight) ? CAREFUL_KEYS : RD_GROUP_KEYS;
+    const struct redis_room *room = &n->room;
+    const bool is_blind = room->kind == REDIS_ROOM_UNKNOWN && !n->is_proxy;
+    const bool is_tight = redis_room_spare(n) < room->keys * TABLE_BYTES_PER_KEY;
+    return room->may_evict && (is_blind || is_tight) ? CAREFUL_KEYS : REDIS_GROUP_KEYS;
 }
 
-enum dr_code rd_room_await(const struct rd_store *s, struct rd_node *n, uint64_t need_bytes,
-                           struct dr_err *err)
+enum dr_code redis_room_await(const struct redis_store *s, struct redis_node *n,
+                              uint64_t need_bytes, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + (dr_mono_now() < n->room.short_until ? 0 : WAIT_MS);
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && rd_room_spare(n) < need_bytes && dr_mono_now() < until) {
+    while (rc == DR_OK && redis_room_spare(n) < need_bytes && dr_mono_now() < until) {
         (void)dr_wait_ms(POLL_MS, NULL, NULL);
-        rc = rd_room_read(s, n, err);
+        rc = redis_room_read(s, n, err);
     }
-    if (rd_room_spare(n) < need_bytes) {
+    if (redis_room_spare(n) < need_bytes) {
         n->room.short_until = dr_mono_now() + MEMORY_MS;
     }
     return rc;
 }
 
-void rd_room_note_sizes(struct rd_node *n, const redisReply *before, const redisReply *after,
-                        uint64_t added)
+void redis_room_note_sizes(struct redis_node *n, const redisReply *before, const redisReply *after,
+                           uint64_t added)
 {
     if (before->type != REDIS_REPLY_INTEGER || after->type != REDIS_REPLY_INTEGER) {
         return;
@@ -193,19 +193,20 @@ void rd_room_note_sizes(struct rd_node *n, const redisReply *before, const redis
     }
 }
 
-void rd_room_explain(const struct rd_node *n, uint64_t need_bytes, char out[RD_REASON_BYTES])
+void redis_room_explain(const struct redis_node *n, uint64_t need_bytes,
+                        char out[REDIS_REASON_BYTES])
 {
-    const struct rd_room *room = &n->room;
+    const struct redis_room *room = &n->room;
     char text[4][32];
-    if (room->kind != RD_ROOM_LIMITED) {
-        (void)snprintf(out, RD_REASON_BYTES,
+    if (room->kind != REDIS_ROOM_LIMITED) {
+        (void)snprintf(out, REDIS_REASON_BYTES,
                        "redis %s seems to evict keys to make room; free memory or raise maxmemory, "
                        "grant the user +info, and run the rollback again",
                        n->name);
         return;
     }
     const uint64_t free_bytes = minus(room->limit_bytes, room->used_bytes + room->promised_bytes);
-    (void)snprintf(out, RD_REASON_BYTES,
+    (void)snprintf(out, REDIS_REASON_BYTES,
                    "redis %s %s: the rest of this batch needs about %s, and %s of maxmemory %s are "
                    "free, of which %s stay in reserve; free memory or raise maxmemory, and run the "
                    "rollback again",

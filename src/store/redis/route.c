@@ -15,11 +15,11 @@ enum { ADDRESS_BYTES = 300 };
 /* ---- the table of slots ---- */
 
 /* The same for every handle and every order in which the servers list their slots. */
-static void hash_table(struct rd_store *s)
+static void hash_table(struct redis_store *s)
 {
     static const uint64_t start = DR_FNV_START;
     uint64_t h = start;
-    for (uint32_t slot = 0; slot < RD_SLOTS; slot++) {
+    for (uint32_t slot = 0; slot < REDIS_SLOTS; slot++) {
         const char *name = s->owner[slot] == 0 ? "" : s->node[s->owner[slot] - 1]->name;
         if (slot == 0 || s->owner[slot] != s->owner[slot - 1]) {
             h = dr_fnv1a(dr_fnv1a(h, &slot, sizeof slot), name, strlen(name));
@@ -28,7 +28,7 @@ static void hash_table(struct rd_store *s)
     s->table_hash = h;
 }
 
-static uint16_t index_of(const struct rd_store *s, const struct rd_node *n)
+static uint16_t index_of(const struct redis_store *s, const struct redis_node *n)
 {
     for (uint32_t i = 0; i < s->node_count; i++) {
         if (s->node[i] == n) {
@@ -40,21 +40,21 @@ static uint16_t index_of(const struct rd_store *s, const struct rd_node *n)
 
 /* A cluster that prefers host names says "?" for a node without one; its metadata has the address.
  */
-static const char *host_of(const redisReply *endpoint, const struct rd_node *from)
+static const char *host_of(const redisReply *endpoint, const struct redis_node *from)
 {
     const redisReply *host = endpoint->element[0];
     const char *text = host->type == REDIS_REPLY_STRING ? host->str : "";
     if (strcmp(text, "?") == 0) {
-        text = rd_reply_field(endpoint->elements > 3 ? endpoint->element[3] : NULL, "ip");
+        text = redis_reply_field(endpoint->elements > 3 ? endpoint->element[3] : NULL, "ip");
     }
     return text[0] != '\0' ? text : from->host;
 }
 
-static enum dr_code note_slots(struct rd_store *s, const struct rd_node *from, const redisReply *r,
-                               uint16_t *owner, struct dr_err *err)
+static enum dr_code note_slots(struct redis_store *s, const struct redis_node *from,
+                               const redisReply *r, uint16_t *owner, struct dr_err *err)
 {
     char name[ADDRESS_BYTES];
-    struct rd_node *n = NULL;
+    struct redis_node *n = NULL;
     if (r->type != REDIS_REPLY_ARRAY || r->elements < 3 ||
         r->element[0]->type != REDIS_REPLY_INTEGER || r->element[1]->type != REDIS_REPLY_INTEGER ||
         r->element[2]->type != REDIS_REPLY_ARRAY || r->element[2]->elements < 2 ||
@@ -66,28 +66,28 @@ static enum dr_code note_slots(struct rd_store *s, const struct rd_node *from, c
     const char *text = host_of(r->element[2], from);
     (void)snprintf(name, sizeof name, strchr(text, ':') != NULL ? "[%s]:%lld" : "%s:%lld", text,
                    r->element[2]->element[1]->integer);
-    enum dr_code rc = rd_node_find(s, name, true, &n, err);
-    for (long long slot = first; rc == DR_OK && slot <= last && slot >= 0 && slot < RD_SLOTS;
+    enum dr_code rc = redis_node_find(s, name, true, &n, err);
+    for (long long slot = first; rc == DR_OK && slot <= last && slot >= 0 && slot < REDIS_SLOTS;
          slot++) {
         owner[slot] = index_of(s, n);
     }
     return rc;
 }
 
-static enum dr_code read_slots(struct rd_store *s, struct rd_node *n, struct dr_err *err)
+static enum dr_code read_slots(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"CLUSTER", "SLOTS"};
     uint16_t *owner = NULL;
     redisReply *reply = NULL;
-    enum dr_code rc = rd_node_connect(s, n, err);
+    enum dr_code rc = redis_node_connect(s, n, err);
     if (rc == DR_OK) {
-        rc = rd_ask(n, &reply, err, 2, words);
+        rc = redis_ask(n, &reply, err, 2, words);
     }
     if (rc == DR_OK && reply->type != REDIS_REPLY_ARRAY) {
-        rc = rd_fail_reply(n, reply, "CLUSTER SLOTS", err);
+        rc = redis_fail_reply(n, reply, "CLUSTER SLOTS", err);
     }
     if (rc == DR_OK) {
-        owner = dr_calloc(RD_SLOTS, sizeof *owner);
+        owner = dr_calloc(REDIS_SLOTS, sizeof *owner);
         rc = owner == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     for (size_t i = 0; rc == DR_OK && i < reply->elements; i++) {
@@ -103,7 +103,7 @@ static enum dr_code read_slots(struct rd_store *s, struct rd_node *n, struct dr_
     return rc;
 }
 
-enum dr_code rd_refresh(struct rd_store *s, struct dr_err *err)
+enum dr_code redis_refresh(struct redis_store *s, struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no server of the cluster answers");
     uint32_t count = s->node_count; /* reading may add nodes */
@@ -124,11 +124,11 @@ enum dr_code rd_refresh(struct rd_store *s, struct dr_err *err)
                                                         : rc;
 }
 
-enum dr_code rd_learn(struct rd_store *s, struct dr_err *err)
+enum dr_code redis_learn(struct redis_store *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; !s->is_kind_known && i < s->seed_count; i++) {
-        rc = rd_node_connect(s, s->node[i], err);
+        rc = redis_node_connect(s, s->node[i], err);
         if (rc == DR_OK) {
             s->is_kind_known = true;
             s->is_cluster = s->node[i]->is_cluster;
@@ -137,27 +137,27 @@ enum dr_code rd_learn(struct rd_store *s, struct dr_err *err)
         }
     }
     if (s->is_kind_known) {
-        return s->is_cluster && !s->is_table_fresh ? rd_refresh(s, err) : DR_OK;
+        return s->is_cluster && !s->is_table_fresh ? redis_refresh(s, err) : DR_OK;
     }
     return rc;
 }
 
-uint32_t rd_slot_of(const struct rd_store *s, const char *key, size_t bytes)
+uint32_t redis_slot_of(const struct redis_store *s, const char *key, size_t bytes)
 {
     return s->is_cluster ? dr_redis_slot(key, bytes) : 0;
 }
 
-struct rd_node *rd_owner(const struct rd_store *s, uint32_t slot)
+struct redis_node *redis_owner(const struct redis_store *s, uint32_t slot)
 {
     return s->owner[slot] == 0 ? NULL : s->node[s->owner[slot] - 1];
 }
 
-uint32_t rd_primaries(const struct rd_store *s, uint16_t *out)
+uint32_t redis_primaries(const struct redis_store *s, uint16_t *out)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < (s->is_cluster ? s->node_count : s->seed_count); i++) {
         bool is_owner = !s->is_cluster;
-        for (uint32_t slot = 0; !is_owner && slot < RD_SLOTS; slot++) {
+        for (uint32_t slot = 0; !is_owner && slot < REDIS_SLOTS; slot++) {
             is_owner = s->owner[slot] == i + 1;
         }
         uint32_t at = count;
@@ -173,9 +173,9 @@ uint32_t rd_primaries(const struct rd_store *s, uint16_t *out)
     return count;
 }
 
-bool rd_is_primary(const struct rd_store *s, const char *name)
+bool redis_is_primary(const struct redis_store *s, const char *name)
 {
-    for (uint32_t slot = 0; slot < RD_SLOTS; slot++) {
+    for (uint32_t slot = 0; slot < REDIS_SLOTS; slot++) {
         if (s->owner[slot] != 0 && strcmp(s->node[s->owner[slot] - 1]->name, name) == 0) {
             return true;
         }
@@ -183,12 +183,12 @@ bool rd_is_primary(const struct rd_store *s, const char *name)
     return false;
 }
 
-static enum dr_code route_by_slot(struct rd_store *s, uint32_t slot, struct rd_node **out,
+static enum dr_code route_by_slot(struct redis_store *s, uint32_t slot, struct redis_node **out,
                                   struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (int attempt = 0; attempt < 2; attempt++) {
-        rc = s->is_table_fresh ? DR_OK : rd_refresh(s, err);
+        rc = s->is_table_fresh ? DR_OK : redis_refresh(s, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -197,7 +197,7 @@ static enum dr_code route_by_slot(struct rd_store *s, uint32_t slot, struct rd_n
             return dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " has no server now", slot);
         }
         *out = s->node[s->owner[slot] - 1];
-        rc = rd_node_use(s, *out, err);
+        rc = redis_node_use(s, *out, err);
         if (rc != DR_UNREACHABLE && rc != DR_REFUSED) {
             return rc;
         }
@@ -209,34 +209,34 @@ static enum dr_code route_by_slot(struct rd_store *s, uint32_t slot, struct rd_n
     return rc;
 }
 
-enum dr_code rd_route(struct rd_store *s, const char *node, uint32_t slot, struct rd_node **out,
-                      struct dr_err *err)
+enum dr_code redis_route(struct redis_store *s, const char *node, uint32_t slot,
+                         struct redis_node **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = rd_learn(s, err);
+    enum dr_code rc = redis_learn(s, err);
     if (!s->is_kind_known) {
         return rc;
     }
     if (s->is_cluster) {
         return rc == DR_OK ? route_by_slot(s, slot, out, err) : rc;
     }
-    rc = rd_node_find(s, node, false, out, err);
-    return rc == DR_OK ? rd_node_use(s, *out, err) : rc;
+    rc = redis_node_find(s, node, false, out, err);
+    return rc == DR_OK ? redis_node_use(s, *out, err) : rc;
 }
 
-enum dr_code rd_prepare(struct rd_store *s, const char *node, struct dr_err *err)
+enum dr_code redis_prepare(struct redis_store *s, const char *node, struct dr_err *err)
 {
-    struct rd_node *n = NULL;
-    enum dr_code rc = rd_learn(s, err);
-    return rc != DR_OK || s->is_cluster ? rc : rd_route(s, node, 0, &n, err);
+    struct redis_node *n = NULL;
+    enum dr_code rc = redis_learn(s, err);
+    return rc != DR_OK || s->is_cluster ? rc : redis_route(s, node, 0, &n, err);
 }
 
-enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_target *to,
-                         bool *is_out, struct dr_err *err)
+enum dr_code redis_redirect(struct redis_store *s, const redisReply *r, struct redis_target *to,
+                            bool *is_out, struct dr_err *err)
 {
     char name[ADDRESS_BYTES];
-    bool is_moved = rd_is_error(r, "MOVED ");
-    *is_out = s->is_cluster && (is_moved || rd_is_error(r, "ASK "));
+    bool is_moved = redis_is_error(r, "MOVED ");
+    *is_out = s->is_cluster && (is_moved || redis_is_error(r, "ASK "));
     if (!*is_out) {
         return DR_OK;
     }
@@ -255,9 +255,9 @@ enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_targ
     s->redirects++;
     to->is_asking = !is_moved;
     s->is_table_fresh = s->is_table_fresh && !is_moved;
-    enum dr_code rc = rd_node_find(s, name, true, &to->node, err);
+    enum dr_code rc = redis_node_find(s, name, true, &to->node, err);
     if (rc == DR_OK) {
-        rc = rd_node_connect(s, to->node, err);
+        rc = redis_node_connect(s, to->node, err);
     }
     return rc;
 }

@@ -31,28 +31,28 @@ struct picked {
 };
 
 /* Forgets what earlier reads watched, and begins a new mark. */
-static enum dr_code unwatch_all(struct rd_store *s, struct dr_err *err)
+static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
 {
     static const char *words[] = {"UNWATCH"};
     enum dr_code rc = DR_OK;
     s->mark++;
     s->watched = 0;
     for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        struct rd_node *n = s->node[i];
+        struct redis_node *n = s->node[i];
         redisReply *reply = NULL;
         if (n->watch_mark == 0) {
             continue;
         }
         n->watch_mark = 0;
         if (n->c != NULL) {
-            rc = rd_ask(n, &reply, err, 1, words);
+            rc = redis_ask(n, &reply, err, 1, words);
             freeReplyObject(reply);
         }
     }
     return rc;
 }
 
-static enum dr_code make_picked(struct rd_store *s, size_t count, struct picked *out,
+static enum dr_code make_picked(struct redis_store *s, size_t count, struct picked *out,
                                 struct dr_err *err)
 {
     *out = (struct picked){0};
@@ -72,14 +72,14 @@ static void pick(struct picked *p, const struct dr_item *item, const char *type,
 
 /* Reads the reply of EXISTS or MGET for `count` keys. MGET says exactly which of them are strings;
  * any other reply only says that some may exist, and sets `needs_types`. */
-static enum dr_code pick_run(const struct rd_call *call, const struct dr_item *item, size_t first,
-                             size_t count, struct picked *out, struct dr_err *err)
+static enum dr_code pick_run(const struct redis_call *call, const struct dr_item *item,
+                             size_t first, size_t count, struct picked *out, struct dr_err *err)
 {
     const redisReply *r = call->reply;
     const bool is_exact = r->type == REDIS_REPLY_ARRAY && r->elements == count;
-    const bool is_moving = rd_is_error(r, "TRYAGAIN"); /* some here, some there: look at each */
+    const bool is_moving = redis_is_error(r, "TRYAGAIN"); /* some here, some there: look at each */
     if (!is_exact && !is_moving && r->type != REDIS_REPLY_INTEGER) {
-        return rd_fail_reply(call->to, r, "looking up keys", err);
+        return redis_fail_reply(call->to, r, "looking up keys", err);
     }
     out->needs_types = out->needs_types || !is_exact;
     for (size_t i = 0; i < count; i++) {
@@ -92,48 +92,49 @@ static enum dr_code pick_run(const struct rd_call *call, const struct dr_item *i
 
 /* Looks up whole runs of keys with `command`, EXISTS or MGET. Where hardly any generated key is
  * there, this is nearly all the work. */
-static enum dr_code pick_existing(struct rd_store *s, const char *node, const char *command,
+static enum dr_code pick_existing(struct redis_store *s, const char *node, const char *command,
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
-    const size_t most = rd_pace_of(s, command)->keys;
-    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    const size_t most = redis_pace_of(s, command)->keys;
+    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t *first = dr_arena_alloc(s->scratch, (count + 1) * sizeof *first);
     size_t calls = 0;
     enum dr_code rc = call == NULL || first == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count;) {
-        size_t run = rd_run_length(s, item, i, count, most);
+        size_t run = redis_run_length(s, item, i, count, most);
         first[calls] = i;
-        rc = rd_call_make(s, &call[calls++], command, &item[i], run, err);
+        rc = redis_call_make(s, &call[calls++], command, &item[i], run, err);
         i += run;
     }
     if (rc != DR_OK) {
         return rc;
     }
     first[calls] = count;
-    rc = rd_exchange(s, node, call, calls, NULL, err);
+    rc = redis_exchange(s, node, call, calls, NULL, err);
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
         rc = pick_run(&call[c], item, first[c], first[c + 1] - first[c], out, err);
     }
-    rd_calls_free(call, calls);
+    redis_calls_free(call, calls);
     return rc;
 }
 
-static enum dr_code keep_types(struct rd_store *s, const char *node, const struct rd_spec *p,
+static enum dr_code keep_types(struct redis_store *s, const char *node, const struct redis_spec *p,
                                struct picked *all, struct dr_err *err)
 {
     size_t count = all->count;
-    enum dr_code rc = count == 0 ? DR_OK : rd_types(s, node, p, all->item, count, all->type, err);
+    enum dr_code rc =
+        count == 0 ? DR_OK : redis_types(s, node, p, all->item, count, all->type, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        if (rd_spec_has_type(p, all->type[i])) {
+        if (redis_spec_has_type(p, all->type[i])) {
             pick(all, &all->item[i], all->type[i], all->index[i]);
         }
     }
     return rc;
 }
 
-static enum dr_code keep_zeroes(struct rd_store *s, const char *node, struct picked *all,
+static enum dr_code keep_zeroes(struct redis_store *s, const char *node, struct picked *all,
                                 struct dr_err *err)
 {
     size_t count = all->count;
@@ -142,7 +143,7 @@ static enum dr_code keep_zeroes(struct rd_store *s, const char *node, struct pic
         return DR_OK;
     }
     enum dr_code rc =
-        zero == NULL ? dr_fail_nomem(err) : rd_zeroes(s, node, all->item, count, zero, err);
+        zero == NULL ? dr_fail_nomem(err) : redis_zeroes(s, node, all->item, count, zero, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         if (zero[i]) {
@@ -152,14 +153,14 @@ static enum dr_code keep_zeroes(struct rd_store *s, const char *node, struct pic
     return rc;
 }
 
-static enum dr_code keep_fitting(struct rd_store *s, const char *node, struct picked *all,
+static enum dr_code keep_fitting(struct redis_store *s, const char *node, struct picked *all,
                                  struct dr_err *err)
 {
     const size_t count = all->count;
     bool *fits = dr_arena_alloc(s->scratch, (count + 1) * sizeof *fits);
-    enum dr_code rc =
-        fits == NULL ? dr_fail_nomem(err)
-                     : rd_check_conditions(s, node, s->spec->idle_s, all->item, count, fits, err);
+    enum dr_code rc = fits == NULL ? dr_fail_nomem(err)
+                                   : redis_check_conditions(s, node, s->spec->idle_s, all->item,
+                                                            count, fits, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         if (fits[i]) {
@@ -170,19 +171,19 @@ static enum dr_code keep_fitting(struct rd_store *s, const char *node, struct pi
 }
 
 /* Reading the keys as strings, and only the rest by their types, spares most keys two commands. */
-static bool reads_strings_first(const struct rd_spec *p)
+static bool reads_strings_first(const struct redis_spec *p)
 {
     return p->keys.is_general && !p->are_types_given && p->larger_than == 0;
 }
 
 /* For a job on any keys. Nothing here resets an idle time. */
-static enum dr_code pick_general(struct rd_store *s, const struct dr_range *range,
+static enum dr_code pick_general(struct redis_store *s, const struct dr_range *range,
                                  const struct dr_budget *budget, const struct dr_item *item,
                                  size_t count, struct picked *out, struct dr_err *err)
 {
-    const struct rd_spec *p = s->spec;
+    const struct redis_spec *p = s->spec;
     const bool needs_types =
-        budget->with_values ? rd_spec_has_collections(p) && !reads_strings_first(p)
+        budget->with_values ? redis_spec_has_collections(p) && !reads_strings_first(p)
                             : range->access == DR_BY_KEYS ||
                                   (p->are_types_given && (p->type_count > 1 || s->lacks_scan_type));
     enum dr_code rc = DR_OK;
@@ -192,11 +193,11 @@ static enum dr_code pick_general(struct rd_store *s, const struct dr_range *rang
     if (needs_types || budget->is_sample) {
         rc = keep_types(s, range->node, p, out, err);
     }
-    return rc == DR_OK && rd_has_conditions(p) ? keep_fitting(s, range->node, out, err) : rc;
+    return rc == DR_OK && redis_has_conditions(p) ? keep_fitting(s, range->node, out, err) : rc;
 }
 
-static enum dr_code pick_matching(struct rd_store *s, const struct dr_range *range,
-                                  const struct rd_spec *p, const struct dr_budget *budget,
+static enum dr_code pick_matching(struct redis_store *s, const struct dr_range *range,
+                                  const struct redis_spec *p, const struct dr_budget *budget,
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
@@ -210,9 +211,9 @@ static enum dr_code pick_matching(struct rd_store *s, const struct dr_range *ran
     }
     /* Reading the values of strings shows which keys exist and are strings; so may erasing. */
     const bool is_seen_later = budget->with_values
-                                   ? !rd_spec_has_collections(p) && !p->zero_values
+                                   ? !redis_spec_has_collections(p) && !p->zero_values
                                    : !budget->is_check && budget->items_max >= UNCHECKED_MIN &&
-                                         rd_unlink_checks_types(s, range);
+                                         redis_unlink_checks_types(s, range);
     needs_types = needs_types && !is_seen_later;
     if (needs_types && !is_scan) {
         rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
@@ -231,8 +232,8 @@ static enum dr_code pick_matching(struct rd_store *s, const struct dr_range *ran
     return rc == DR_OK && p->zero_values ? keep_zeroes(s, range->node, out, err) : rc;
 }
 
-static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *range,
-                                  const struct rd_spec *p, const struct dr_budget *budget,
+static enum dr_code pick_selected(struct redis_store *s, const struct dr_range *range,
+                                  const struct redis_spec *p, const struct dr_budget *budget,
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
@@ -243,7 +244,7 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
     const size_t matching = out->count;
     out->count = 0;
     for (size_t i = 0; i < matching; i++) {
-        if (rd_legal_admits(s, &out->item[i])) {
+        if (redis_legal_admits(s, &out->item[i])) {
             pick(out, &out->item[i], out->type[i], out->index[i]);
         }
     }
@@ -251,24 +252,24 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
 }
 
 /* The counter was incremented between being picked and being read. */
-static bool is_no_longer_zero(const struct rd_spec *p, const struct rd_value *v)
+static bool is_no_longer_zero(const struct redis_spec *p, const struct redis_value *v)
 {
     return p->zero_values && v->is_plain &&
            (v->payload_bytes != 1 || *(const char *)v->payload != '0');
 }
 
-static size_t look_size(const struct rd_store *s, bool are_strings, uint64_t bytes_each)
+static size_t look_size(const struct redis_store *s, bool are_strings, uint64_t bytes_each)
 {
     if (bytes_each < 256 && are_strings) {
         /* Relative expiries are only as exact as the exchange is short. */
-        return s->lacks_pexpiretime ? RD_PIPE_CALLS : LOOK_COUNTERS;
+        return s->lacks_pexpiretime ? REDIS_PIPE_CALLS : LOOK_COUNTERS;
     }
     return bytes_each > 65536 ? 1 : bytes_each > 4096 ? LOOK_FIRST : LOOK_MOST;
 }
 
 /* Reading the values of picked keys into a batch. */
 struct fetching {
-    struct rd_store *s;
+    struct redis_store *s;
     const struct dr_range *range;
     const struct picked *picked;
     const struct dr_budget *budget;
@@ -289,7 +290,7 @@ static bool is_batch_full(const struct fetching *f)
 
 /* Asking for each length would slow down a purge of counters by a quarter. So it stops once very
  * many strings were short, unless a server's memory says that long values exist. */
-static bool needs_sizes(const struct rd_store *s)
+static bool needs_sizes(const struct redis_store *s)
 {
     bool has_long_values = false;
     for (uint32_t i = 0; i < s->node_count; i++) {
@@ -301,7 +302,7 @@ static bool needs_sizes(const struct rd_store *s)
 
 static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
 {
-    struct rd_store *s = f->s;
+    struct redis_store *s = f->s;
     const struct picked *p = f->picked;
     const bool is_needed = p->count > 0 && (!f->are_strings || needs_sizes(s));
     f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
@@ -310,8 +311,8 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
     }
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
-    return is_needed ? rd_sizes(s, f->range->node, p->item, f->are_strings ? NULL : p->type,
-                                p->count, f->size, err)
+    return is_needed ? redis_sizes(s, f->range->node, p->item, f->are_strings ? NULL : p->type,
+                                   p->count, f->size, err)
                      : DR_OK;
 }
 
@@ -319,14 +320,14 @@ static enum dr_code add_pieces(struct fetching *f, bool *needs_whole_out, struct
 {
     f->s->short_strings = 0;
     f->batch->read_mark = 0; /* the WATCHes end here */
-    return rd_big_take(f->s, f->range, &f->picked->item[f->done], f->picked->type[f->done],
-                       f->batch, needs_whole_out, err);
+    return redis_big_take(f->s, f->range, &f->picked->item[f->done], f->picked->type[f->done],
+                          f->batch, needs_whole_out, err);
 }
 
-static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_err *err)
+static enum dr_code add_value(struct fetching *f, struct redis_value *v, struct dr_err *err)
 {
     const struct dr_item *key = &f->picked->item[f->done];
-    const struct rd_limits wanted = {.argument_bytes = v->payload_bytes};
+    const struct redis_limits wanted = {.argument_bytes = v->payload_bytes};
     bool needs_whole = true;
     enum dr_code rc = DR_OK;
     if (v->payload == NULL && f->others != NULL) {
@@ -335,20 +336,21 @@ static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_
     if (v->payload == NULL || is_no_longer_zero(f->s->spec, v)) {
         return DR_OK;
     }
-    if (v->payload_bytes >= RD_BIG_BYTES && f->size[f->done] < RD_BIG_BYTES) { /* a surprise */
+    if (v->payload_bytes >= REDIS_BIG_BYTES &&
+        f->size[f->done] < REDIS_BIG_BYTES) { /* a surprise */
         rc = add_pieces(f, &needs_whole, err);
     }
     if (rc != DR_OK || !needs_whole) {
         return rc;
     }
-    rc = rd_check_limits(f->s, f->range->node, key, wanted, err);
+    rc = redis_check_limits(f->s, f->range->node, key, wanted, err);
     if (rc == DR_REFUSED) {
-        rd_explain_kept(key, err);
+        redis_explain_kept(key, err);
     }
     v->type = f->picked->type[f->done];
     v->type_bytes = strlen(v->type);
     if (rc == DR_OK) {
-        rc = rd_value_encode(v, &f->text, err);
+        rc = redis_value_encode(v, &f->text, err);
     }
     return rc == DR_OK
                ? dr_batch_add(f->batch, key->key, key->key_len, f->text.data, f->text.len, err)
@@ -358,17 +360,17 @@ static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_
 /* Reads the next `count` values whole, in one exchange. */
 static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *err)
 {
-    struct rd_store *s = f->s;
+    struct redis_store *s = f->s;
     struct dr_batch *batch = f->batch;
-    struct rd_look look = {0};
+    struct redis_look look = {0};
     const struct dr_item *item = &f->picked->item[f->done];
     const bool is_bulk = f->are_strings || s->spec->keys.is_general;
     const bool watch = !is_bulk && batch->read_mark != 0 && s->watched == batch->count &&
-                       batch->count + count <= RD_WATCHED_MAX;
+                       batch->count + count <= REDIS_WATCHED_MAX;
     const uint64_t redirects = s->redirects;
     enum dr_code rc =
-        is_bulk ? rd_look_in_bulk(s, f->range->node, item, count, f->are_strings, &look, err)
-                : rd_look(s, f->range->node, item, count, watch, &look, err);
+        is_bulk ? redis_look_in_bulk(s, f->range->node, item, count, f->are_strings, &look, err)
+                : redis_look(s, f->range->node, item, count, watch, &look, err);
     for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
         look.call[c].to->watch_mark = s->mark;
     }
@@ -378,7 +380,7 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
     if (watch && redirects == s->redirects) {
         s->watched = batch->count;
     }
-    rd_look_free(&look);
+    redis_look_free(&look);
     return rc;
 }
 
@@ -405,7 +407,7 @@ static enum dr_code add_values(struct fetching *f, struct dr_err *err)
         const uint64_t bytes = batch->bytes;
         size_t count = 0;
         while (count < most && f->done + count < f->picked->count &&
-               f->size[f->done + count] < RD_BIG_BYTES) {
+               f->size[f->done + count] < REDIS_BIG_BYTES) {
             count++;
         }
         if (count > 0) {
@@ -452,22 +454,22 @@ static enum dr_code fetch_strings_first(struct fetching f, size_t *taken, struct
 }
 
 /* Items whose value is a part that nobody has, where reading it would end the key's idle time. */
-static enum dr_code add_unread(struct rd_store *s, const char *node, const struct picked *picked,
+static enum dr_code add_unread(struct redis_store *s, const char *node, const struct picked *picked,
                                struct dr_batch *batch, struct dr_err *err)
 {
     struct dr_str text = {0};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < picked->count; i++) {
         const struct dr_item *key = &picked->item[i];
-        struct rd_value v = {.is_big = true,
-                             .big = {.part_count = 1},
-                             .payload = "",
-                             .payload_bytes = 1,
-                             .type = picked->type[i],
-                             .type_bytes = strlen(picked->type[i])};
-        rc = rd_read_expiry(s, node, key, &v.expires_ms, err);
+        struct redis_value v = {.is_big = true,
+                                .big = {.part_count = 1},
+                                .payload = "",
+                                .payload_bytes = 1,
+                                .type = picked->type[i],
+                                .type_bytes = strlen(picked->type[i])};
+        rc = redis_read_expiry(s, node, key, &v.expires_ms, err);
         if (rc == DR_OK) {
-            rc = rd_value_encode(&v, &text, err);
+            rc = redis_value_encode(&v, &text, err);
         }
         if (rc == DR_OK) {
             rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
@@ -477,9 +479,10 @@ static enum dr_code add_unread(struct rd_store *s, const char *node, const struc
     return rc;
 }
 
-enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p,
-                     const struct dr_budget *budget, const struct dr_item *item, size_t count,
-                     struct dr_batch *batch, size_t *taken_out, struct dr_err *err)
+enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
+                        const struct redis_spec *p, const struct dr_budget *budget,
+                        const struct dr_item *item, size_t count, struct dr_batch *batch,
+                        size_t *taken_out, struct dr_err *err)
 {
     struct picked picked = {0};
     *taken_out = count;
@@ -504,7 +507,7 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
                                .picked = &picked,
                                .budget = budget,
                                .batch = batch,
-                               .are_strings = !rd_spec_has_collections(p)};
+                               .are_strings = !redis_spec_has_collections(p)};
     return reads_strings_first(p) && !budget->is_sample ? fetch_strings_first(f, taken_out, err)
                                                         : fetch(f, taken_out, err);
 }
@@ -535,7 +538,7 @@ static void write_offset(struct dr_cursor *c, uint64_t offset)
 }
 
 /* The keys from number `offset` on, in the scratch arena. */
-static enum dr_code generate(struct rd_store *s, const struct rd_spec *p, uint64_t offset,
+static enum dr_code generate(struct redis_store *s, const struct redis_spec *p, uint64_t offset,
                              size_t most, struct dr_item **item_out, size_t *count_out,
                              struct dr_err *err)
 {
@@ -556,9 +559,10 @@ static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, d
            b->bytes >= budget->bytes_max || (budget->ms_max > 0 && spent_ms >= budget->ms_max);
 }
 
-enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p,
-                          const struct dr_budget *budget, const struct dr_cursor *from,
-                          struct dr_batch *batch, struct dr_err *err)
+enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range,
+                             const struct redis_spec *p, const struct dr_budget *budget,
+                             const struct dr_cursor *from, struct dr_batch *batch,
+                             struct dr_err *err)
 {
     uint64_t done = 0;
     dr_mono_ms start = dr_mono_now();
@@ -579,7 +583,7 @@ enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, cons
         dr_arena_reset(s->scratch);
         rc = generate(s, p, range->offset + done, (size_t)most, &item, &count, err);
         if (rc == DR_OK) {
-            rc = rd_take(s, range, p, budget, item, count, batch, &taken, err);
+            rc = redis_take(s, range, p, budget, item, count, batch, &taken, err);
         }
         if (rc != DR_OK) {
             return rc;
@@ -597,26 +601,26 @@ enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, cons
     return DR_OK;
 }
 
-enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
-                     const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+enum dr_code redis_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
+                        const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    struct rd_store *s = impl;
-    struct rd_spec *p = NULL;
+    struct redis_store *s = impl;
+    struct redis_spec *p = NULL;
     if (range->access != DR_BY_KEYS && range->access != DR_BY_SCAN) {
         return dr_fail(err, DR_UNSUPPORTED, "redis: keys are walked by a scan or by generation");
     }
     dr_arena_reset(s->scratch);
-    enum dr_code rc = rd_spec_use(s, range->spec, &p, err);
+    enum dr_code rc = redis_spec_use(s, range->spec, &p, err);
     if (rc == DR_OK) {
-        rc = rd_prepare(s, range->node, err);
+        rc = redis_prepare(s, range->node, err);
     }
     if (rc == DR_OK) {
-        rc = rd_pace_listen(s, from->len == 0, err);
+        rc = redis_pace_listen(s, from->len == 0, err);
     }
     if (rc == DR_OK && budget->with_values) {
         rc = unwatch_all(s, err);
         batch->read_mark = s->mark;
-        batch->schema = rd_schema(p);
+        batch->schema = redis_schema(p);
     }
     if (rc != DR_OK) {
         return rc;
@@ -625,16 +629,16 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
      * writes. If it finds any, the walk goes on and counts them all. */
     struct dr_budget own = *budget;
     const bool is_spot_check =
-        budget->is_check && !budget->is_in_doubt && from->len == 0 && rd_is_proven(s, range, p);
+        budget->is_check && !budget->is_in_doubt && from->len == 0 && redis_is_proven(s, range, p);
     if (is_spot_check) {
         own.looked_max = range->access == DR_BY_KEYS ? SPOT_KEYS : SPOT_SCANNED;
         own.items_max = own.items_max < SPOT_KEYS ? own.items_max : SPOT_KEYS;
     }
-    rc = range->access == DR_BY_KEYS ? rd_scan_keys(s, range, p, &own, from, batch, err)
-                                     : rd_scan_all(s, range, p, &own, from, batch, err);
+    rc = range->access == DR_BY_KEYS ? redis_scan_keys(s, range, p, &own, from, batch, err)
+                                     : redis_scan_all(s, range, p, &own, from, batch, err);
     s->read_ended_at = dr_mono_now();
     if (!budget->is_check) {
-        batch->is_proven = rd_expects_proof(range, p);
+        batch->is_proven = redis_expects_proof(range, p);
     } else if (is_spot_check && batch->count == 0) {
         batch->is_proven = batch->is_end = true;
     }
@@ -643,8 +647,8 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
 
 /* ---- counting ---- */
 
-static enum dr_code count_keys(struct rd_store *s, const struct dr_range *range,
-                               const struct rd_spec *p, uint64_t *rows, struct dr_err *err)
+static enum dr_code count_keys(struct redis_store *s, const struct dr_range *range,
+                               const struct redis_spec *p, uint64_t *rows, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint64_t done = 0; rc == DR_OK && done < range->length;) {
@@ -669,7 +673,7 @@ static enum dr_code count_keys(struct rd_store *s, const struct dr_range *range,
 }
 
 /* A scan is counted as it is walked; a key that a resize shows twice counts twice. */
-static enum dr_code count_scan(struct rd_store *s, const struct dr_range *range, uint64_t *rows,
+static enum dr_code count_scan(struct redis_store *s, const struct dr_range *range, uint64_t *rows,
                                struct dr_err *err)
 {
     struct dr_batch *batch = NULL;
@@ -678,11 +682,11 @@ static enum dr_code count_scan(struct rd_store *s, const struct dr_range *range,
     enum dr_code rc = at == NULL ? dr_fail_nomem(err) : dr_batch_create(&batch, err);
     bool is_end = false;
     if (rc == DR_OK && s->is_cluster) { /* what a new primary holds counts too */
-        rc = rd_scan_whole(s, at, err);
+        rc = redis_scan_whole(s, at, err);
     }
     while (rc == DR_OK && !is_end) {
         dr_batch_reset(batch);
-        rc = rd_scan(s, range, &budget, at, batch, err);
+        rc = redis_scan(s, range, &budget, at, batch, err);
         *rows += rc == DR_OK ? batch->count : 0;
         is_end = batch->is_end;
         *at = batch->after;
@@ -692,16 +696,16 @@ static enum dr_code count_scan(struct rd_store *s, const struct dr_range *range,
     return rc;
 }
 
-enum dr_code rd_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
-                      struct dr_err *err)
+enum dr_code redis_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
+                         struct dr_err *err)
 {
-    struct rd_store *s = impl;
-    struct rd_spec *p = NULL;
+    struct redis_store *s = impl;
+    struct redis_spec *p = NULL;
     *rows_out = 0;
     dr_arena_reset(s->scratch);
-    enum dr_code rc = rd_spec_use(s, range->spec, &p, err);
+    enum dr_code rc = redis_spec_use(s, range->spec, &p, err);
     if (rc == DR_OK) {
-        rc = rd_prepare(s, range->node, err);
+        rc = redis_prepare(s, range->node, err);
     }
     if (rc != DR_OK) {
         return rc;

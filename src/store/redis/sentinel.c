@@ -16,27 +16,28 @@ struct primary {
     bool is_failing_over;
 };
 
-static enum dr_code ask_one(struct rd_store *s, struct rd_node *sentinel, struct primary *newest,
-                            struct dr_err *err)
+static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
+                            struct primary *newest, struct dr_err *err)
 {
-    const char *words[] = {"SENTINEL", "MASTER", s->option[RD_SENTINEL]};
+    const char *words[] = {"SENTINEL", "MASTER", s->option[REDIS_SENTINEL]};
     redisReply *reply = NULL;
     uint64_t port = 0;
     uint64_t epoch = 0;
-    enum dr_code rc = rd_ask(sentinel, &reply, err, 3, words);
+    enum dr_code rc = redis_ask(sentinel, &reply, err, 3, words);
     if (rc != DR_OK) {
         return rc;
     }
-    if (rd_is_error(reply, "NOAUTH")) {
+    if (redis_is_error(reply, "NOAUTH")) {
         rc = dr_fail(err, DR_DENIED, "sentinel %s: add sentinel_password to the URL",
                      sentinel->name);
-    } else if (!dr_parse_u64(rd_reply_field(reply, "port"), &port) || port == 0 ||
-               port > UINT16_MAX || !dr_parse_u64(rd_reply_field(reply, "config-epoch"), &epoch)) {
-        rc = rd_fail_reply(sentinel, reply, "SENTINEL MASTER", err);
-    } else if (strstr(rd_reply_field(reply, "flags"), "failover_in_progress") != NULL) {
+    } else if (!dr_parse_u64(redis_reply_field(reply, "port"), &port) || port == 0 ||
+               port > UINT16_MAX ||
+               !dr_parse_u64(redis_reply_field(reply, "config-epoch"), &epoch)) {
+        rc = redis_fail_reply(sentinel, reply, "SENTINEL MASTER", err);
+    } else if (strstr(redis_reply_field(reply, "flags"), "failover_in_progress") != NULL) {
         newest->is_failing_over = true;
     } else if (newest->port == 0 || epoch > newest->epoch) {
-        dr_copy_text(newest->host, sizeof newest->host, rd_reply_field(reply, "ip"));
+        dr_copy_text(newest->host, sizeof newest->host, redis_reply_field(reply, "ip"));
         newest->port = port;
         newest->epoch = epoch;
     }
@@ -45,17 +46,17 @@ static enum dr_code ask_one(struct rd_store *s, struct rd_node *sentinel, struct
 }
 
 /* Without `may_connect`, sentinels that are down cost no time. */
-static enum dr_code ask_all(struct rd_store *s, bool may_connect, struct primary *out,
+static enum dr_code ask_all(struct redis_store *s, bool may_connect, struct primary *out,
                             struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no sentinel answers");
     struct dr_err denial = {0};
     *out = (struct primary){0};
     for (uint32_t i = 0; i < s->sentinel_count; i++) {
-        struct rd_node *n = s->sentinel[i];
+        struct redis_node *n = s->sentinel[i];
         if (n->c == NULL && may_connect) {
-            rc = rd_node_open(s, n, s->option[RD_SENTINEL_USER], s->option[RD_SENTINEL_PASSWORD],
-                              err);
+            rc = redis_node_open(s, n, s->option[REDIS_SENTINEL_USER],
+                                 s->option[REDIS_SENTINEL_PASSWORD], err);
         }
         if (n->c != NULL) {
             rc = ask_one(s, n, out, err);
@@ -73,9 +74,9 @@ static enum dr_code ask_all(struct rd_store *s, bool may_connect, struct primary
     return out->port != 0 ? DR_OK : rc;
 }
 
-enum dr_code rd_sentinel_locate(struct rd_store *s, struct dr_err *err)
+enum dr_code redis_sentinel_locate(struct redis_store *s, struct dr_err *err)
 {
-    struct rd_node *n = s->node[0];
+    struct redis_node *n = s->node[0];
     struct primary now;
     enum dr_code rc = ask_all(s, true, &now, err);
     if (rc != DR_OK) {
@@ -91,15 +92,15 @@ enum dr_code rd_sentinel_locate(struct rd_store *s, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code rd_sentinel_confirm(struct rd_store *s, struct dr_err *err)
+enum dr_code redis_sentinel_confirm(struct redis_store *s, struct dr_err *err)
 {
-    struct rd_node *n = s->node[0];
+    struct redis_node *n = s->node[0];
     struct primary now;
     if (s->sentinel_count == 0 || (ask_all(s, false, &now, err) == DR_OK &&
                                    (int)now.port == n->port && strcmp(now.host, n->host) == 0)) {
         return DR_OK;
     }
-    rd_node_drop(n);
+    redis_node_drop(n);
     return dr_fail(err, DR_UNKNOWN,
                    "redis %s: the sentinels no longer confirm %s:%d as the primary", n->name,
                    n->host, n->port);

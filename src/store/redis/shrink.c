@@ -27,8 +27,8 @@ static const struct way ways[] = {
     {"stream", "XLEN", 0, {NULL}},
 };
 
-static enum dr_code ask_key(struct rd_node *n, int argc, const char *const *words, const void *key,
-                            size_t key_bytes, redisReply **out, struct dr_err *err)
+static enum dr_code ask_key(struct redis_node *n, int argc, const char *const *words,
+                            const void *key, size_t key_bytes, redisReply **out, struct dr_err *err)
 {
     const char *argv[6];
     size_t bytes[6];
@@ -37,19 +37,19 @@ static enum dr_code ask_key(struct rd_node *n, int argc, const char *const *word
         argv[i] = words[i] == NULL ? key : words[i];
         bytes[i] = words[i] == NULL ? key_bytes : strlen(words[i]);
     }
-    enum dr_code rc = rd_append(n, argc, argv, bytes, err);
+    enum dr_code rc = redis_append(n, argc, argv, bytes, err);
     if (rc == DR_OK) {
-        rc = rd_receive(n, true, out, err);
+        rc = redis_receive(n, true, out, err);
     }
     if (rc == DR_OK && (*out)->type == REDIS_REPLY_ERROR) {
-        rc = rd_fail_reply(n, *out, words[0], err);
+        rc = redis_fail_reply(n, *out, words[0], err);
     }
     return rc;
 }
 
 /* HSCAN names some fields, HDEL removes them. The cursor is carried on: from the start HSCAN would
  * walk over ever more buckets that are empty already. */
-static enum dr_code cut_hash(struct rd_node *n, const void *key, size_t key_bytes,
+static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_bytes,
                              struct dr_arena *scratch, char *cursor, size_t cursor_bytes,
                              struct dr_err *err)
 {
@@ -73,9 +73,9 @@ static enum dr_code cut_hash(struct rd_node *n, const void *key, size_t key_byte
             argv[i + 2] = page->element[1]->element[2 * i]->str;
             bytes[i + 2] = page->element[1]->element[2 * i]->len;
         }
-        rc = rd_append(n, (int)fields + 2, argv, bytes, err);
+        rc = redis_append(n, (int)fields + 2, argv, bytes, err);
         if (rc == DR_OK) {
-            rc = rd_receive(n, true, &reply, err);
+            rc = redis_receive(n, true, &reply, err);
         }
     }
     if (rc == DR_OK) {
@@ -86,7 +86,7 @@ static enum dr_code cut_hash(struct rd_node *n, const void *key, size_t key_byte
     return rc;
 }
 
-static enum dr_code cut_stream(struct rd_node *n, const void *key, size_t key_bytes,
+static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key_bytes,
                                long long length, struct dr_err *err)
 {
     char keep[24];
@@ -98,8 +98,8 @@ static enum dr_code cut_stream(struct rd_node *n, const void *key, size_t key_by
     return rc;
 }
 
-enum dr_code rd_shrink(struct rd_store *s, struct rd_node *n, const void *key, size_t key_bytes,
-                       const char *type, struct dr_err *err)
+enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const void *key,
+                          size_t key_bytes, const char *type, struct dr_err *err)
 {
     const struct way *way = NULL;
     char cursor[24] = "0";
@@ -138,20 +138,21 @@ enum dr_code rd_shrink(struct rd_store *s, struct rd_node *n, const void *key, s
     return rc;
 }
 
-enum dr_code rd_temporary_name(struct rd_store *s, const struct dr_item *item, const char *purpose,
-                               uint64_t number, struct dr_item *name_out, struct dr_err *err)
+enum dr_code redis_temporary_name(struct redis_store *s, const struct dr_item *item,
+                                  const char *purpose, uint64_t number, struct dr_item *name_out,
+                                  struct dr_err *err)
 {
     char *name = dr_arena_alloc(s->scratch, (size_t)item->key_len + SUFFIX_BYTES_MAX);
     if (name == NULL) {
         return dr_fail_nomem(err);
     }
     char *suffix = mempcpy(name, item->key, item->key_len);
-    const uint32_t slot = rd_slot_of(s, item->key, item->key_len);
+    const uint32_t slot = redis_slot_of(s, item->key, item->key_len);
     /* With a hash tag, or outside a cluster, the first number will do. */
     for (uint64_t i = 0; i < NAME_TRIES_MAX; i++) {
         int n = snprintf(suffix, SUFFIX_BYTES_MAX, ":drover-%s-%016" PRIx64, purpose, number + i);
         *name_out = (struct dr_item){.key = name, .key_len = item->key_len + (uint32_t)n};
-        if (rd_slot_of(s, name, name_out->key_len) == slot) {
+        if (redis_slot_of(s, name, name_out->key_len) == slot) {
             return DR_OK;
         }
     }

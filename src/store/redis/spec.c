@@ -5,7 +5,7 @@
 
 #include "store/redis/redis_private.h"
 
-void rd_spec_destroy(struct rd_spec *p)
+void redis_spec_destroy(struct redis_spec *p)
 {
     if (p == NULL) {
         return;
@@ -22,7 +22,7 @@ void rd_spec_destroy(struct rd_spec *p)
     dr_free(p);
 }
 
-bool rd_spec_has_type(const struct rd_spec *p, const char *type)
+bool redis_spec_has_type(const struct redis_spec *p, const char *type)
 {
     for (uint32_t i = 0; i < p->type_count; i++) {
         if (strcmp(p->type[i], type) == 0) {
@@ -32,12 +32,12 @@ bool rd_spec_has_type(const struct rd_spec *p, const char *type)
     return false;
 }
 
-bool rd_spec_has_collections(const struct rd_spec *p)
+bool redis_spec_has_collections(const struct redis_spec *p)
 {
-    return p->type_count > 1 || !rd_spec_has_type(p, "string");
+    return p->type_count > 1 || !redis_spec_has_type(p, "string");
 }
 
-static enum dr_code add_type(struct rd_spec *p, const char *type, struct dr_err *err)
+static enum dr_code add_type(struct redis_spec *p, const char *type, struct dr_err *err)
 {
     p->type[p->type_count] = dr_strdup(type);
     if (p->type[p->type_count] == NULL) {
@@ -47,7 +47,7 @@ static enum dr_code add_type(struct rd_spec *p, const char *type, struct dr_err 
     return DR_OK;
 }
 
-static enum dr_code read_types(struct rd_spec *p, const json_t *types, struct dr_err *err)
+static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct dr_err *err)
 {
     static const char *known = " string list set zset hash stream ";
     enum dr_code rc = DR_OK;
@@ -56,8 +56,8 @@ static enum dr_code read_types(struct rd_spec *p, const json_t *types, struct dr
     }
     p->are_types_given = true;
     if (!json_is_array(types) || json_array_size(types) == 0 ||
-        json_array_size(types) > RD_TYPES_MAX) {
-        return dr_fail(err, DR_INPUT, "types: a list of 1 to %d type names", RD_TYPES_MAX);
+        json_array_size(types) > REDIS_TYPES_MAX) {
+        return dr_fail(err, DR_INPUT, "types: a list of 1 to %d type names", REDIS_TYPES_MAX);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
@@ -66,19 +66,19 @@ static enum dr_code read_types(struct rd_spec *p, const json_t *types, struct dr
             return dr_fail(err, DR_INPUT,
                            "types: expected string, list, set, zset, hash or stream");
         }
-        rc = rd_spec_has_type(p, type) ? DR_OK : add_type(p, type, err);
+        rc = redis_spec_has_type(p, type) ? DR_OK : add_type(p, type, err);
     }
     return rc;
 }
 
-static void read_planned(const json_t *job, const char *key, char out[RD_HASH_BYTES])
+static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH_BYTES])
 {
     const char *hash = json_string_value(json_object_get(json_object_get(job, "planned_on"), key));
-    dr_copy_text(out, RD_HASH_BYTES, hash == NULL ? "" : hash);
+    dr_copy_text(out, REDIS_HASH_BYTES, hash == NULL ? "" : hash);
 }
 
 /* "other" stands for the types of modules. */
-static enum dr_code add_all_types(struct rd_spec *p, struct dr_err *err)
+static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
 {
     static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
     enum dr_code rc = DR_OK;
@@ -94,7 +94,7 @@ static uint64_t read_number(const json_t *object, const char *key)
     return number > 0 ? (uint64_t)number : 0;
 }
 
-static enum dr_code read_conditions(struct rd_spec *p, const json_t *job, struct dr_err *err)
+static enum dr_code read_conditions(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
     const json_t *expiry = json_object_get(job, "planned_expiry");
     p->no_ttl = json_is_true(json_object_get(job, "no_ttl"));
@@ -107,10 +107,10 @@ static enum dr_code read_conditions(struct rd_spec *p, const json_t *job, struct
         return dr_fail(err, DR_CORRUPT,
                        "redis: the job sets an expiry, but its plan names no time");
     }
-    return rd_age_read(p, job, err);
+    return redis_age_read(p, job, err);
 }
 
-static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_err *err)
+static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
     const char *log_path = json_string_value(json_object_get(job, "log_deleted"));
     p->zero_values = json_is_true(json_object_get(job, "zero_values"));
@@ -135,8 +135,8 @@ static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_er
     return rc == DR_OK && p->keys.is_general ? read_conditions(p, job, err) : rc;
 }
 
-enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **out,
-                         struct dr_err *err)
+enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redis_spec **out,
+                            struct dr_err *err)
 {
     json_t *job = NULL;
     *out = NULL;
@@ -147,7 +147,7 @@ enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **
         *out = s->spec;
         return DR_OK;
     }
-    struct rd_spec *p = dr_calloc(1, sizeof *p);
+    struct redis_spec *p = dr_calloc(1, sizeof *p);
     if (p == NULL) {
         return dr_fail_nomem(err);
     }
@@ -159,10 +159,10 @@ enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **
     }
     json_decref(job);
     if (rc != DR_OK) {
-        rd_spec_destroy(p);
+        redis_spec_destroy(p);
         return rc;
     }
-    rd_spec_destroy(s->spec);
+    redis_spec_destroy(s->spec);
     s->spec = p;
     *out = p;
     return DR_OK;

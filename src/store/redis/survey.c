@@ -38,7 +38,7 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
     const char *set =
         json_string_value(json_object_get(json_object_get(job, "layout"), "marked_set"));
     f->wants_marked = json_is_true(json_object_get(job, "marked"));
-    f->marked_set = dr_strdup(set == NULL ? RD_MARKED_SET : set);
+    f->marked_set = dr_strdup(set == NULL ? REDIS_MARKED_SET : set);
     f->has_scan = true;
     f->marked = json_object();
     f->down = json_array();
@@ -52,30 +52,30 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
                : DR_OK;
 }
 
-static enum dr_code read_size(struct rd_node *n, struct dr_chunk *chunk, struct dr_err *err)
+static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, struct dr_err *err)
 {
     static const char *words[] = {"DBSIZE"};
     redisReply *reply = NULL;
-    enum dr_code rc = rd_ask(n, &reply, err, 1, words);
+    enum dr_code rc = redis_ask(n, &reply, err, 1, words);
     if (rc == DR_OK && reply->type == REDIS_REPLY_INTEGER) {
         chunk->rows = (uint64_t)reply->integer;
         chunk->is_rows_known = true;
-    } else if (rc == DR_OK && !rd_is_unknown_command(reply)) {
-        rc = rd_fail_reply(n, reply, "DBSIZE", err);
+    } else if (rc == DR_OK && !redis_is_unknown_command(reply)) {
+        rc = redis_fail_reply(n, reply, "DBSIZE", err);
     }
     freeReplyObject(reply);
     return rc;
 }
 
-static enum dr_code try_scan(struct rd_node *n, bool *has_scan, struct dr_err *err)
+static enum dr_code try_scan(struct redis_node *n, bool *has_scan, struct dr_err *err)
 {
     static const char *words[] = {"SCAN", "0", "COUNT", "1"};
     redisReply *reply = NULL;
-    enum dr_code rc = rd_ask(n, &reply, err, 4, words);
-    if (rc == DR_OK && rd_is_unavailable(reply)) {
+    enum dr_code rc = redis_ask(n, &reply, err, 4, words);
+    if (rc == DR_OK && redis_is_unavailable(reply)) {
         *has_scan = false;
     } else if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
-        rc = rd_fail_reply(n, reply, "SCAN", err);
+        rc = redis_fail_reply(n, reply, "SCAN", err);
     } else if (rc == DR_UNREACHABLE && n->lacks_info) {
         *has_scan = false; /* some proxies hang up on what they do not know */
         rc = DR_OK;
@@ -84,7 +84,7 @@ static enum dr_code try_scan(struct rd_node *n, bool *has_scan, struct dr_err *e
     return rc;
 }
 
-static enum dr_code add_marked(struct rd_store *s, struct facts *f, const redisReply *member,
+static enum dr_code add_marked(struct redis_store *s, struct facts *f, const redisReply *member,
                                struct dr_err *err)
 {
     if (member->type != REDIS_REPLY_STRING ||
@@ -96,26 +96,27 @@ static enum dr_code add_marked(struct rd_store *s, struct facts *f, const redisR
         json_object_set_new(f->marked, member->str, json_true()) == 0) {
         return DR_OK;
     }
-    return json_array_append_new(f->unreadable, json_string(rd_printable(s->scratch, member))) == 0
+    return json_array_append_new(f->unreadable, json_string(redis_printable(s->scratch, member))) ==
+                   0
                ? DR_OK
                : dr_fail_nomem(err);
 }
 
-static enum dr_code read_marked(struct rd_store *s, const char *node, struct facts *f,
+static enum dr_code read_marked(struct redis_store *s, const char *node, struct facts *f,
                                 struct dr_err *err)
 {
     char cursor[24] = "0";
     enum dr_code rc = DR_OK;
     const struct dr_item set = {.key = f->marked_set, .key_len = (uint32_t)strlen(f->marked_set)};
     for (int page = 0; rc == DR_OK && page < MARKED_PAGES_MAX; page++) {
-        struct rd_call call;
+        struct redis_call call;
         dr_arena_reset(s->scratch);
-        rc = rd_call_make(s, &call, "SSCAN", &set, 1, err);
+        rc = redis_call_make(s, &call, "SSCAN", &set, 1, err);
         if (rc == DR_OK) {
-            rc = rd_call_add(s, &call, cursor, strlen(cursor), err);
+            rc = redis_call_add(s, &call, cursor, strlen(cursor), err);
         }
         if (rc == DR_OK) {
-            rc = rd_exchange(s, node, &call, 1, NULL, err);
+            rc = redis_exchange(s, node, &call, 1, NULL, err);
         }
         if (rc != DR_OK) {
             return rc;
@@ -127,11 +128,11 @@ static enum dr_code read_marked(struct rd_store *s, const char *node, struct fac
             rc = add_marked(s, f, r->element[1]->element[i], err);
         }
         if (!is_page) {
-            rc = rd_fail_reply(call.to, r, "SSCAN of the marked services", err);
+            rc = redis_fail_reply(call.to, r, "SSCAN of the marked services", err);
         } else {
             dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
         }
-        rd_calls_free(&call, 1);
+        redis_calls_free(&call, 1);
         if (strcmp(cursor, "0") == 0) {
             break;
         }
@@ -140,12 +141,12 @@ static enum dr_code read_marked(struct rd_store *s, const char *node, struct fac
 }
 
 /* [[0, 5460], ...]: the runs of slots that a node owns, both ends inside. */
-static json_t *slot_ranges(const struct rd_store *s, uint16_t node)
+static json_t *slot_ranges(const struct redis_store *s, uint16_t node)
 {
     json_t *ranges = json_array();
-    for (uint32_t slot = 0; ranges != NULL && slot < RD_SLOTS; slot++) {
+    for (uint32_t slot = 0; ranges != NULL && slot < REDIS_SLOTS; slot++) {
         uint32_t from = slot;
-        while (slot < RD_SLOTS && s->owner[slot] == node + 1) {
+        while (slot < REDIS_SLOTS && s->owner[slot] == node + 1) {
             slot++;
         }
         if (slot > from &&
@@ -157,15 +158,15 @@ static json_t *slot_ranges(const struct rd_store *s, uint16_t node)
     return ranges;
 }
 
-static enum dr_code survey_node(struct rd_store *s, uint16_t index, struct facts *f,
+static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct facts *f,
                                 struct dr_chunk *chunk, struct dr_err *err)
 {
-    struct rd_node *n = s->node[index];
-    enum dr_code rc = rd_node_use(s, n, err);
+    struct redis_node *n = s->node[index];
+    enum dr_code rc = redis_node_use(s, n, err);
     if (rc == DR_OK) {
         f->lacks_info = f->lacks_info || n->lacks_info;
         f->has_scan = f->has_scan && !n->is_proxy;
-        rc = rd_check_rights(s, n, f->spec, f->job, f->marked_set, err);
+        rc = redis_check_rights(s, n, f->spec, f->job, f->marked_set, err);
     }
     if (rc == DR_OK && !n->is_proxy) {
         rc = read_size(n, chunk, err);
@@ -221,15 +222,15 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
     return list;
 }
 
-static enum dr_code add_extra(struct rd_store *s, struct facts *f, struct dr_survey *survey,
+static enum dr_code add_extra(struct redis_store *s, struct facts *f, struct dr_survey *survey,
                               struct dr_err *err)
 {
     json_t *names = list_marked(f, survey->arena);
-    char slots[RD_HASH_BYTES];
-    char servers[RD_HASH_BYTES] = "";
-    rd_slots_hash(s, slots);
+    char slots[REDIS_HASH_BYTES];
+    char servers[REDIS_HASH_BYTES] = "";
+    redis_slots_hash(s, slots);
     if (survey->collection[0].rows_total > ALWAYS_REREAD_KEYS) {
-        rd_servers_hash(s, servers);
+        redis_servers_hash(s, servers);
     }
     json_t *extra =
         json_pack("{s:b, s:O, s:b, s:O, s:O, s:O, s:b, s:{s:s, s:s}, s:O*}", "cluster",
@@ -245,11 +246,11 @@ static enum dr_code add_extra(struct rd_store *s, struct facts *f, struct dr_sur
 }
 
 /* Every server is a chunk of the one collection; one that is down has an unknown number of rows. */
-static enum dr_code survey_nodes(struct rd_store *s, struct facts *f, struct dr_survey *survey,
+static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct dr_survey *survey,
                                  struct dr_err *err)
 {
-    uint16_t index[RD_NODES_MAX];
-    uint32_t count = rd_primaries(s, index);
+    uint16_t index[REDIS_NODES_MAX];
+    uint32_t count = redis_primaries(s, index);
     struct dr_arena *a = survey->arena;
     struct dr_chunk *chunk = dr_arena_alloc(a, (count + 1) * sizeof *chunk);
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
@@ -284,17 +285,17 @@ static enum dr_code survey_nodes(struct rd_store *s, struct facts *f, struct dr_
 }
 
 /* Without SCAN only a list can be counted; the plan refuses the rest. */
-static enum dr_code take_census(struct rd_store *s, struct facts *f, const struct dr_survey *survey,
-                                struct dr_err *err)
+static enum dr_code take_census(struct redis_store *s, struct facts *f,
+                                const struct dr_survey *survey, struct dr_err *err)
 {
     json_t *held = NULL;
     if (!f->has_scan && json_object_get(f->job, "keys") == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = rd_census(s, f->spec, f->job, survey->collection, &f->census, err);
+    enum dr_code rc = redis_census(s, f->spec, f->job, survey->collection, &f->census, err);
     if (rc == DR_OK && dr_legal_has_holds(s->holds)) {
         s->holds->is_inverted = true;
-        rc = rd_census(s, f->spec, f->job, survey->collection, &held, err);
+        rc = redis_census(s, f->spec, f->job, survey->collection, &held, err);
         s->holds->is_inverted = false;
         survey->collection->rows_held = (uint64_t)json_integer_value(json_object_get(held, "keys"));
     }
@@ -302,21 +303,21 @@ static enum dr_code take_census(struct rd_store *s, struct facts *f, const struc
     return rc;
 }
 
-enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                               struct dr_err *err)
 {
-    struct rd_store *s = impl;
+    struct redis_store *s = impl;
     struct facts f = {0};
-    struct rd_spec *p = NULL;
+    struct redis_spec *p = NULL;
     dr_arena_reset(s->scratch);
     s->is_table_fresh = false;
     enum dr_code rc = read_wishes(spec, &f, err);
     s->is_planning = true;
     if (rc == DR_OK) {
-        rc = rd_spec_use(s, spec, &p, err);
+        rc = redis_spec_use(s, spec, &p, err);
     }
     if (rc == DR_OK) {
-        rc = rd_learn(s, err);
+        rc = redis_learn(s, err);
     }
     if (rc == DR_OK) {
         rc = survey_nodes(s, &f, survey, err);
@@ -326,7 +327,7 @@ enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     }
     if (rc == DR_OK && json_is_true(json_object_get(f.job, "must_exist")) &&
         json_array_size(f.down) == 0) {
-        rc = rd_check_service(s, spec, f.job, err);
+        rc = redis_check_service(s, spec, f.job, err);
     }
     if (rc == DR_OK && json_object_get(f.job, "census") != NULL) {
         rc = take_census(s, &f, survey, err);

@@ -21,12 +21,12 @@ static const char *take_reason(void)
     return code != 0 && reason != NULL ? reason : "no answer, or the connection was closed";
 }
 
-enum dr_code rd_tls_create(struct rd_store *s, struct dr_err *err)
+enum dr_code redis_tls_create(struct redis_store *s, struct dr_err *err)
 {
     static char no_passphrase[] = ""; /* or OpenSSL would prompt on the terminal */
-    const char *authority = s->option[RD_CACERT];
-    const char *cert = s->option[RD_CERT];
-    const char *key = s->option[RD_KEY] != NULL ? s->option[RD_KEY] : cert;
+    const char *authority = s->option[REDIS_CACERT];
+    const char *cert = s->option[REDIS_CERT];
+    const char *key = s->option[REDIS_KEY] != NULL ? s->option[REDIS_KEY] : cert;
     ERR_clear_error();
     s->tls = SSL_CTX_new(TLS_client_method());
     if (s->tls == NULL || SSL_CTX_set_min_proto_version(s->tls, TLS1_2_VERSION) != 1) {
@@ -50,7 +50,7 @@ enum dr_code rd_tls_create(struct rd_store *s, struct dr_err *err)
     return DR_OK;
 }
 
-void rd_tls_destroy(struct rd_store *s)
+void redis_tls_destroy(struct redis_store *s)
 {
     SSL_CTX_free(s->tls);
 }
@@ -61,11 +61,11 @@ static bool expect_name(SSL *tls, char *name)
            (SSL_set1_host(tls, name) == 1 && SSL_set_tlsext_host_name(tls, name) == 1);
 }
 
-enum dr_code rd_tls_connect(struct rd_store *s, struct rd_node *n, struct dr_err *err)
+enum dr_code redis_tls_connect(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     n->tls = SSL_new(s->tls);
     if (n->tls == NULL || SSL_set_fd(n->tls, n->c->fd) != 1 ||
-        !expect_name(n->tls, s->option[RD_SNI] != NULL ? s->option[RD_SNI] : n->host)) {
+        !expect_name(n->tls, s->option[REDIS_SNI] != NULL ? s->option[REDIS_SNI] : n->host)) {
         return dr_fail(err, DR_IO, "redis %s: cannot set up TLS: %s", n->name, take_reason());
     }
     ERR_clear_error();
@@ -83,14 +83,14 @@ enum dr_code rd_tls_connect(struct rd_store *s, struct rd_node *n, struct dr_err
     return dr_fail(err, DR_UNREACHABLE, "redis %s: TLS handshake: %s", n->name, reason);
 }
 
-void rd_tls_close(struct rd_node *n)
+void redis_tls_close(struct redis_node *n)
 {
     SSL_free(n->tls);
     n->tls = NULL;
 }
 
 /* After a failed read or write: true if a signal interrupted it. Otherwise records the failure. */
-static bool may_repeat(struct rd_node *n)
+static bool may_repeat(struct redis_node *n)
 {
     const bool is_interrupted = errno == EINTR;
     const int kind = SSL_get_error(n->tls, 0);
@@ -102,7 +102,7 @@ static bool may_repeat(struct rd_node *n)
     return false;
 }
 
-int rd_tls_flush(struct rd_node *n)
+int redis_tls_flush(struct redis_node *n)
 {
     size_t written = 0;
     ERR_clear_error();
@@ -113,7 +113,7 @@ int rd_tls_flush(struct rd_node *n)
     return n->c->err == 0 ? REDIS_OK : REDIS_ERR;
 }
 
-int rd_tls_get_reply(struct rd_node *n, void **reply_out)
+int redis_tls_get_reply(struct redis_node *n, void **reply_out)
 {
     char buf[READ_BYTES];
     while (redisGetReplyFromReader(n->c, reply_out) == REDIS_OK) {
@@ -121,7 +121,7 @@ int rd_tls_get_reply(struct rd_node *n, void **reply_out)
         if (*reply_out != NULL) {
             return REDIS_OK;
         }
-        if (rd_tls_flush(n) != REDIS_OK ||
+        if (redis_tls_flush(n) != REDIS_OK ||
             (SSL_read_ex(n->tls, buf, sizeof buf, &bytes) != 1 && !may_repeat(n))) {
             break;
         }

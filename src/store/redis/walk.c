@@ -22,7 +22,7 @@ static const char at_end[] = "end";
 struct position {
     bool is_whole; /* all primaries in order of name, not only the lane's own */
     uint64_t table_hash;
-    char run_id[RD_RUN_ID_BYTES];
+    char run_id[REDIS_RUN_ID_BYTES];
     char node[NAME_BYTES];
     char page[24]; /* SCAN's cursor, at_start or at_end */
     uint64_t rest_mark;
@@ -95,15 +95,15 @@ static enum dr_code load_position(const struct dr_cursor *from, struct position 
 
 /* ---- the position, and whether it is still valid ---- */
 
-static enum dr_code begin_walk(struct rd_store *s, const char *node, bool is_whole,
+static enum dr_code begin_walk(struct redis_store *s, const char *node, bool is_whole,
                                struct position *p, struct dr_err *err)
 {
     *p = (struct position){.is_whole = is_whole, .table_hash = s->is_cluster ? s->table_hash : 0};
     dr_copy_text(p->page, sizeof p->page, at_start);
     dr_copy_text(p->node, sizeof p->node, node == NULL ? "" : node);
     if (is_whole) {
-        uint16_t primary[RD_NODES_MAX];
-        if (rd_primaries(s, primary) == 0) {
+        uint16_t primary[REDIS_NODES_MAX];
+        if (redis_primaries(s, primary) == 0) {
             return dr_fail(err, DR_BUSY, "redis: no slot of the cluster has a server now");
         }
         dr_copy_text(p->node, sizeof p->node, s->node[primary[0]]->name);
@@ -111,7 +111,7 @@ static enum dr_code begin_walk(struct rd_store *s, const char *node, bool is_who
     return DR_OK;
 }
 
-enum dr_code rd_scan_whole(struct rd_store *s, struct dr_cursor *out, struct dr_err *err)
+enum dr_code redis_scan_whole(struct redis_store *s, struct dr_cursor *out, struct dr_err *err)
 {
     struct position p;
     enum dr_code rc = begin_walk(s, NULL, true, &p, err);
@@ -119,10 +119,10 @@ enum dr_code rd_scan_whole(struct rd_store *s, struct dr_cursor *out, struct dr_
 }
 
 /* The next primary behind the one just walked; false: it was the last. */
-static bool next_primary(const struct rd_store *s, struct position *p)
+static bool next_primary(const struct redis_store *s, struct position *p)
 {
-    uint16_t primary[RD_NODES_MAX];
-    uint32_t count = rd_primaries(s, primary);
+    uint16_t primary[REDIS_NODES_MAX];
+    uint32_t count = redis_primaries(s, primary);
     for (uint32_t i = 0; i < count; i++) {
         if (strcmp(s->node[primary[i]]->name, p->node) > 0) {
             dr_copy_text(p->node, sizeof p->node, s->node[primary[i]]->name);
@@ -135,21 +135,21 @@ static bool next_primary(const struct rd_store *s, struct position *p)
     return false;
 }
 
-static enum dr_code check_layout(struct rd_store *s, const struct dr_range *range,
+static enum dr_code check_layout(struct redis_store *s, const struct dr_range *range,
                                  const struct dr_cursor *from, bool is_check, struct position *p,
                                  struct dr_err *err)
 {
-    enum dr_code rc = s->is_cluster ? rd_refresh(s, err) : DR_OK;
+    enum dr_code rc = s->is_cluster ? redis_refresh(s, err) : DR_OK;
     if (rc != DR_OK) {
         return rc;
     }
     if (from->len == 0) {
         /* A slot that moved since the plan may now lie on a node whose lane has ended. */
-        char slots[RD_HASH_BYTES];
+        char slots[REDIS_HASH_BYTES];
         const char *planned = s->spec->planned_slots;
-        rd_slots_hash(s, slots);
+        redis_slots_hash(s, slots);
         bool may_have_moved = planned[0] == '\0' ? is_check : strcmp(planned, slots) != 0;
-        bool is_whole = s->is_cluster && (may_have_moved || !rd_is_primary(s, range->node));
+        bool is_whole = s->is_cluster && (may_have_moved || !redis_is_primary(s, range->node));
         return begin_walk(s, range->node, is_whole, p, err);
     }
     rc = load_position(from, p, err);
@@ -159,22 +159,22 @@ static enum dr_code check_layout(struct rd_store *s, const struct dr_range *rang
     return rc;
 }
 
-static enum dr_code read_size(struct rd_node *n, uint64_t *keys_out, struct dr_err *err)
+static enum dr_code read_size(struct redis_node *n, uint64_t *keys_out, struct dr_err *err)
 {
     redisReply *reply = NULL;
-    enum dr_code rc = rd_ask(n, &reply, err, 1, (const char *[]){"DBSIZE"});
+    enum dr_code rc = redis_ask(n, &reply, err, 1, (const char *[]){"DBSIZE"});
     *keys_out = rc == DR_OK && reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
     freeReplyObject(reply);
     return rc;
 }
 
 /* The server of the position, ready; a restart of it begins its walk again. */
-static enum dr_code use_server(struct rd_store *s, struct position *p, struct rd_node **out,
+static enum dr_code use_server(struct redis_store *s, struct position *p, struct redis_node **out,
                                struct dr_err *err)
 {
-    enum dr_code rc = rd_node_find(s, p->node, s->is_cluster, out, err);
+    enum dr_code rc = redis_node_find(s, p->node, s->is_cluster, out, err);
     if (rc == DR_OK) {
-        rc = rd_node_use(s, *out, err);
+        rc = redis_node_use(s, *out, err);
     }
     if (rc == DR_REFUSED && s->is_cluster) {
         return dr_fail(err, DR_BUSY, "redis %s: is failing over", p->node);
@@ -191,21 +191,21 @@ static enum dr_code use_server(struct rd_store *s, struct position *p, struct rd
 }
 
 /* In CLUSTER NODES a server's own line lists its open slots as [slot->-other] or [slot-<-other]. */
-static enum dr_code check_no_open_slot(struct rd_store *s, struct dr_err *err)
+static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err)
 {
     static const char *words[] = {"CLUSTER", "NODES"};
-    uint16_t primary[RD_NODES_MAX];
-    uint32_t count = rd_primaries(s, primary);
+    uint16_t primary[REDIS_NODES_MAX];
+    uint32_t count = redis_primaries(s, primary);
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        struct rd_node *n = s->node[primary[i]];
+        struct redis_node *n = s->node[primary[i]];
         redisReply *reply = NULL;
-        rc = rd_node_use(s, n, err);
+        rc = redis_node_use(s, n, err);
         if (rc == DR_OK) {
-            rc = rd_ask(n, &reply, err, 2, words);
+            rc = redis_ask(n, &reply, err, 2, words);
         }
         if (rc == DR_OK && reply->type != REDIS_REPLY_STRING) {
-            rc = rd_fail_reply(n, reply, "CLUSTER NODES", err);
+            rc = redis_fail_reply(n, reply, "CLUSTER NODES", err);
         }
         const char *own = rc == DR_OK ? strstr(reply->str, "myself") : NULL;
         size_t length = own == NULL ? 0 : strcspn(own, "\n");
@@ -224,8 +224,8 @@ static enum dr_code check_no_open_slot(struct rd_store *s, struct dr_err *err)
 /* ---- walking ---- */
 
 /* Take what the budget allows of the keys found, and move on when none is left. */
-static enum dr_code take_rest(struct rd_store *s, const struct dr_range *range,
-                              const struct rd_spec *p, const struct dr_budget *budget,
+static enum dr_code take_rest(struct redis_store *s, const struct dr_range *range,
+                              const struct redis_spec *p, const struct dr_budget *budget,
                               struct position *at, struct dr_batch *batch, struct dr_err *err)
 {
     size_t taken = 0;
@@ -233,8 +233,8 @@ static enum dr_code take_rest(struct rd_store *s, const struct dr_range *range,
     uint64_t room = budget->items_max - batch->count;
     uint64_t some = left < room ? left : room;
     dr_arena_reset(s->scratch);
-    enum dr_code rc = rd_take(s, range, p, budget, s->rest->item + s->rest_from, (size_t)some,
-                              batch, &taken, err);
+    enum dr_code rc = redis_take(s, range, p, budget, s->rest->item + s->rest_from, (size_t)some,
+                                 batch, &taken, err);
     if (rc != DR_OK) {
         s->rest_mark = 0;
         return rc;
@@ -262,8 +262,8 @@ static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, d
 }
 
 /* Pages until the budget is spent, the walk is over or has come to another server. */
-static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
-                               const struct rd_spec *p, const struct dr_budget *budget,
+static enum dr_code read_pages(struct redis_store *s, const struct dr_range *range,
+                               const struct redis_spec *p, const struct dr_budget *budget,
                                struct position *at, struct dr_batch *batch, struct dr_err *err)
 {
     enum { ROUNDS_MAX = 12 };
@@ -272,12 +272,12 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
     for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
                     (i == 0 || !is_spent(budget, batch, start));
          i++) {
-        struct rd_node *n = NULL;
+        struct redis_node *n = NULL;
         rc = use_server(s, at, &n, err);
         bool has_rest = at->rest_mark != 0 && at->rest_mark == s->rest_mark;
         if (rc == DR_OK && !has_rest) {
             const uint64_t looked = batch->looked;
-            rc = rd_read_pages(s, n, at->page, budget, batch, err);
+            rc = redis_read_pages(s, n, at->page, budget, batch, err);
             at->looked += batch->looked - looked;
         }
         if (rc == DR_OK) {
@@ -307,7 +307,7 @@ static double share_before(const char *page)
 }
 
 /* In a cluster from 7.4 on the cursor goes slot by slot, so the keys are counted instead. */
-static double share_of_server(const struct rd_store *s, const struct position *at)
+static double share_of_server(const struct redis_store *s, const struct position *at)
 {
     if (s->is_cluster && s->has_slot_cursors) {
         return at->looked < at->size ? (double)at->looked / (double)at->size : 0;
@@ -320,10 +320,10 @@ static double share_of_server(const struct rd_store *s, const struct position *a
     return from + (upto - from) * (double)s->rest_from / (double)s->rest->count;
 }
 
-static double share_scanned(const struct rd_store *s, const struct position *at)
+static double share_scanned(const struct redis_store *s, const struct position *at)
 {
-    uint16_t primary[RD_NODES_MAX];
-    const uint32_t count = at->is_whole ? rd_primaries(s, primary) : 0;
+    uint16_t primary[REDIS_NODES_MAX];
+    const uint32_t count = at->is_whole ? redis_primaries(s, primary) : 0;
     uint32_t walked = 0;
     if (strcmp(at->page, at_end) == 0) {
         return 1;
@@ -334,9 +334,10 @@ static double share_scanned(const struct rd_store *s, const struct position *at)
     return (walked + share_of_server(s, at)) / (count > 0 ? count : 1);
 }
 
-enum dr_code rd_scan_all(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p,
-                         const struct dr_budget *budget, const struct dr_cursor *from,
-                         struct dr_batch *batch, struct dr_err *err)
+enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range *range,
+                            const struct redis_spec *p, const struct dr_budget *budget,
+                            const struct dr_cursor *from, struct dr_batch *batch,
+                            struct dr_err *err)
 {
     struct position at = {0};
     enum dr_code rc = check_layout(s, range, from, budget->is_check, &at, err);
