@@ -475,10 +475,10 @@ static void other_commands_are_refused(void **state)
 static void each_brake_is_judged_by_its_limit(void **state)
 {
     (void)state;
-    const struct sa_store limits = {
+    const struct sql_store limits = {
         .lag_s_max = 10, .history_max = 1000, .slot_bytes_max = 1 << 20, .horizon_age_max = 500};
     static const struct {
-        struct sa_vitals v;
+        struct sql_store_vitals v;
         const char *named; /* in the reason; NULL: all is well */
         enum dr_brake brake;
     } cases[] = {
@@ -486,7 +486,7 @@ static void each_brake_is_judged_by_its_limit(void **state)
           .history = 1000,
           .slot_bytes = 1 << 20,
           .horizon_age = 500,
-          .lock_waits = SA_LOCK_WAITS_MAX},
+          .lock_waits = SQL_STORE_LOCK_WAITS_MAX},
          NULL,
          DR_BRAKE_OTHER},
         {{.lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1},
@@ -499,11 +499,11 @@ static void each_brake_is_judged_by_its_limit(void **state)
         {{.slot_bytes = (1 << 20) + 1, .slot = "s1"}, "s1", DR_BRAKE_REPLICATION_SLOT},
         {{.horizon_age = 501}, "", DR_BRAKE_OLD_SNAPSHOT},
         {{.is_vacuuming = true}, "", DR_BRAKE_VACUUM},
-        {{.lock_waits = SA_LOCK_WAITS_MAX + 1}, "", DR_BRAKE_LOCK_WAITS},
+        {{.lock_waits = SQL_STORE_LOCK_WAITS_MAX + 1}, "", DR_BRAKE_LOCK_WAITS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dr_health health;
-        sa_judge(&cases[i].v, &limits, &health);
+        sql_store_judge(&cases[i].v, &limits, &health);
         assert_int_equal(health.is_ok, cases[i].named == NULL);
         assert_true(health.valid_ms > 0);
         if (cases[i].named != NULL) {

@@ -14,7 +14,8 @@ static void brake(struct dr_health *out, enum dr_brake which, uint64_t wait_ms)
     out->wait_hint_ms = wait_ms;
 }
 
-void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct dr_health *out)
+void sql_store_judge(const struct sql_store_vitals *v, const struct sql_store *limits,
+                     struct dr_health *out)
 {
     char have[32];
     char limit[32];
@@ -66,10 +67,10 @@ void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct d
                        "vacuum runs on %s; deleting resumes when it has finished",
                        limits->last_table == NULL ? "the table" : limits->last_table);
         brake(out, DR_BRAKE_VACUUM, WAIT_MS);
-    } else if (v->lock_waits > SA_LOCK_WAITS_MAX) {
+    } else if (v->lock_waits > SQL_STORE_LOCK_WAITS_MAX) {
         (void)snprintf(out->reason, sizeof out->reason,
                        "%" PRId64 " sessions have waited for locks for seconds, limit %d",
-                       v->lock_waits, SA_LOCK_WAITS_MAX);
+                       v->lock_waits, SQL_STORE_LOCK_WAITS_MAX);
         brake(out, DR_BRAKE_LOCK_WAITS, WAIT_MS);
     }
 }

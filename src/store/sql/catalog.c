@@ -8,25 +8,25 @@
 
 /* ---- columns ---- */
 
-static enum sa_class class_of(bool is_pg, const char *type)
+static enum sql_store_class class_of(bool is_pg, const char *type)
 {
     static const struct {
-        enum sa_class class;
+        enum sql_store_class class;
         const char *mariadb, *postgres;
     } classes[] = {
-        {SA_INT, "tinyint smallint mediumint int bigint year", "int2 int4 int8 bool"},
-        {SA_FLOAT, "float double", "float4 float8"},
-        {SA_DECIMAL, "decimal", "numeric"},
-        {SA_TEXT, "char varchar tinytext text mediumtext longtext", "text varchar bpchar"},
-        {SA_BLOB, "binary varbinary tinyblob blob mediumblob longblob", "bytea"},
-        {SA_TIME, "date datetime timestamp time", "date timestamp timestamptz time timetz"},
+        {SQL_STORE_INT, "tinyint smallint mediumint int bigint year", "int2 int4 int8 bool"},
+        {SQL_STORE_FLOAT, "float double", "float4 float8"},
+        {SQL_STORE_DECIMAL, "decimal", "numeric"},
+        {SQL_STORE_TEXT, "char varchar tinytext text mediumtext longtext", "text varchar bpchar"},
+        {SQL_STORE_BLOB, "binary varbinary tinyblob blob mediumblob longblob", "bytea"},
+        {SQL_STORE_TIME, "date datetime timestamp time", "date timestamp timestamptz time timetz"},
     };
     for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
         if (dr_sql_is_listed(type, is_pg ? classes[i].postgres : classes[i].mariadb)) {
             return classes[i].class;
         }
     }
-    return SA_PLAIN;
+    return SQL_STORE_PLAIN;
 }
 
 /* A 64th member is compared as a sign, and an empty one cannot be seen in a value. */
@@ -40,15 +40,16 @@ static bool is_plain_set(const char *type)
 }
 
 /* ENUM and SET are sorted by number but compared as text, BIT and geometry are neither. */
-static bool derive_mariadb_column(struct dr_arena *a, const char *base, struct sa_column *c)
+static bool derive_mariadb_column(struct dr_arena *a, const char *base, struct sql_store_column *c)
 {
     const char *details = c->type + strcspn(c->type, "(");
     c->is_unsigned = strcasestr(c->type, "unsigned") != NULL;
-    c->is_sortable = c->class != SA_PLAIN || dr_sql_is_listed(base, "uuid inet4 inet6");
-    c->class = c->is_sortable || dr_sql_is_listed(base, "enum set json") ? c->class : SA_BLOB;
-    c->param = c->class != SA_DECIMAL ? "?"
-                                      : dr_arena_printf(a, "CAST(? AS DECIMAL%.*s)",
-                                                        (int)strcspn(details, " "), details);
+    c->is_sortable = c->class != SQL_STORE_PLAIN || dr_sql_is_listed(base, "uuid inet4 inet6");
+    c->class =
+        c->is_sortable || dr_sql_is_listed(base, "enum set json") ? c->class : SQL_STORE_BLOB;
+    c->param = c->class != SQL_STORE_DECIMAL ? "?"
+                                             : dr_arena_printf(a, "CAST(? AS DECIMAL%.*s)",
+                                                               (int)strcspn(details, " "), details);
     if (strcmp(base, "bit") == 0) {
         c->param = "CAST(CONV(HEX(?), 16, 10) AS UNSIGNED)";
         c->rank = c->param;
@@ -64,16 +65,16 @@ static bool derive_mariadb_column(struct dr_arena *a, const char *base, struct s
     return c->param != NULL;
 }
 
-static bool derive_column(struct sa_table *t, const struct dr_sql_column *from)
+static bool derive_column(struct sql_store_table *t, const struct dr_sql_column *from)
 {
     bool is_pg = t->described->dialect == DR_SQL_POSTGRES;
-    struct sa_column *c = &t->column[t->column_count++];
-    *c = (struct sa_column){.name = from->name,
-                            .quoted = from->quoted,
-                            .type = from->cast_type,
-                            .class = class_of(is_pg, from->base_type),
-                            .is_nullable = !from->has_not_null,
-                            .is_generated = from->is_generated};
+    struct sql_store_column *c = &t->column[t->column_count++];
+    *c = (struct sql_store_column){.name = from->name,
+                                   .quoted = from->quoted,
+                                   .type = from->cast_type,
+                                   .class = class_of(is_pg, from->base_type),
+                                   .is_nullable = !from->has_not_null,
+                                   .is_generated = from->is_generated};
     t->stored_count += !c->is_generated;
     if (from->is_archived) {
         c->archived_at = t->archived_count++;
@@ -92,10 +93,11 @@ static bool derive_column(struct sa_table *t, const struct dr_sql_column *from)
 /* ---- indexes ---- */
 
 /* An index whose order is not that of plain comparisons of its columns cannot be followed. */
-static struct sa_index derive_index(const struct sa_table *t, const struct dr_sql_index *from)
+static struct sql_store_index derive_index(const struct sql_store_table *t,
+                                           const struct dr_sql_index *from)
 {
-    struct sa_index x = {.shown = {.name = from->name, .is_unique = from->is_unique},
-                         .is_primary = from->is_primary};
+    struct sql_store_index x = {.shown = {.name = from->name, .is_unique = from->is_unique},
+                                .is_primary = from->is_primary};
     bool is_whole = from->is_valid && from->predicate == NULL;
     bool is_ordered = strcmp(from->method, "btree") == 0;
     bool is_key = from->is_unique;
@@ -105,7 +107,7 @@ static struct sa_index derive_index(const struct sa_table *t, const struct dr_sq
             is_whole = false;
             continue;
         }
-        const struct sa_column *c = &t->column[part->column];
+        const struct sql_store_column *c = &t->column[part->column];
         x.column[x.shown.field_count] = part->column;
         x.shown.field[x.shown.field_count++] = c->name;
         x.has_enum = x.has_enum || c->rank != NULL;
@@ -124,11 +126,11 @@ static struct sa_index derive_index(const struct sa_table *t, const struct dr_sq
 enum key_sort { KEY_PLAIN, KEY_WITH_ENUM, KEY_LOOSE };
 
 /* The primary key, else the index of fewest columns, by name among equals. */
-static void choose_key(struct sa_table *t, enum key_sort sort)
+static void choose_key(struct sql_store_table *t, enum key_sort sort)
 {
-    const struct sa_index *best = NULL;
+    const struct sql_store_index *best = NULL;
     for (uint32_t i = 0; t->key_count == 0 && i < t->index_count; i++) {
-        const struct sa_index *x = &t->index[i];
+        const struct sql_store_index *x = &t->index[i];
         bool is_fit = sort == KEY_LOOSE ? x->is_loose_key
                                         : x->is_strict && (!x->has_enum || sort == KEY_WITH_ENUM);
         if (is_fit && (x->is_primary || best == NULL ||
@@ -143,10 +145,10 @@ static void choose_key(struct sa_table *t, enum key_sort sort)
     }
 }
 
-static bool derive_keys(struct sa_table *t)
+static bool derive_keys(struct sql_store_table *t)
 {
     choose_key(t, KEY_PLAIN);
-    struct sa_table by_enum = *t;
+    struct sql_store_table by_enum = *t;
     choose_key(&by_enum, KEY_WITH_ENUM);
     choose_key(&by_enum, KEY_LOOSE);
     if (t->key_count > 0 || by_enum.key_count == 0) {
@@ -158,7 +160,7 @@ static bool derive_keys(struct sa_table *t)
 
 /* ---- children ---- */
 
-static bool derive_child(struct sa_table *t, const struct dr_sql_foreign_key *k)
+static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_key *k)
 {
     struct dr_str quoted = {0};
     struct dr_str columns = {0};
@@ -173,8 +175,8 @@ static bool derive_child(struct sa_table *t, const struct dr_sql_foreign_key *k)
         dr_sql_quote_name(&join, k->child_column[i]);
         dr_str_addf(&join, " = %s.%s", t->quoted, t->column[k->columns.at[i]].quoted);
     }
-    struct sa_child *c = &t->child[t->child_count++];
-    *c = (struct sa_child){
+    struct sql_store_child *c = &t->child[t->child_count++];
+    *c = (struct sql_store_child){
         .name = dr_arena_printf(t->arena, "%s.%s", k->child_schema, k->child_table),
         .rule = k->on_delete == DR_SQL_RESTRICT ? NULL : dr_sql_action_name(k->on_delete),
         .quoted = dr_arena_strdup(t->arena, dr_str_text(&quoted)),
@@ -193,15 +195,15 @@ static bool derive_child(struct sa_table *t, const struct dr_sql_foreign_key *k)
 
 /* ---- the table ---- */
 
-struct sa_table *sa_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
-                                 uint64_t epoch)
+struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
+                                               uint64_t epoch)
 {
     struct dr_arena *a = from->arena;
-    struct sa_table *t = dr_arena_alloc(a, sizeof *t);
+    struct sql_store_table *t = dr_arena_alloc(a, sizeof *t);
     if (t == NULL) {
         return NULL;
     }
-    *t = (struct sa_table){
+    *t = (struct sql_store_table){
         .arena = a,
         .described = from,
         .schema = from->schema,

@@ -20,7 +20,7 @@ static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len
 
 static int order_items(const void *a, const void *b, void *arg)
 {
-    const struct sa_change *c = arg;
+    const struct sql_store_change *c = arg;
     const struct dr_batch *batch = c->batch;
     uint64_t x = *(const uint64_t *)a;
     uint64_t y = *(const uint64_t *)b;
@@ -29,7 +29,8 @@ static int order_items(const void *a, const void *b, void *arg)
     return order != 0 ? order : x < y ? -1 : x > y;
 }
 
-enum dr_code sa_change_sort(struct sa_change *c, const struct dr_batch *b, struct dr_err *err)
+enum dr_code sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b,
+                                   struct dr_err *err)
 {
     c->batch = b;
     c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
@@ -44,7 +45,7 @@ enum dr_code sa_change_sort(struct sa_change *c, const struct dr_batch *b, struc
     }
     for (uint64_t i = 0; i < b->count; i++) {
         c->sorted[i] = i;
-        c->state[i] = SA_ABSENT;
+        c->state[i] = SQL_STORE_ABSENT;
         c->is_double[i] = false;
     }
     qsort_r(c->sorted, b->count, sizeof *c->sorted, order_items, c);
@@ -56,7 +57,8 @@ enum dr_code sa_change_sort(struct sa_change *c, const struct dr_batch *b, struc
     return DR_OK;
 }
 
-bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out)
+bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
+                         uint64_t *at_out)
 {
     uint64_t low = 0;
     uint64_t high = c->batch->count;
@@ -77,7 +79,7 @@ bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64
     return compare_keys(item->key, item->key_len, key, len) == 0;
 }
 
-void sa_settle_doubles(struct sa_change *c)
+void sql_store_settle_doubles(struct sql_store_change *c)
 {
     for (uint64_t i = 1; i < c->batch->count; i++) {
         if (c->is_double[c->sorted[i]]) {
@@ -88,10 +90,10 @@ void sa_settle_doubles(struct sa_change *c)
 
 /* ---- beginning and end ---- */
 
-static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
+static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = c->batch->count;
-    const struct sa_table *t = c->table;
+    const struct sql_store_table *t = c->table;
     c->key = dr_arena_alloc(c->arena, (count * t->key_count + 1) * sizeof *c->key);
     if (c->key == NULL) {
         return dr_fail_nomem(err);
@@ -100,33 +102,34 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item *item = &c->batch->item[i];
         c->has_values = c->has_values && item->value != NULL;
-        enum dr_code rc =
-            t->key_count == 0 ? DR_OK : sa_key_decode(t, item, &c->key[i * t->key_count], err);
+        enum dr_code rc = t->key_count == 0
+                              ? DR_OK
+                              : sql_store_key_decode(t, item, &c->key[i * t->key_count], err);
         if (rc != DR_OK) {
             return rc;
         }
     }
-    return sa_change_sort(c, c->batch, err);
+    return sql_store_change_sort(c, c->batch, err);
 }
 
 /* A walk by index has no bounds of its own, and its index may be gone by now. */
-static enum dr_code plan_change(struct sa_change *c, struct dr_err *err)
+static enum dr_code plan_change(struct sql_store_change *c, struct dr_err *err)
 {
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
-    return sa_walk_plan_current(c->store, &r, c->arena, &c->walk, err);
+    return sql_store_walk_plan_current(c->store, &r, c->arena, &c->walk, err);
 }
 
-enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_range *r,
-                            const struct dr_batch *batch, struct dr_tally *tally,
-                            struct dr_err *err)
+enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
+                                   const struct dr_batch *batch, struct dr_tally *tally,
+                                   struct dr_err *err)
 {
-    *c = (struct sa_change){.store = impl, .range = r, .batch = batch, .tally = tally};
+    *c = (struct sql_store_change){.store = impl, .range = r, .batch = batch, .tally = tally};
     *tally = (struct dr_tally){0};
     dr_str_init(&c->text);
     dr_str_init(&c->key_text);
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    enum dr_code rc = c->arena == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
+    enum dr_code rc = c->arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
     if (rc == DR_OK) {
         rc = plan_change(c, err);
     }
@@ -137,7 +140,7 @@ enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_ran
     return rc;
 }
 
-void sa_change_fini(struct sa_change *c)
+void sql_store_change_fini(struct sql_store_change *c)
 {
     dr_str_fini(&c->text);
     dr_str_fini(&c->key_text);
@@ -147,7 +150,7 @@ void sa_change_fini(struct sa_change *c)
 /* ---- looking ---- */
 
 /* Rows that others have locked are skipped; the next pass finds them again. */
-const char *sa_lock_words(const struct sa_store *s)
+const char *sql_store_lock_words(const struct sql_store *s)
 {
     bool can_skip = s->is_pg            ? s->info->version >= 90500
                     : s->info->is_mysql ? s->info->version >= 80001
@@ -155,35 +158,35 @@ const char *sa_lock_words(const struct sa_store *s)
     return can_skip ? " FOR UPDATE SKIP LOCKED" : " FOR UPDATE";
 }
 
-uint64_t sa_keys_each(const struct sa_table *t)
+uint64_t sql_store_keys_each(const struct sql_store_table *t)
 {
-    uint64_t fit = SA_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
+    uint64_t fit = SQL_STORE_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
     /* Keys of several columns are joined by OR there, and each row is compared with all of them. */
     const bool is_chain = t->key_count > 1 && t->described->dialect == DR_SQL_MARIADB;
-    const uint64_t most = is_chain ? SA_KEYS_MAX / 10 : SA_KEYS_MAX;
+    const uint64_t most = is_chain ? SQL_STORE_KEYS_MAX / 10 : SQL_STORE_KEYS_MAX;
     return fit < most ? fit : most;
 }
 
-void sa_add_looked_columns(struct sa_change *c, struct sa_query *q)
+void sql_store_add_looked_columns(struct sql_store_change *c, struct sql_store_query *q)
 {
-    sa_add_read_key(q, c->table);
+    sql_store_add_read_key(q, c->table);
     if (c->has_values) {
         dr_str_add(&q->text, ", ");
-        sa_add_archived(q, c->table);
+        sql_store_add_archived(q, c->table);
     }
 }
 
-void sa_add_look(struct sa_change *c, struct sa_query *q)
+void sql_store_add_look(struct sql_store_change *c, struct sql_store_query *q)
 {
     dr_str_add(&q->text, "SELECT ");
-    sa_add_looked_columns(c, q);
+    sql_store_add_looked_columns(c, q);
 }
 
-enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t count,
-                          struct dr_err *err)
+enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
+                                 struct dr_err *err)
 {
-    struct sa_change *c = arg;
-    const struct sa_table *t = c->table;
+    struct sql_store_change *c = arg;
+    const struct sql_store_table *t = c->table;
     uint64_t at = 0;
     assert(count == t->key_count + (c->has_values ? t->archived_count : 0));
     dr_str_clear(&c->key_text);
@@ -191,12 +194,12 @@ enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t coun
     if (c->key_text.is_short) {
         return dr_fail_nomem(err);
     }
-    if (!sa_find_item(c, c->key_text.data, c->key_text.len, &at)) {
+    if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
         return DR_OK;
     }
     const struct dr_item *item = &c->batch->item[at];
-    c->state[at] = SA_SAME;
+    c->state[at] = SQL_STORE_SAME;
     if (c->has_values) {
         dr_str_clear(&c->text);
         dr_values_encode(value + t->key_count, t->archived_count, &c->text);
@@ -205,21 +208,21 @@ enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t coun
         }
         bool is_same = c->text.len == item->value_len &&
                        memcmp(c->text.data, item->value, item->value_len) == 0;
-        c->state[at] = is_same ? SA_SAME : SA_CHANGED;
+        c->state[at] = is_same ? SQL_STORE_SAME : SQL_STORE_CHANGED;
     }
     return DR_OK;
 }
 
 struct mark {
-    struct sa_change *change;
-    enum sa_state state;
+    struct sql_store_change *change;
+    enum sql_store_state state;
 };
 
 static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t count,
                               struct dr_err *err)
 {
     struct mark *m = arg;
-    struct sa_change *c = m->change;
+    struct sql_store_change *c = m->change;
     uint64_t at = 0;
     (void)count;
     dr_str_clear(&c->key_text);
@@ -227,21 +230,21 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     if (c->key_text.is_short) {
         return dr_fail_nomem(err);
     }
-    if (!sa_find_item(c, c->key_text.data, c->key_text.len, &at)) {
+    if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
-    } else if (c->state[at] == SA_ABSENT) {
+    } else if (c->state[at] == SQL_STORE_ABSENT) {
         c->state[at] = m->state;
     }
     return DR_OK;
 }
 
 /* Copies the items of `pick` that have not been found yet to `left`. */
-static uint64_t pick_absent(const struct sa_change *c, const uint64_t *pick, uint64_t count,
+static uint64_t pick_absent(const struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                             uint64_t *left)
 {
     uint64_t found = 0;
     for (uint64_t i = 0; i < count; i++) {
-        if (c->state[pick[i]] == SA_ABSENT) {
+        if (c->state[pick[i]] == SQL_STORE_ABSENT) {
             left[found++] = pick[i];
         }
     }
@@ -251,72 +254,74 @@ static uint64_t pick_absent(const struct sa_change *c, const uint64_t *pick, uin
 enum condition { ANY_ROW, SELECTED_ROW, UNREFERENCED_ROW };
 
 /* Sets `state` for the items not found yet whose rows meet the condition. */
-static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                              enum condition condition, enum sa_state state, struct dr_err *err)
+static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                              enum condition condition, enum sql_store_state state,
+                              struct dr_err *err)
 {
     bool is_selected = condition == SELECTED_ROW;
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     struct mark m = {.change = c, .state = state};
-    sa_query_init(&q, c->store);
+    sql_store_query_init(&q, c->store);
     q.zone = is_selected ? c->walk.spec.zone : NULL;
     dr_str_add(&q.text, "SELECT ");
-    sa_add_read_key(&q, c->table);
-    sa_add_from_key(&q, c->table);
-    sa_add_and(&q, &is_first);
-    sa_add_keys(&q, c->table, c->key, pick, 0, count);
+    sql_store_add_read_key(&q, c->table);
+    sql_store_add_from_key(&q, c->table);
+    sql_store_add_and(&q, &is_first);
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
     if (is_selected) {
-        sa_add_selection(&q, &c->walk, &is_first);
+        sql_store_add_selection(&q, &c->walk, &is_first);
     }
     if (condition == UNREFERENCED_ROW) {
-        sa_add_unreferenced(&q, &c->walk, &is_first);
+        sql_store_add_unreferenced(&q, &c->walk, &is_first);
     }
-    enum dr_code rc = sa_query_rows(c->store, &q, take_mark, &m, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(c->store, &q, take_mark, &m, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* A row whose key is equal in the server's collation but has other bytes counts as changed. */
-static void note_strangers(struct sa_change *c, const uint64_t *pick, uint64_t count)
+static void note_strangers(struct sql_store_change *c, const uint64_t *pick, uint64_t count)
 {
     for (uint64_t i = 0; i < count && c->strangers > 0; i++) {
-        if (c->state[pick[i]] == SA_ABSENT) {
-            c->state[pick[i]] = SA_CHANGED;
+        if (c->state[pick[i]] == SQL_STORE_ABSENT) {
+            c->state[pick[i]] = SQL_STORE_CHANGED;
             c->strangers--;
         }
     }
 }
 
-static enum dr_code look_at_some(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                                 enum sa_look look, uint64_t *left, struct dr_err *err)
+static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 enum sql_store_look look, uint64_t *left, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
-    bool is_locking = look == SA_LOOK_LOCK;
+    bool is_locking = look == SQL_STORE_LOOK_LOCK;
     c->strangers = 0;
-    sa_query_init(&q, c->store);
+    sql_store_query_init(&q, c->store);
     q.zone = c->has_values ? NULL : c->walk.spec.zone;
-    sa_add_look(c, &q);
-    sa_add_from_key(&q, c->table);
-    sa_add_and(&q, &is_first);
-    sa_add_keys(&q, c->table, c->key, pick, 0, count);
+    sql_store_add_look(c, &q);
+    sql_store_add_from_key(&q, c->table);
+    sql_store_add_and(&q, &is_first);
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
     if (!c->has_values) {
-        sa_add_selection(&q, &c->walk, &is_first);
+        sql_store_add_selection(&q, &c->walk, &is_first);
     }
     dr_str_add(&q.text, " ORDER BY ");
-    sa_add_key_columns(&q, c->table);
-    dr_str_add(&q.text, is_locking ? sa_lock_words(c->store) : "");
-    enum dr_code rc = sa_query_rows(c->store, &q, sa_take_look, c, err);
-    sa_query_fini(&q);
+    sql_store_add_key_columns(&q, c->table);
+    dr_str_add(&q.text, is_locking ? sql_store_lock_words(c->store) : "");
+    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
     uint64_t rest = pick_absent(c, pick, count, left);
     if (rc == DR_OK && rest > 0 && is_locking) {
         c->strangers = 0;
-        rc = mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SA_LOCKED, err);
+        rc =
+            mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED, err);
         rest = pick_absent(c, pick, count, left);
     }
     if (rc == DR_OK && rest > 0 && !c->has_values) {
         c->strangers = 0;
-        rc = mark_rest(c, left, rest, ANY_ROW, SA_CHANGED, err);
+        rc = mark_rest(c, left, rest, ANY_ROW, SQL_STORE_CHANGED, err);
     }
     if (rc == DR_OK) {
         note_strangers(c, pick, count);
@@ -326,37 +331,38 @@ static enum dr_code look_at_some(struct sa_change *c, const uint64_t *pick, uint
 
 /* Locked rows can get no new children. This must be a statement of its own, so that it sees every
  * child that was committed before the lock. */
-static enum dr_code spare_referenced(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                                     uint64_t *locked, struct dr_err *err)
+static enum dr_code spare_referenced(struct sql_store_change *c, const uint64_t *pick,
+                                     uint64_t count, uint64_t *locked, struct dr_err *err)
 {
     uint64_t found = 0;
     for (uint64_t i = 0; i < count; i++) {
-        if (c->state[pick[i]] == SA_SAME) {
-            c->state[pick[i]] = SA_ABSENT;
+        if (c->state[pick[i]] == SQL_STORE_SAME) {
+            c->state[pick[i]] = SQL_STORE_ABSENT;
             locked[found++] = pick[i];
         }
     }
     enum dr_code rc =
-        found == 0 ? DR_OK : mark_rest(c, locked, found, UNREFERENCED_ROW, SA_SAME, err);
+        found == 0 ? DR_OK : mark_rest(c, locked, found, UNREFERENCED_ROW, SQL_STORE_SAME, err);
     for (uint64_t i = 0; i < found; i++) {
-        c->state[locked[i]] = c->state[locked[i]] == SA_SAME ? SA_SAME : SA_CHANGED;
+        c->state[locked[i]] =
+            c->state[locked[i]] == SQL_STORE_SAME ? SQL_STORE_SAME : SQL_STORE_CHANGED;
     }
     return rc;
 }
 
-enum dr_code sa_look_at(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                        enum sa_look look, struct dr_err *err)
+enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                               enum sql_store_look look, struct dr_err *err)
 {
-    uint64_t each = sa_keys_each(c->table);
+    uint64_t each = sql_store_keys_each(c->table);
     uint64_t *left = dr_arena_alloc(c->arena, (each + 1) * sizeof *left);
     enum dr_code rc = left == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; i < count; i++) {
-        c->state[pick[i]] = SA_ABSENT;
+        c->state[pick[i]] = SQL_STORE_ABSENT;
     }
     for (uint64_t from = 0; rc == DR_OK && from < count; from += each) {
         uint64_t some = count - from < each ? count - from : each;
         rc = look_at_some(c, pick + from, some, look, left, err);
-        if (rc == DR_OK && look == SA_LOOK_LOCK && c->walk.checks_references) {
+        if (rc == DR_OK && look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
             rc = spare_referenced(c, pick + from, some, left, err);
         }
     }
@@ -365,7 +371,7 @@ enum dr_code sa_look_at(struct sa_change *c, const uint64_t *pick, uint64_t coun
 
 /* ---- probe ---- */
 
-static enum dr_code probe_keys(struct sa_change *c, struct dr_err *err)
+static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
@@ -377,32 +383,32 @@ static enum dr_code probe_keys(struct sa_change *c, struct dr_err *err)
             pick[count++] = i;
         }
     }
-    enum dr_code rc = sa_look_at(c, pick, count, SA_LOOK, err);
-    sa_settle_doubles(c);
+    enum dr_code rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err);
+    sql_store_settle_doubles(c);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        c->batch->item[i].has_stayed = c->state[i] != SA_ABSENT;
-        c->tally->same += c->state[i] == SA_SAME;
-        c->tally->absent += c->state[i] == SA_ABSENT;
-        c->tally->changed += c->state[i] == SA_CHANGED || c->state[i] == SA_LOCKED;
+        c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_ABSENT;
+        c->tally->same += c->state[i] == SQL_STORE_SAME;
+        c->tally->absent += c->state[i] == SQL_STORE_ABSENT;
+        c->tally->changed += c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED;
     }
     return rc;
 }
 
-enum dr_code sa_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err)
 {
-    struct sa_change c;
+    struct sql_store_change c;
     if (batch->count > 0 && batch->item[0].value != NULL) {
-        return sa_probe_rows(impl, r, batch, tally, err);
+        return sql_store_probe_rows(impl, r, batch, tally, err);
     }
-    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, err);
+    enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
     if (rc == DR_OK) {
-        rc = c.table->key_count == 0 ? sa_keyless_probe(&c, err) : probe_keys(&c, err);
+        rc = c.table->key_count == 0 ? sql_store_keyless_probe(&c, err) : probe_keys(&c, err);
     }
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
-        sa_table_forget(impl, r->collection);
+        sql_store_table_forget(impl, r->collection);
     }
-    sa_change_fini(&c);
+    sql_store_change_fini(&c);
     return rc;
 }

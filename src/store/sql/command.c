@@ -28,10 +28,10 @@ static enum dr_code take_place(void *arg, const struct dr_value *v, uint32_t cou
         return DR_OK;
     }
     p->count++;
-    p->schema = sa_copy(p->arena, &v[0]);
-    p->table = sa_copy(p->arena, &v[1]);
-    p->is_valid = sa_int(&v[2]) != 0;
-    p->is_partitioned = sa_int(&v[3]) != 0;
+    p->schema = sql_store_copy(p->arena, &v[0]);
+    p->table = sql_store_copy(p->arena, &v[1]);
+    p->is_valid = sql_store_int(&v[2]) != 0;
+    p->is_partitioned = sql_store_int(&v[3]) != 0;
     return p->schema == NULL || p->table == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -54,7 +54,7 @@ static const char postgres_table_sql[] =
 
 /* One command being run. */
 struct run {
-    struct sa_store *s;
+    struct sql_store *s;
     const struct dr_store_command *c;
     const char *schema; /* the command's, or the connection's default */
     struct dr_arena *arena;
@@ -65,7 +65,7 @@ struct run {
 static enum dr_code find_table(struct run *r, const char *name, struct place *out,
                                struct dr_err *err)
 {
-    const struct dr_value param[] = {sa_text(name), sa_text(r->schema)};
+    const struct dr_value param[] = {sql_store_text(name), sql_store_text(r->schema)};
     *out = (struct place){.arena = r->arena};
     return dr_sqldb_query(r->s->db, r->s->is_pg ? postgres_table_sql : mariadb_table_sql, param, 2,
                           take_place, out, err);
@@ -74,7 +74,7 @@ static enum dr_code find_table(struct run *r, const char *name, struct place *ou
 static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *err)
 {
     const struct dr_store_command *c = r->c;
-    struct dr_value param[3] = {sa_text(c->index)};
+    struct dr_value param[3] = {sql_store_text(c->index)};
     uint32_t count = 1;
     bool is_pg = r->s->is_pg;
     *out = (struct place){.arena = r->arena};
@@ -82,11 +82,11 @@ static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *
     dr_str_add(&r->sql, is_pg ? postgres_index_sql : mariadb_index_sql);
     if (c->table != NULL) {
         dr_str_add(&r->sql, is_pg ? " AND r.relname = ?::text" : " AND TABLE_NAME = ?");
-        param[count++] = sa_text(c->table);
+        param[count++] = sql_store_text(c->table);
     }
     if (c->table != NULL || c->schema != NULL) {
         dr_str_add(&r->sql, is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
-        param[count++] = sa_text(r->schema);
+        param[count++] = sql_store_text(r->schema);
     }
     enum dr_code rc = r->sql.is_short ? dr_fail_nomem(err)
                                       : dr_sqldb_query(r->s->db, dr_str_text(&r->sql), param, count,
@@ -168,8 +168,9 @@ static enum dr_code check_empty(struct run *r, struct dr_err *err)
 {
     int64_t has_row = 0;
     const char *sql = SQL(r, "SELECT 1 FROM @.@ LIMIT 1", r->schema, r->c->table);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err)
-                                  : sa_ask_number(r->s->db, sql, NULL, NULL, &has_row, NULL, err);
+    enum dr_code rc = sql == NULL
+                          ? dr_fail_nomem(err)
+                          : sql_store_ask_number(r->s->db, sql, NULL, NULL, &has_row, NULL, err);
     return rc == DR_OK && has_row != 0
                ? dr_fail(
                      err, DR_REFUSED,
@@ -312,14 +313,14 @@ static enum dr_code run_all(struct run *r, const struct dr_store_command *first,
     return failed == 0 ? DR_OK : dr_fail(err, missing.code, "%s", missing.msg);
 }
 
-enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,
-                        struct dr_err *err)
+enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,
+                               struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct run r = {
         .s = s, .is_group = is_group(first), .arena = dr_arena_create(COMMAND_BLOCK_BYTES)};
     dr_str_init(&r.sql);
-    enum dr_code rc = r.arena == NULL ? dr_fail_nomem(err) : sa_find_node(node, err);
+    enum dr_code rc = r.arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(node, err);
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.command.begun", err);
     }
@@ -329,8 +330,9 @@ enum dr_code sa_command(void *impl, const char *node, const struct dr_store_comm
     if (rc == DR_OK && dr_fault_pass("store.sql.command.done", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "the answer to the command was lost");
     }
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) { /* cached descriptions may be out of date */
-        sa_table_destroy(s->table[i]);
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX;
+         i++) { /* cached descriptions may be out of date */
+        sql_store_table_destroy(s->table[i]);
         s->table[i] = NULL;
     }
     dr_str_fini(&r.sql);
@@ -349,10 +351,11 @@ static enum dr_code take_grant(void *arg, const struct dr_value *v, DR_UNUSED ui
     return DR_OK;
 }
 
-enum dr_code sa_find_drop_refusal(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
-                                  const char **out, struct dr_err *err)
+enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_store_table *t,
+                                         struct dr_arena *a, const char **out, struct dr_err *err)
 {
-    const struct dr_value name[] = {sa_text(t->quoted), sa_text(t->quoted), sa_text(t->quoted)};
+    const struct dr_value name[] = {sql_store_text(t->quoted), sql_store_text(t->quoted),
+                                    sql_store_text(t->quoted)};
     struct dr_value reason = {0};
     bool is_found = false;
     if (!s->is_pg) {
@@ -366,7 +369,7 @@ enum dr_code sa_find_drop_refusal(struct sa_store *s, const struct sa_table *t, 
     }
     enum dr_code rc =
         dr_sqldb_value(s->db, undroppable_postgres_sql, name, 3, a, &reason, &is_found, err);
-    if (rc == DR_OK && is_found && (*out = sa_copy(a, &reason)) == NULL) {
+    if (rc == DR_OK && is_found && (*out = sql_store_copy(a, &reason)) == NULL) {
         return dr_fail_nomem(err);
     }
     return rc;

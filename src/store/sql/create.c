@@ -13,7 +13,7 @@ static enum dr_code keep(struct dr_str *text, struct dr_arena *a, const char **o
 }
 
 /* Encodes the command that creates the table, and releases `statement`. */
-static void add_table(const struct sa_table *t, struct dr_str *statement, struct dr_str *out)
+static void add_table(const struct sql_store_table *t, struct dr_str *statement, struct dr_str *out)
 {
     const struct dr_store_command create = {.action = DR_DO_CREATE_TABLE,
                                             .schema = t->schema,
@@ -27,7 +27,7 @@ static void add_table(const struct sa_table *t, struct dr_str *statement, struct
 /* ---- MariaDB ---- */
 
 struct shown {
-    const struct sa_table *table;
+    const struct sql_store_table *table;
     struct dr_str *out;
 };
 
@@ -55,8 +55,8 @@ static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t cou
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code create_mariadb(struct sa_store *s, const struct sa_table *t, struct dr_str *out,
-                                   struct dr_err *err)
+static enum dr_code create_mariadb(struct sql_store *s, const struct sql_store_table *t,
+                                   struct dr_str *out, struct dr_err *err)
 {
     struct dr_str sql;
     struct shown shown = {.table = t, .out = out};
@@ -193,16 +193,18 @@ static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
-static enum dr_code ask_pieces(struct sa_store *s, const struct sa_table *t, const char *sql,
-                               bool with_name, struct pieces *p, struct dr_err *err)
+static enum dr_code ask_pieces(struct sql_store *s, const struct sql_store_table *t,
+                               const char *sql, bool with_name, struct pieces *p,
+                               struct dr_err *err)
 {
-    struct dr_value param[3] = {sa_text(t->schema), sa_text(t->name), sa_text(t->quoted)};
+    struct dr_value param[3] = {sql_store_text(t->schema), sql_store_text(t->name),
+                                sql_store_text(t->quoted)};
     return dr_sqldb_query(s->db, sql, param, with_name ? 3 : 2, take_piece, p, err);
 }
 
 enum { P_ODD, P_SEQUENCE, P_LINE, P_CONSTRAINT, P_TAIL, P_INDEX, P_FOREIGN_KEY, PIECES };
 
-static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t,
+static enum dr_code create_postgres(struct sql_store *s, const struct sql_store_table *t,
                                     struct dr_str *out, struct dr_str *warning, struct dr_err *err)
 {
     static const struct {
@@ -256,8 +258,9 @@ out:
     return rc;
 }
 
-enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
-                            const char **out, struct dr_str *warning, struct dr_err *err)
+enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_table *t,
+                                   struct dr_arena *a, const char **out, struct dr_str *warning,
+                                   struct dr_err *err)
 {
     struct dr_str text;
     *out = NULL;

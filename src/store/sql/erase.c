@@ -17,7 +17,7 @@
 
 enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
 
-static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
+static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err *err)
 {
     return c->range->mask != NULL
                ? DR_OK
@@ -25,10 +25,10 @@ static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
                                      !c->walk.may_cascade, err);
 }
 
-enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err)
+enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t epoch = 0;
-    enum dr_code rc = sa_epoch_now(c->store, c->range->collection, &epoch, err);
+    enum dr_code rc = sql_store_epoch_now(c->store, c->range->collection, &epoch, err);
     if (rc == DR_OK && epoch != c->range->epoch) {
         rc = dr_fail(err, DR_STALE,
                      "%s: its definition has changed since the plan was made; nothing was erased",
@@ -38,21 +38,21 @@ enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err)
 }
 
 /* Reports a failure as DR_STALE if the table's definition has changed. */
-static enum dr_code explain_failure(struct sa_change *c, enum dr_code rc, struct dr_err *err)
+static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc, struct dr_err *err)
 {
     bool may_be_stale =
         rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_STALE || rc == DR_UNSUPPORTED;
     if (may_be_stale) {
         struct dr_err other = {0};
-        if (sa_check_epoch(c, &other) == DR_STALE) {
+        if (sql_store_check_epoch(c, &other) == DR_STALE) {
             return dr_fail(err, DR_STALE, "%s", other.msg);
         }
     }
     return rc;
 }
 
-enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, DR_UNUSED const char *point,
-                           struct dr_err *err)
+enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc,
+                                  DR_UNUSED const char *point, struct dr_err *err)
 {
     if (rc == DR_OK) {
         rc = dr_sqldb_commit(c->store->db, err);
@@ -63,7 +63,7 @@ enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, DR_UNUSED const
         dr_sqldb_rollback(c->store->db);
     }
     if (rc != DR_OK) {
-        sa_table_forget(c->store, c->range->collection);
+        sql_store_table_forget(c->store, c->range->collection);
         c->table = NULL;
     }
     return rc;
@@ -72,9 +72,9 @@ enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, DR_UNUSED const
 /* ---- a range of the key ---- */
 
 /* Whether the batch can be expressed as one range of the key. */
-static bool is_span(const struct sa_change *c)
+static bool is_span(const struct sql_store_change *c)
 {
-    const struct sa_table *t = c->table;
+    const struct sql_store_table *t = c->table;
     uint64_t count = c->batch->count;
     bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
                     t->is_transactional && !c->walk.checks_references && c->range->mask == NULL;
@@ -89,35 +89,35 @@ static bool is_span(const struct sa_change *c)
                             (t->key_count == 1 && c->key[0].type == DR_V_INT &&
                              (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i == count - 1));
     /* MySQL cannot delete from a table that the condition reads. */
-    return is_plain && (c->store->is_pg || !sa_has_subquery(&c->walk));
+    return is_plain && (c->store->is_pg || !sql_store_has_subquery(&c->walk));
 }
 
-static void add_side(struct sa_change *c, struct sa_query *q, const struct dr_value *key,
-                     uint32_t from, const char *sign)
+static void add_side(struct sql_store_change *c, struct sql_store_query *q,
+                     const struct dr_value *key, uint32_t from, const char *sign)
 {
-    const struct sa_table *t = c->table;
+    const struct sql_store_table *t = c->table;
     for (uint32_t k = from; k < t->key_count; k++) {
         dr_str_addf(&q->text, "%s%s", k == from ? "(" : ", ", t->column[t->key[k]].quoted);
     }
     dr_str_addf(&q->text, ") %s (", sign);
     for (uint32_t k = from; k < t->key_count; k++) {
         dr_str_add(&q->text, k == from ? "" : ", ");
-        sa_add_value(q, &t->column[t->key[k]], &key[k]);
+        sql_store_add_value(q, &t->column[t->key[k]], &key[k]);
     }
     dr_str_addc(&q->text, ')');
 }
 
-static void add_span(struct sa_change *c, struct sa_query *q, bool *is_first)
+static void add_span(struct sql_store_change *c, struct sql_store_query *q, bool *is_first)
 {
-    const struct sa_table *t = c->table;
+    const struct sql_store_table *t = c->table;
     const struct dr_value *first = c->key;
     const struct dr_value *last = &c->key[(c->batch->count - 1) * t->key_count];
     uint32_t equal = 0;
-    sa_add_and(q, is_first);
+    sql_store_add_and(q, is_first);
     /* PostgreSQL ends an index scan by the first column of a row comparison only. */
     for (; equal + 1 < t->key_count && dr_value_compare(&first[equal], &last[equal]) == 0;
          equal++) {
-        sa_add_equal(q, &t->column[t->key[equal]], &first[equal]);
+        sql_store_add_equal(q, &t->column[t->key[equal]], &first[equal]);
         dr_str_add(&q->text, " AND ");
     }
     if (equal + 1 < t->key_count) {
@@ -125,62 +125,63 @@ static void add_span(struct sa_change *c, struct sa_query *q, bool *is_first)
         dr_str_add(&q->text, " AND ");
         add_side(c, q, last, equal, "<=");
     } else {
-        const struct sa_column *column = &t->column[t->key[equal]];
-        sa_add_compare(q, column, ">=", &first[equal]);
+        const struct sql_store_column *column = &t->column[t->key[equal]];
+        sql_store_add_compare(q, column, ">=", &first[equal]);
         dr_str_add(&q->text, " AND ");
-        sa_add_compare(q, column, "<=", &last[equal]);
+        sql_store_add_compare(q, column, "<=", &last[equal]);
     }
-    sa_add_selection(q, &c->walk, is_first);
+    sql_store_add_selection(q, &c->walk, is_first);
 }
 
-static enum dr_code lock_span(struct sa_change *c, bool *is_whole_out, struct dr_err *err)
+static enum dr_code lock_span(struct sql_store_change *c, bool *is_whole_out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     c->strangers = 0;
-    sa_query_init_in(&q, c->store, &c->walk);
-    sa_add_look(c, &q);
-    sa_add_from(&q, &c->walk);
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    sql_store_add_look(c, &q);
+    sql_store_add_from(&q, &c->walk);
     add_span(c, &q, &is_first);
-    sa_add_order(&q, &c->walk, false);
-    dr_str_addf(&q.text, " LIMIT %" PRIu64 "%s", c->batch->count + 1, sa_lock_words(c->store));
-    enum dr_code rc = sa_query_rows(c->store, &q, sa_take_look, c, err);
-    sa_query_fini(&q);
+    sql_store_add_order(&q, &c->walk, false);
+    dr_str_addf(&q.text, " LIMIT %" PRIu64 "%s", c->batch->count + 1,
+                sql_store_lock_words(c->store));
+    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
     *is_whole_out = rc == DR_OK && c->strangers == 0;
     for (uint64_t i = 0; *is_whole_out && i < c->batch->count; i++) {
-        *is_whole_out = c->state[i] == SA_SAME;
+        *is_whole_out = c->state[i] == SQL_STORE_SAME;
     }
     return rc;
 }
 
 /* If *is_done_out is false, the count was wrong and the caller must roll back. */
-static enum dr_code delete_span(struct sa_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code delete_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     uint64_t affected = 0;
-    sa_query_init_in(&q, c->store, &c->walk);
+    sql_store_query_init_in(&q, c->store, &c->walk);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     add_span(c, &q, &is_first);
-    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
-    enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
-    sa_query_fini(&q);
+    sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
+    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
+    sql_store_query_fini(&q);
     *is_done_out = rc == DR_OK && affected == c->batch->count;
     return rc;
 }
 
 /* MariaDB can switch lock waits off for one statement; MySQL cannot. */
-static bool can_skip_waits(const struct sa_store *s)
+static bool can_skip_waits(const struct sql_store *s)
 {
     return !s->is_pg && !s->info->is_mysql && s->info->version >= 100300;
 }
 
-bool sa_can_delete_first(const struct sa_store *s, const struct sa_table *t)
+bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t)
 {
     return t->is_transactional && (s->is_pg || can_skip_waits(s));
 }
 
-enum dr_code sa_limit_lock_waits(struct sa_store *s, struct dr_err *err)
+enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err)
 {
     return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '50ms'", NULL, 0, NULL, err)
                     : DR_OK;
@@ -188,7 +189,7 @@ enum dr_code sa_limit_lock_waits(struct sa_store *s, struct dr_err *err)
 
 /* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
  * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
-void sa_add_delete(const struct sa_change *c, struct sa_query *q)
+void sql_store_add_delete(const struct sql_store_change *c, struct sql_store_query *q)
 {
     dr_str_addf(&q->text, "%sDELETE FROM %s",
                 can_skip_waits(c->store) ? "SET STATEMENT innodb_lock_wait_timeout=0 FOR " : "",
@@ -197,38 +198,38 @@ void sa_add_delete(const struct sa_change *c, struct sa_query *q)
 
 /* Delete the span and look at what came back. Rows that others hold end the statement at once, or
  * after a moment. */
-static enum dr_code delete_and_look(struct sa_change *c, struct dr_err *err)
+static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     c->strangers = 0;
-    enum dr_code rc = sa_limit_lock_waits(c->store, err);
+    enum dr_code rc = sql_store_limit_lock_waits(c->store, err);
     if (rc != DR_OK) {
         return rc;
     }
-    sa_query_init_in(&q, c->store, &c->walk);
-    sa_add_delete(c, &q);
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    sql_store_add_delete(c, &q);
     add_span(c, &q, &is_first);
-    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
+    sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
     dr_str_add(&q.text, " RETURNING ");
-    sa_add_looked_columns(c, &q);
-    rc = sa_query_rows(c->store, &q, sa_take_look, c, err);
-    sa_query_fini(&q);
+    sql_store_add_looked_columns(c, &q);
+    rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
  * exactly the batch was deleted; the caller then lists the rows by key. */
-static enum dr_code take_span(struct sa_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code take_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
     bool is_whole = false;
     enum dr_code rc = delete_and_look(c, err);
     is_whole = rc == DR_OK && c->strangers == 0;
     for (uint64_t i = 0; is_whole && i < c->batch->count; i++) {
-        is_whole = c->state[i] == SA_SAME;
+        is_whole = c->state[i] == SQL_STORE_SAME;
     }
     if (rc == DR_OK && is_whole) {
-        rc = sa_check_epoch(c, err); /* the table's lock keeps the definition as it is now */
+        rc = sql_store_check_epoch(c, err); /* the table's lock keeps the definition as it is now */
         *is_done_out = rc == DR_OK;
         return rc;
     }
@@ -238,25 +239,25 @@ static enum dr_code take_span(struct sa_change *c, bool *is_done_out, struct dr_
     dr_err_clear(err);
     dr_sqldb_rollback(c->store->db);
     for (uint64_t i = 0; i < c->batch->count; i++) {
-        c->state[i] = SA_ABSENT;
+        c->state[i] = SQL_STORE_ABSENT;
     }
     return dr_sqldb_begin(c->store->db, err);
 }
 
 /* ---- rows by name ---- */
 
-static enum dr_code delete_some(struct sa_change *c, const uint64_t *pick, uint64_t count,
+static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                 struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     uint64_t affected = 0;
-    sa_query_init(&q, c->store);
-    sa_add_delete(c, &q);
+    sql_store_query_init(&q, c->store);
+    sql_store_add_delete(c, &q);
     dr_str_add(&q.text, " WHERE ");
-    sa_add_keys(&q, c->table, c->key, pick, 0, count);
-    sa_add_delete_order(&q, c->table, count);
-    enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
-    sa_query_fini(&q);
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
+    sql_store_add_delete_order(&q, c->table, count);
+    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
+    sql_store_query_fini(&q);
     c->has_yielded = rc == DR_BUSY && can_skip_waits(c->store);
     if (rc == DR_OK && affected != count) {
         rc = dr_fail(err, DR_CONFLICT,
@@ -268,18 +269,18 @@ static enum dr_code delete_some(struct sa_change *c, const uint64_t *pick, uint6
     return rc;
 }
 
-static enum dr_code delete_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
+static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                 struct dr_err *err)
 {
     if (c->range->mask != NULL) {
-        return sa_mask_same(c, pick, count, err);
+        return sql_store_mask_same(c, pick, count, err);
     }
-    uint64_t each = sa_keys_each(c->table);
+    uint64_t each = sql_store_keys_each(c->table);
     uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
     enum dr_code rc = same == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        if (c->state[pick[i]] == SA_SAME) {
+        if (c->state[pick[i]] == SQL_STORE_SAME) {
             same[found++] = pick[i];
         }
     }
@@ -291,18 +292,18 @@ static enum dr_code delete_same(struct sa_change *c, const uint64_t *pick, uint6
 
 /* ---- one transaction ---- */
 
-static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code erase_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
     bool is_whole = false;
     *is_done_out = false;
-    if (sa_can_delete_first(c->store, c->table)) {
+    if (sql_store_can_delete_first(c->store, c->table)) {
         return take_span(c, is_done_out, err);
     }
     enum dr_code rc = lock_span(c, &is_whole, err);
     if (rc != DR_OK || !is_whole) {
         return rc;
     }
-    rc = sa_check_epoch(c, err); /* the locks keep the definition as it is now */
+    rc = sql_store_check_epoch(c, err); /* the locks keep the definition as it is now */
     if (rc == DR_OK) {
         rc = delete_span(c, is_done_out, err);
     }
@@ -313,14 +314,14 @@ static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr
     return rc;
 }
 
-static void mark_stayers(const struct sa_change *c)
+static void mark_stayers(const struct sql_store_change *c)
 {
     for (uint64_t i = 0; i < c->batch->count; i++) {
-        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
     }
 }
 
-static void tell_stayers(const struct sa_change *c)
+static void tell_stayers(const struct sql_store_change *c)
 {
     if (c->range->before_partial_commit != NULL) {
         mark_stayers(c);
@@ -328,7 +329,7 @@ static void tell_stayers(const struct sa_change *c)
     }
 }
 
-static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint64_t count,
+static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  bool is_span_tried, struct dr_err *err)
 {
     bool is_done = false;
@@ -341,9 +342,9 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
         rc = erase_span(c, &is_done, err);
     }
     if (rc == DR_OK && !is_done) {
-        rc = sa_look_at(c, pick, count, SA_LOOK_LOCK, err);
+        rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err);
         if (rc == DR_OK) {
-            rc = sa_check_epoch(c, err);
+            rc = sql_store_check_epoch(c, err);
         }
         if (rc == DR_OK) {
             rc = delete_same(c, pick, count, err);
@@ -371,14 +372,14 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
 }
 
 /* One transaction, counted. The items of one that failed or gave way count as locked. */
-static enum dr_code try_erase(struct sa_change *c, const uint64_t *pick, uint64_t count,
+static enum dr_code try_erase(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                               bool is_span_tried, struct dr_err *err)
 {
     c->has_yielded = false;
     enum dr_code rc = erase_picked(c, pick, count, is_span_tried, err);
     for (uint64_t i = 0; i < count; i++) {
-        c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SA_LOCKED;
-        c->tally->erased += c->state[pick[i]] == SA_SAME;
+        c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SQL_STORE_LOCKED;
+        c->tally->erased += c->state[pick[i]] == SQL_STORE_SAME;
     }
     if (c->has_yielded) {
         dr_err_clear(err);
@@ -387,11 +388,11 @@ static enum dr_code try_erase(struct sa_change *c, const uint64_t *pick, uint64_
     return rc;
 }
 
-static uint64_t pick_locked(const struct sa_change *c, uint64_t *pick)
+static uint64_t pick_locked(const struct sql_store_change *c, uint64_t *pick)
 {
     uint64_t count = 0;
     for (uint64_t i = 0; i < c->batch->count; i++) {
-        if (c->state[i] == SA_LOCKED && !c->is_double[i]) {
+        if (c->state[i] == SQL_STORE_LOCKED && !c->is_double[i]) {
             pick[count++] = i;
         }
     }
@@ -400,7 +401,7 @@ static uint64_t pick_locked(const struct sa_change *c, uint64_t *pick)
 
 /* Retries the locked items. The rest of the batch is already committed, so the only failure that is
  * reported is a commit with an unknown outcome. */
-static enum dr_code erase_locked(struct sa_change *c, uint64_t *pick, struct dr_err *err)
+static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, struct dr_err *err)
 {
     uint64_t count = pick_locked(c, pick);
     uint64_t each = c->has_yielded ? RETRY_ROWS_FIRST : count;
@@ -423,7 +424,7 @@ static enum dr_code erase_locked(struct sa_change *c, uint64_t *pick, struct dr_
     return DR_OK;
 }
 
-static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
+static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
@@ -441,9 +442,9 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
     }
     rc = erase_locked(c, pick, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
-        c->tally->changed +=
-            !c->is_double[i] && (c->state[i] == SA_CHANGED || c->state[i] == SA_LOCKED);
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
+        c->tally->changed += !c->is_double[i] &&
+                             (c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED);
     }
     /* An item that is listed twice counts as absent the second time. */
     c->tally->absent = c->batch->count - c->tally->erased - c->tally->changed;
@@ -451,11 +452,12 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
 }
 
 /* See dr_range.may_commit. */
-static enum dr_code erase_whole(struct sa_change *c, struct dr_err *err)
+static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
 {
     bool is_done = false;
     c->tally->changed = c->batch->count;
-    if (c->table->key_count == 0 || !is_span(c) || !sa_can_delete_first(c->store, c->table)) {
+    if (c->table->key_count == 0 || !is_span(c) ||
+        !sql_store_can_delete_first(c->store, c->table)) {
         return DR_OK;
     }
     enum dr_code rc = dr_sqldb_begin(c->store->db, err);
@@ -467,42 +469,43 @@ static enum dr_code erase_whole(struct sa_change *c, struct dr_err *err)
         return explain_failure(c, rc, err);
     }
     *c->tally = (struct dr_tally){.erased = c->batch->count};
-    return sa_end_change(c, DR_OK, "store.sql.erase.committed", err);
+    return sql_store_end_change(c, DR_OK, "store.sql.erase.committed", err);
 }
 
 /* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
  * privilege. */
-static enum dr_code delete_keys(struct sa_change *c, struct dr_err *err)
+static enum dr_code delete_keys(struct sql_store_change *c, struct dr_err *err)
 {
     const uint64_t count = c->batch->count;
     bool must_lock = !c->store->is_pg || c->walk.checks_references || c->range->mask != NULL;
     for (uint64_t i = 0; i < count; i++) {
-        c->state[i] = SA_SAME;
+        c->state[i] = SQL_STORE_SAME;
     }
-    enum dr_code rc = must_lock ? sa_look_at(c, c->sorted, count, SA_LOOK_LOCK, err) : DR_OK;
+    enum dr_code rc =
+        must_lock ? sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err) : DR_OK;
     for (uint64_t i = 0; i < count; i++) {
-        c->batch->item[i].has_stayed = c->state[i] != SA_SAME;
+        c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_SAME;
     }
     return rc == DR_OK ? delete_same(c, c->sorted, count, err) : rc;
 }
 
-enum dr_code sa_delete_for_rehearsal(struct sa_store *s, const struct dr_range *r,
-                                     const struct dr_batch *batch, struct dr_err *err)
+enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
+                                            const struct dr_batch *batch, struct dr_err *err)
 {
-    struct sa_change c;
+    struct sql_store_change c;
     struct dr_tally unused;
-    enum dr_code rc = sa_change_init(&c, s, r, batch, &unused, err);
+    enum dr_code rc = sql_store_change_init(&c, s, r, batch, &unused, err);
     if (rc == DR_OK) {
         rc = refuse_code(&c, err);
     }
     if (rc == DR_OK) {
-        rc = c.table->key_count == 0 ? sa_keyless_delete(&c, err) : delete_keys(&c, err);
+        rc = c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
     }
-    sa_change_fini(&c);
+    sql_store_change_fini(&c);
     return rc;
 }
 
-void sa_remember_table(struct sa_store *s, const char *name)
+void sql_store_remember_table(struct sql_store *s, const char *name)
 {
     if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
         dr_free(s->last_table);
@@ -510,11 +513,11 @@ void sa_remember_table(struct sa_store *s, const char *name)
     }
 }
 
-enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err)
 {
-    struct sa_change c;
-    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, err);
+    struct sql_store_change c;
+    enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
     if (rc != DR_OK) {
         rc = c.arena == NULL ? rc : explain_failure(&c, rc, err);
     }
@@ -522,18 +525,18 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
         rc = refuse_code(&c, err);
     }
     if (rc == DR_OK && c.has_values) {
-        rc = sa_select_restorable(impl, &c.walk, err);
+        rc = sql_store_select_restorable(impl, &c.walk, err);
     }
     if (rc == DR_OK) {
-        sa_remember_table(impl, r->collection);
+        sql_store_remember_table(impl, r->collection);
         rc = r->may_commit != NULL     ? erase_whole(&c, err)
-             : c.table->key_count == 0 ? sa_keyless_erase(&c, err)
+             : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
                                        : erase_keys(&c, err);
     }
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
-        sa_table_forget(impl, r->collection);
+        sql_store_table_forget(impl, r->collection);
     }
-    sa_change_fini(&c);
+    sql_store_change_fini(&c);
     return rc;
 }

@@ -10,20 +10,20 @@
 
 enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
 
-static void make_query(struct sa_query *q, const struct sa_walk *w, const struct dr_value *at,
-                       const char *head)
+static void make_query(struct sql_store_query *q, const struct sql_store_walk *w,
+                       const struct dr_value *at, const char *head)
 {
     bool is_first = true;
     dr_str_addf(&q->text, "%s SELECT ", head);
-    sa_add_stored(q, w->table);
+    sql_store_add_stored(q, w->table);
     q->must_not_sort = w->spec.must_not_sort;
     q->returns_columns = false; /* it returns the plan */
-    sa_add_from(q, w);
+    sql_store_add_from(q, w);
     if (at != NULL) {
-        (void)sa_add_behind(q, w, at, w->ref_count - 1, &is_first);
+        (void)sql_store_add_behind(q, w, at, w->ref_count - 1, &is_first);
     }
-    sa_add_selection(q, w, &is_first);
-    sa_add_order(q, w, false);
+    sql_store_add_selection(q, w, &is_first);
+    sql_store_add_order(q, w, false);
     if (w->ref_count > 0) {
         dr_str_addf(&q->text, " LIMIT %d", SAMPLE_ROWS);
     }
@@ -32,8 +32,8 @@ static void make_query(struct sa_query *q, const struct sa_walk *w, const struct
 /* ---- MariaDB: rows of a table ---- */
 
 struct reading {
-    const struct sa_walk *walk;
-    struct sa_explained *out;
+    const struct sql_store_walk *walk;
+    struct sql_store_explained *out;
     bool is_mysql;
     bool is_read;
 };
@@ -52,34 +52,34 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     const struct dr_value *rows = &v[8 + extra];
     const struct dr_value *note = &v[count - 1];
     bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == NULL;
-    bool is_key = r->walk->index != NULL && sa_is(key, r->walk->index->shown.name);
+    bool is_key = r->walk->index != NULL && sql_store_is(key, r->walk->index->shown.name);
     r->is_read = true;
-    r->out->uses_index = is_key && is_sorted && !sa_is(type, "ALL");
-    r->out->estimate = rows->type == DR_V_NULL ? -1 : sa_int(rows);
+    r->out->uses_index = is_key && is_sorted && !sql_store_is(type, "ALL");
+    r->out->estimate = rows->type == DR_V_NULL ? -1 : sql_store_int(rows);
     r->out->cost = r->out->estimate;
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
-        r->walk->index != NULL && sa_is(&v[4 + extra], r->walk->index->shown.name);
-    const char *how = sa_is(type, "ALL")     ? "full table scan"
-                      : sa_is(type, "index") ? "index scan in order"
-                      : sa_is(type, "range") ? "index range scan"
-                                             : "index look-up";
+        r->walk->index != NULL && sql_store_is(&v[4 + extra], r->walk->index->shown.name);
+    const char *how = sql_store_is(type, "ALL")     ? "full table scan"
+                      : sql_store_is(type, "index") ? "index scan in order"
+                      : sql_store_is(type, "range") ? "index range scan"
+                                                    : "index look-up";
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%.*s%s", how, key->len > 0 ? " on " : "",
                    key->len > 0 ? (int)key->len : 0, key->len > 0 ? (const char *)key->data : "",
                    is_sorted ? "" : ", then a sort");
     return DR_OK;
 }
 
-static enum dr_code explain_mariadb(struct sa_store *s, const struct sa_walk *w,
-                                    const struct dr_value *at, struct sa_explained *out,
+static enum dr_code explain_mariadb(struct sql_store *s, const struct sql_store_walk *w,
+                                    const struct dr_value *at, struct sql_store_explained *out,
                                     struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     struct reading r = {.walk = w, .out = out, .is_mysql = s->info->is_mysql};
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     make_query(&q, w, at, "EXPLAIN");
-    enum dr_code rc = sa_query_rows(s, &q, take_step, &r, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_step, &r, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
@@ -156,7 +156,7 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
         (r->walk->ref_count == 0 ||
          (f.condition != NULL && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
     r->out->has_other_index = !is_key && f.index != NULL;
-    r->out->cost = sa_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
+    r->out->cost = sql_store_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
     r->out->estimate = f.rows;
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
                    f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
@@ -165,29 +165,29 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     return DR_OK;
 }
 
-static enum dr_code ask_postgres(struct sa_store *s, const struct sa_walk *w,
-                                 const struct dr_value *at, struct sa_explained *out,
+static enum dr_code ask_postgres(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct dr_value *at, struct sql_store_explained *out,
                                  struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     struct reading r = {.walk = w, .out = out};
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     make_query(&q, w, at, "EXPLAIN (FORMAT JSON)");
-    enum dr_code rc = sa_query_rows(s, &q, take_plan, &r, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_plan, &r, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* The plan when only one way is left: an index in order, or for a walk without order a bitmap,
  * which PostgreSQL builds only from an index that narrows the search. */
-static enum dr_code ask_postgres_forced(struct sa_store *s, const struct sa_walk *w,
-                                        const struct dr_value *at, struct sa_explained *out,
+static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_store_walk *w,
+                                        const struct dr_value *at, struct sql_store_explained *out,
                                         struct dr_err *err)
 {
     const struct dr_value other =
-        sa_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
+        sql_store_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
     const struct dr_value third =
-        sa_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
+        sql_store_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
     enum dr_code rc = dr_sqldb_begin(s->db, err);
     if (rc != DR_OK) {
         return rc;
@@ -204,8 +204,8 @@ static enum dr_code ask_postgres_forced(struct sa_store *s, const struct sa_walk
 }
 
 /* The planner prefers to scan a small table, so ask how it would read a large one. */
-static enum dr_code explain_postgres(struct sa_store *s, const struct sa_walk *w,
-                                     const struct dr_value *at, struct sa_explained *out,
+static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store_walk *w,
+                                     const struct dr_value *at, struct sql_store_explained *out,
                                      struct dr_err *err)
 {
     enum dr_code rc = ask_postgres(s, w, at, out, err);
@@ -213,7 +213,7 @@ static enum dr_code explain_postgres(struct sa_store *s, const struct sa_walk *w
     if (rc != DR_OK || out->uses_index || !is_small) {
         return rc;
     }
-    struct sa_explained large = {0};
+    struct sql_store_explained large = {0};
     rc = ask_postgres_forced(s, w, at, &large, err);
     if (rc == DR_OK && large.uses_index) {
         large.estimate = out->estimate;
@@ -223,10 +223,11 @@ static enum dr_code explain_postgres(struct sa_store *s, const struct sa_walk *w
     return rc;
 }
 
-enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struct dr_value *at,
-                        struct sa_explained *out, struct dr_err *err)
+enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk *w,
+                               const struct dr_value *at, struct sql_store_explained *out,
+                               struct dr_err *err)
 {
-    *out = (struct sa_explained){.estimate = -1};
+    *out = (struct sql_store_explained){.estimate = -1};
     enum dr_code rc =
         s->is_pg ? explain_postgres(s, w, at, out, err) : explain_mariadb(s, w, at, out, err);
     if (rc != DR_OK) {
@@ -235,34 +236,35 @@ enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struc
     return rc;
 }
 
-enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const struct sa_index *x,
-                          struct sa_explained *out, struct dr_err *err)
+enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct sql_store_index *x, struct sql_store_explained *out,
+                                 struct dr_err *err)
 {
-    struct sa_walk tried = {.table = w->table,
-                            .filter = w->filter,
-                            .spec = {.where = w->spec.where, .zone = w->spec.zone},
-                            .index = x,
-                            .ref_count = w->is_listed ? 0 : x->shown.field_count};
+    struct sql_store_walk tried = {.table = w->table,
+                                   .filter = w->filter,
+                                   .spec = {.where = w->spec.where, .zone = w->spec.zone},
+                                   .index = x,
+                                   .ref_count = w->is_listed ? 0 : x->shown.field_count};
     memcpy(tried.ref, x->column, sizeof x->column);
-    *out = (struct sa_explained){.estimate = -1};
+    *out = (struct sql_store_explained){.estimate = -1};
     return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
                     : explain_mariadb(s, &tried, NULL, out, err);
 }
 
-enum dr_code sa_find_listing(struct sa_store *s, const struct sa_walk *w,
-                             const struct sa_index **out, struct dr_err *err)
+enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_walk *w,
+                                    const struct sql_store_index **out, struct dr_err *err)
 {
-    struct sa_walk listed = *w;
+    struct sql_store_walk listed = *w;
     int64_t least = INT64_MAX;
     enum dr_code rc = DR_OK;
     listed.is_listed = true;
     for (uint32_t i = 0; rc == DR_OK && i < w->table->index_count; i++) {
-        const struct sa_index *x = &w->table->index[i];
-        struct sa_explained tried = {0};
+        const struct sql_store_index *x = &w->table->index[i];
+        struct sql_store_explained tried = {0};
         /* Without its first column, all of an ordinary index would be read. */
         if (x->shown.is_partial ||
             (w->spec.where != NULL && dr_sql_has_name(w->spec.where, x->shown.field[0]))) {
-            rc = sa_try_index(s, &listed, x, &tried, err);
+            rc = sql_store_try_index(s, &listed, x, &tried, err);
         }
         if (tried.is_narrowed && tried.cost < least) {
             least = tried.cost;
@@ -272,13 +274,14 @@ enum dr_code sa_find_listing(struct sa_store *s, const struct sa_walk *w,
     return rc;
 }
 
-enum dr_code sa_survey_listing(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
-                               struct dr_collection *c, struct dr_err *err)
+enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_table *t,
+                                      struct dr_arena *a, struct dr_collection *c,
+                                      struct dr_err *err)
 {
-    const struct sa_index *x = NULL;
-    const struct sa_walk w = {.table = t, .filter = c->filter};
+    const struct sql_store_index *x = NULL;
+    const struct sql_store_walk w = {.table = t, .filter = c->filter};
     enum dr_code rc =
-        t->key_count == 0 && t->by_enum == NULL ? DR_OK : sa_find_listing(s, &w, &x, err);
+        t->key_count == 0 && t->by_enum == NULL ? DR_OK : sql_store_find_listing(s, &w, &x, err);
     c->serving_index = x == NULL ? NULL : dr_arena_strdup(a, x->shown.name);
     return rc == DR_OK && x != NULL && c->serving_index == NULL ? dr_fail_nomem(err) : rc;
 }

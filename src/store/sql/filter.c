@@ -15,21 +15,22 @@
 
 static const char nothing[] = "1 = 0";
 
-static bool is_number_class(enum sa_class class)
+static bool is_number_class(enum sql_store_class class)
 {
-    return class == SA_INT || class == SA_FLOAT || class == SA_DECIMAL;
+    return class == SQL_STORE_INT || class == SQL_STORE_FLOAT || class == SQL_STORE_DECIMAL;
 }
 
-static bool is_of_class(const struct sa_column *c, const struct dr_value *v)
+static bool is_of_class(const struct sql_store_column *c, const struct dr_value *v)
 {
     switch (v->type) {
     case DR_V_INT:
     case DR_V_REAL:
         return is_number_class(c->class);
     case DR_V_TEXT:
-        return c->class == SA_TEXT || c->class == SA_TIME || c->class == SA_PLAIN;
+        return c->class == SQL_STORE_TEXT || c->class == SQL_STORE_TIME ||
+               c->class == SQL_STORE_PLAIN;
     case DR_V_BLOB:
-        return c->class == SA_BLOB;
+        return c->class == SQL_STORE_BLOB;
     case DR_V_MIN:
     case DR_V_NULL:
     case DR_V_MAX:
@@ -40,7 +41,7 @@ static bool is_of_class(const struct sa_column *c, const struct dr_value *v)
 }
 
 /* Text that no server can hold in a text column; jansson checks UTF-8 for us. */
-static bool is_text_possible(const struct sa_query *q, const struct dr_value *v)
+static bool is_text_possible(const struct sql_store_query *q, const struct dr_value *v)
 {
     if (q->is_pg && v->len > 0 && memchr(v->data, 0, v->len) != NULL) {
         return false;
@@ -111,33 +112,35 @@ static void make_real(struct exact *x)
     x->op = is_low_side(x->op) ? (is_above ? DR_F_LT : DR_F_LE) : (is_above ? DR_F_GE : DR_F_GT);
 }
 
-static struct exact make_exact(const struct sa_query *q, const struct sa_column *c,
+static struct exact make_exact(const struct sql_store_query *q, const struct sql_store_column *c,
                                enum dr_filter_op op, const struct dr_value *v)
 {
     struct exact x = {.op = op, .value = *v};
-    if (c->class == SA_INT && v->type == DR_V_REAL) {
+    if (c->class == SQL_STORE_INT && v->type == DR_V_REAL) {
         bool is_wide = !q->is_pg && c->is_unsigned && v->r >= 9223372036854775808.0;
         if (!is_wide) { /* only an unsigned column reaches so far */
             make_integral(&x);
         }
-    } else if (c->class == SA_FLOAT && v->type == DR_V_INT) {
+    } else if (c->class == SQL_STORE_FLOAT && v->type == DR_V_INT) {
         make_real(&x);
     }
     return x;
 }
 
-static void add_number_value(struct sa_query *q, const struct sa_column *c,
+static void add_number_value(struct sql_store_query *q, const struct sql_store_column *c,
                              const struct dr_value *v)
 {
     const char *text = "?";
     if (q->is_pg) {
-        text = c->class == SA_INT ? "?::bigint" : c->class == SA_FLOAT ? "?::float8" : "?::numeric";
+        text = c->class == SQL_STORE_INT     ? "?::bigint"
+               : c->class == SQL_STORE_FLOAT ? "?::float8"
+                                             : "?::numeric";
     }
     dr_str_add(&q->text, text);
-    sa_bind(q, v);
+    sql_store_bind(q, v);
 }
 
-static void add_column(struct sa_query *q, const struct sa_column *c)
+static void add_column(struct sql_store_query *q, const struct sql_store_column *c)
 {
     dr_str_addf(&q->text, c->is_bool ? "%s::int" : "%s", c->quoted);
 }
@@ -145,9 +148,9 @@ static void add_column(struct sa_query *q, const struct sa_column *c)
 /* ---- one side of a comparison ---- */
 
 /* The column as bytes. */
-static void add_bytes(struct sa_query *q, const struct sa_column *c)
+static void add_bytes(struct sql_store_query *q, const struct sql_store_column *c)
 {
-    if (c->class == SA_BLOB) {
+    if (c->class == SQL_STORE_BLOB) {
         dr_str_addf(&q->text,
                     q->is_pg || (c->is_sortable && c->rank == NULL) ? "%s" : "CAST(%s AS BINARY)",
                     c->quoted);
@@ -158,15 +161,17 @@ static void add_bytes(struct sa_query *q, const struct sa_column *c)
     }
 }
 
-static void add_bytes_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+static void add_bytes_value(struct sql_store_query *q, const struct sql_store_column *c,
+                            const struct dr_value *v)
 {
-    const char *text = q->is_pg ? (c->class == SA_BLOB ? "?::bytea" : "?::text")
-                                : (c->class == SA_BLOB ? "?" : "CAST(? AS BINARY)");
+    const char *text = q->is_pg ? (c->class == SQL_STORE_BLOB ? "?::bytea" : "?::text")
+                                : (c->class == SQL_STORE_BLOB ? "?" : "CAST(? AS BINARY)");
     dr_str_add(&q->text, text);
-    sa_bind(q, v);
+    sql_store_bind(q, v);
 }
 
-static void add_time_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+static void add_time_value(struct sql_store_query *q, const struct sql_store_column *c,
+                           const struct dr_value *v)
 {
     if (q->is_pg) {
         dr_str_addf(&q->text, "?::%s", c->type);
@@ -174,7 +179,7 @@ static void add_time_value(struct sa_query *q, const struct sa_column *c, const 
         bool is_time = strncmp(c->type, "time", 4) == 0 && strncmp(c->type, "timestamp", 9) != 0;
         dr_str_add(&q->text, is_time ? "CAST(? AS TIME(6))" : "CAST(? AS DATETIME(6))");
     }
-    sa_bind(q, v);
+    sql_store_bind(q, v);
 }
 
 static const char *sign_of(enum dr_filter_op op)
@@ -203,7 +208,7 @@ static const char *sign_of(enum dr_filter_op op)
 
 /* ---- terms ---- */
 
-static void add_outcome(struct sa_query *q, const struct sa_column *c, bool is_true)
+static void add_outcome(struct sql_store_query *q, const struct sql_store_column *c, bool is_true)
 {
     if (is_true) {
         dr_str_addf(&q->text, "%s IS NOT NULL", c->quoted);
@@ -212,8 +217,8 @@ static void add_outcome(struct sa_query *q, const struct sa_column *c, bool is_t
     }
 }
 
-static void add_number_term(struct sa_query *q, const struct sa_column *c, enum dr_filter_op op,
-                            const struct dr_value *v)
+static void add_number_term(struct sql_store_query *q, const struct sql_store_column *c,
+                            enum dr_filter_op op, const struct dr_value *v)
 {
     struct exact x = make_exact(q, c, op, v);
     if (x.is_never || x.is_always) {
@@ -225,8 +230,8 @@ static void add_number_term(struct sa_query *q, const struct sa_column *c, enum 
     add_number_value(q, c, &x.value);
 }
 
-static void add_compare(struct sa_query *q, const struct sa_column *c, enum dr_filter_op op,
-                        const struct dr_value *v)
+static void add_compare(struct sql_store_query *q, const struct sql_store_column *c,
+                        enum dr_filter_op op, const struct dr_value *v)
 {
     bool is_comparable = is_of_class(c, v) && (v->type != DR_V_TEXT || is_text_possible(q, v));
     if (!is_comparable) {
@@ -237,14 +242,14 @@ static void add_compare(struct sa_query *q, const struct sa_column *c, enum dr_f
         add_number_term(q, c, op, v);
         return;
     }
-    if (c->class == SA_TIME) {
+    if (c->class == SQL_STORE_TIME) {
         dr_str_addf(&q->text, "%s%s", c->quoted, sign_of(op));
         add_time_value(q, c, v);
         return;
     }
-    if (op == DR_F_EQ && c->class == SA_TEXT) {
+    if (op == DR_F_EQ && c->class == SQL_STORE_TEXT) {
         dr_str_addf(&q->text, q->is_pg ? "%s = ?::text AND " : "%s = ? AND ", c->quoted);
-        sa_bind(q, v);
+        sql_store_bind(q, v);
     }
     add_bytes(q, c);
     dr_str_add(&q->text, sign_of(op));
@@ -252,8 +257,8 @@ static void add_compare(struct sa_query *q, const struct sa_column *c, enum dr_f
 }
 
 /* Adds an IN list, compared in bytes or in the column's collation. False if it would be empty. */
-static bool add_list(struct sa_query *q, const struct sa_column *c, const struct dr_term *t,
-                     bool is_bytes)
+static bool add_list(struct sql_store_query *q, const struct sql_store_column *c,
+                     const struct dr_term *t, bool is_bytes)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < t->value_count; i++) {
@@ -278,23 +283,24 @@ static bool add_list(struct sa_query *q, const struct sa_column *c, const struct
         dr_str_add(&q->text, count == 1 ? " IN (" : ",");
         if (is_number_class(c->class)) {
             add_number_value(q, c, &x.value);
-        } else if (c->class == SA_TIME) {
+        } else if (c->class == SQL_STORE_TIME) {
             add_time_value(q, c, v);
         } else if (is_bytes) {
             add_bytes_value(q, c, v);
         } else {
             dr_str_add(&q->text, q->is_pg ? "?::text" : "?");
-            sa_bind(q, v);
+            sql_store_bind(q, v);
         }
     }
     dr_str_add(&q->text, count > 0 ? ")" : nothing);
     return count > 0;
 }
 
-static void add_in(struct sa_query *q, const struct sa_column *c, const struct dr_term *t)
+static void add_in(struct sql_store_query *q, const struct sql_store_column *c,
+                   const struct dr_term *t)
 {
-    bool is_plain = is_number_class(c->class) || c->class == SA_TIME;
-    if (is_plain || c->class == SA_TEXT) {
+    bool is_plain = is_number_class(c->class) || c->class == SQL_STORE_TIME;
+    if (is_plain || c->class == SQL_STORE_TEXT) {
         if (!add_list(q, c, t, false) || is_plain) {
             return;
         }
@@ -303,13 +309,14 @@ static void add_in(struct sa_query *q, const struct sa_column *c, const struct d
     (void)add_list(q, c, t, true);
 }
 
-void sa_add_filter(struct sa_query *q, const struct sa_table *t, const struct dr_filter *f)
+void sql_store_add_filter(struct sql_store_query *q, const struct sql_store_table *t,
+                          const struct dr_filter *f)
 {
     for (uint32_t i = 0; i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
-        int at = sa_column_find(t, term->field);
-        assert(at >= 0); /* sa_filter_check() came first */
-        const struct sa_column *c = &t->column[at];
+        int at = sql_store_column_find(t, term->field);
+        assert(at >= 0); /* sql_store_filter_check() came first */
+        const struct sql_store_column *c = &t->column[at];
         dr_str_add(&q->text, i == 0 ? "" : " AND ");
         switch (term->op) {
         case DR_F_IS_NULL:
@@ -333,12 +340,12 @@ void sa_add_filter(struct sa_query *q, const struct sa_table *t, const struct dr
     }
 }
 
-enum dr_code sa_filter_check(const struct sa_table *t, const struct dr_filter *f,
-                             struct dr_err *err)
+enum dr_code sql_store_filter_check(const struct sql_store_table *t, const struct dr_filter *f,
+                                    struct dr_err *err)
 {
     for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
-        if (sa_column_find(t, term->field) < 0) {
+        if (sql_store_column_find(t, term->field) < 0) {
             return dr_fail(err, DR_INPUT, "filter: %s has no field \"%s\"", t->shown, term->field);
         }
         for (uint32_t k = 0; k < term->value_count; k++) {

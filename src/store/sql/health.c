@@ -22,9 +22,9 @@ static enum dr_code take_reading(void *arg, const struct dr_value *v, uint32_t c
 {
     struct reading *r = arg;
     (void)err;
-    if (count >= 2 && v[1].type != DR_V_NULL && (!r->is_found || sa_int(&v[1]) > r->value)) {
+    if (count >= 2 && v[1].type != DR_V_NULL && (!r->is_found || sql_store_int(&v[1]) > r->value)) {
         r->is_found = true;
-        r->value = sa_int(&v[1]);
+        r->value = sql_store_int(&v[1]);
         (void)snprintf(r->name, sizeof r->name, "%.*s", v[0].type == DR_V_TEXT ? (int)v[0].len : 0,
                        v[0].type == DR_V_TEXT ? (const char *)v[0].data : "");
     }
@@ -32,8 +32,8 @@ static enum dr_code take_reading(void *arg, const struct dr_value *v, uint32_t c
 }
 
 /* Switches a brake off if its reading is denied or does not exist on this server. */
-static enum dr_code accept_blindness(struct sa_store *s, enum sa_brake brake, enum dr_code rc,
-                                     struct dr_err *err)
+static enum dr_code accept_blindness(struct sql_store *s, enum sql_store_brake brake,
+                                     enum dr_code rc, struct dr_err *err)
 {
     if (rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_UNSUPPORTED) {
         s->blind |= brake;
@@ -43,12 +43,12 @@ static enum dr_code accept_blindness(struct sa_store *s, enum sa_brake brake, en
     return rc;
 }
 
-static enum dr_code read_vital(struct sa_store *s, enum sa_brake brake, const char *sql,
+static enum dr_code read_vital(struct sql_store *s, enum sql_store_brake brake, const char *sql,
                                const char *param, struct reading *out, struct dr_err *err)
 {
     struct dr_value v = {0};
     if (param != NULL) {
-        v = sa_text(param);
+        v = sql_store_text(param);
     }
     *out = (struct reading){.value = -1};
     if ((s->blind & brake) != 0) {
@@ -69,24 +69,25 @@ static enum dr_code take_flow(void *arg, const struct dr_value *v, DR_UNUSED uin
                               DR_UNUSED struct dr_err *err)
 {
     struct flow_control *flow = arg;
-    if (sa_is(&v[0], "wsrep_flow_control_paused_ns")) {
-        flow->paused_ns = sa_int(&v[1]);
-    } else if (sa_is(&v[0], "wsrep_flow_control_active")) {
-        flow->is_active = sa_is(&v[1], "true");
+    if (sql_store_is(&v[0], "wsrep_flow_control_paused_ns")) {
+        flow->paused_ns = sql_store_int(&v[1]);
+    } else if (sql_store_is(&v[0], "wsrep_flow_control_active")) {
+        flow->is_active = sql_store_is(&v[1], "true");
     }
     return DR_OK;
 }
 
-static enum dr_code read_galera(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+static enum dr_code read_galera(struct sql_store *s, struct sql_store_vitals *out,
+                                struct dr_err *err)
 {
     struct flow_control flow = {.paused_ns = -1};
-    if ((s->blind & SA_BRAKE_FLOW) != 0) {
+    if ((s->blind & SQL_STORE_BRAKE_FLOW) != 0) {
         return DR_OK;
     }
     enum dr_code rc = dr_sqldb_query(s->db, "SHOW GLOBAL STATUS LIKE 'wsrep_flow_control%'", NULL,
                                      0, take_flow, &flow, err);
     if (rc != DR_OK || flow.paused_ns < 0) {
-        return accept_blindness(s, SA_BRAKE_FLOW, rc == DR_OK ? DR_UNSUPPORTED : rc, err);
+        return accept_blindness(s, SQL_STORE_BRAKE_FLOW, rc == DR_OK ? DR_UNSUPPORTED : rc, err);
     }
     const dr_mono_ms now = dr_mono_now();
     if (s->flow_read_at != 0 && now > s->flow_read_at) {
@@ -98,15 +99,16 @@ static enum dr_code read_galera(struct sa_store *s, struct sa_vitals *out, struc
     return DR_OK;
 }
 
-static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+static enum dr_code read_mariadb(struct sql_store *s, struct sql_store_vitals *out,
+                                 struct dr_err *err)
 {
     struct reading r;
     int64_t is_read_only = 0;
-    enum dr_code rc =
-        sa_ask_number(s->db, "SELECT @@global.read_only", NULL, NULL, &is_read_only, NULL, err);
+    enum dr_code rc = sql_store_ask_number(s->db, "SELECT @@global.read_only", NULL, NULL,
+                                           &is_read_only, NULL, err);
     out->is_read_only = is_read_only != 0;
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_HISTORY,
+        rc = read_vital(s, SQL_STORE_BRAKE_HISTORY,
                         s->info->is_mysql
                             ? "SELECT NAME, COUNT FROM information_schema.INNODB_METRICS WHERE "
                               "NAME = 'trx_rseg_history_len'"
@@ -117,7 +119,7 @@ static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, stru
         out->history = r.value;
     }
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_WAITS,
+        rc = read_vital(s, SQL_STORE_BRAKE_WAITS,
                         "SELECT 'waits', count(*) FROM information_schema.INNODB_TRX WHERE "
                         "trx_state = 'LOCK WAIT' AND trx_wait_started < "
                         "CONVERT_TZ(NOW() - INTERVAL 5 SECOND, '+00:00', 'SYSTEM')",
@@ -148,10 +150,12 @@ static enum dr_code take_slave(void *arg, const struct dr_value *v, uint32_t cou
         return DR_OK;
     }
     v += s->skipped;
-    int64_t delay_s = count > s->skipped + s->delay_at ? sa_int(&v[s->delay_at]) : 0;
-    int64_t lag_s = sa_int(&v[SECONDS_BEHIND]) > delay_s ? sa_int(&v[SECONDS_BEHIND]) - delay_s : 0;
-    if (v[SECONDS_BEHIND].type == DR_V_NULL || !sa_is(&v[SLAVE_SQL_RUNNING], "Yes") ||
-        sa_is(&v[SLAVE_IO_RUNNING], "No")) {
+    int64_t delay_s = count > s->skipped + s->delay_at ? sql_store_int(&v[s->delay_at]) : 0;
+    int64_t lag_s = sql_store_int(&v[SECONDS_BEHIND]) > delay_s
+                        ? sql_store_int(&v[SECONDS_BEHIND]) - delay_s
+                        : 0;
+    if (v[SECONDS_BEHIND].type == DR_V_NULL || !sql_store_is(&v[SLAVE_SQL_RUNNING], "Yes") ||
+        sql_store_is(&v[SLAVE_IO_RUNNING], "No")) {
         s->is_stopped = true;
     } else if (lag_s > s->lag_s) {
         s->lag_s = lag_s;
@@ -198,29 +202,31 @@ static const char waits_sql[] =
     "SELECT 'waits', count(*) FROM pg_catalog.pg_stat_activity WHERE wait_event_type = 'Lock' AND "
     "state_change < now() - interval '5 seconds'";
 
-static enum dr_code read_vacuum(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+static enum dr_code read_vacuum(struct sql_store *s, struct sql_store_vitals *out,
+                                struct dr_err *err)
 {
     struct reading r = {0};
     const char *schema = NULL;
     const char *name = NULL;
-    if (s->last_table == NULL || (s->blind & SA_BRAKE_VACUUM) != 0) {
+    if (s->last_table == NULL || (s->blind & SQL_STORE_BRAKE_VACUUM) != 0) {
         return DR_OK;
     }
     struct dr_arena *a = dr_arena_create(256);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : sa_split_name(s->last_table, a, &schema, &name, err);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err)
+                                : sql_store_split_name(s->last_table, a, &schema, &name, err);
     struct dr_str quoted;
     dr_str_init(&quoted);
     if (rc == DR_OK) {
         dr_sql_quote_name(&quoted, schema);
         dr_str_addc(&quoted, '.');
         dr_sql_quote_name(&quoted, name);
-        struct dr_value param[2] = {sa_text(dr_str_text(&quoted)), sa_text(dr_str_text(&quoted))};
+        struct dr_value param[2] = {sql_store_text(dr_str_text(&quoted)),
+                                    sql_store_text(dr_str_text(&quoted))};
         rc = quoted.is_short ? dr_fail_nomem(err)
                              : dr_sqldb_query(s->db, vacuum_sql, param, 2, take_reading, &r, err);
     }
     if (rc == DR_DENIED) {
-        s->blind |= SA_BRAKE_VACUUM;
+        s->blind |= SQL_STORE_BRAKE_VACUUM;
         dr_err_clear(err);
         rc = DR_OK;
     }
@@ -230,26 +236,28 @@ static enum dr_code read_vacuum(struct sa_store *s, struct sa_vitals *out, struc
     return rc;
 }
 
-static enum dr_code read_postgres(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+static enum dr_code read_postgres(struct sql_store *s, struct sql_store_vitals *out,
+                                  struct dr_err *err)
 {
     struct reading r;
     int64_t is_read_only = 0;
-    enum dr_code rc = sa_ask_number(s->db,
-                                    "SELECT (pg_is_in_recovery() OR "
-                                    "current_setting('default_transaction_read_only') = 'on')::int",
-                                    NULL, NULL, &is_read_only, NULL, err);
+    enum dr_code rc =
+        sql_store_ask_number(s->db,
+                             "SELECT (pg_is_in_recovery() OR "
+                             "current_setting('default_transaction_read_only') = 'on')::int",
+                             NULL, NULL, &is_read_only, NULL, err);
     out->is_read_only = is_read_only != 0;
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_SLOTS, slots_sql, NULL, &r, err);
+        rc = read_vital(s, SQL_STORE_BRAKE_SLOTS, slots_sql, NULL, &r, err);
         out->slot_bytes = r.value;
         dr_copy_text(out->slot, sizeof out->slot, r.is_found ? r.name : "");
     }
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_HORIZON, horizon_sql, NULL, &r, err);
+        rc = read_vital(s, SQL_STORE_BRAKE_HORIZON, horizon_sql, NULL, &r, err);
         out->horizon_age = r.value;
     }
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_WAITS, waits_sql, NULL, &r, err);
+        rc = read_vital(s, SQL_STORE_BRAKE_WAITS, waits_sql, NULL, &r, err);
         out->lock_waits = r.value;
     }
     return rc == DR_OK ? read_vacuum(s, out, err) : rc;
@@ -258,11 +266,11 @@ static enum dr_code read_postgres(struct sa_store *s, struct sa_vitals *out, str
 /* ---- replicas ---- */
 
 struct standbys {
-    struct sa_store *store;
-    struct sa_vitals *out;
-    int64_t written;                  /* the primary's position in its WAL */
-    int64_t lag_s;                    /* of the standby that was asked last */
-    int64_t delay_s[SA_REPLICAS_MAX]; /* intended delays of the named standbys, ascending */
+    struct sql_store *store;
+    struct sql_store_vitals *out;
+    int64_t written;                         /* the primary's position in its WAL */
+    int64_t lag_s;                           /* of the standby that was asked last */
+    int64_t delay_s[SQL_STORE_REPLICAS_MAX]; /* intended delays of the named standbys, ascending */
     uint32_t delay_count;
 };
 
@@ -270,13 +278,13 @@ static enum dr_code take_standby(void *arg, const struct dr_value *v, DR_UNUSED 
                                  DR_UNUSED struct dr_err *err)
 {
     struct standbys *all = arg;
-    all->lag_s = sa_int(&v[0]);
-    if (all->delay_count < SA_REPLICAS_MAX) {
+    all->lag_s = sql_store_int(&v[0]);
+    if (all->delay_count < SQL_STORE_REPLICAS_MAX) {
         uint32_t at = all->delay_count++;
-        for (; at > 0 && all->delay_s[at - 1] > sa_int(&v[1]); at--) {
+        for (; at > 0 && all->delay_s[at - 1] > sql_store_int(&v[1]); at--) {
             all->delay_s[at] = all->delay_s[at - 1];
         }
-        all->delay_s[at] = sa_int(&v[1]);
+        all->delay_s[at] = sql_store_int(&v[1]);
     }
     return DR_OK;
 }
@@ -287,14 +295,16 @@ static enum dr_code take_sender(void *arg, const struct dr_value *v, DR_UNUSED u
                                 DR_UNUSED struct dr_err *err)
 {
     struct standbys *all = arg;
-    struct sa_store *s = all->store;
-    s->blind |= sa_int(&v[3]) != 0 ? SA_BRAKE_LAG : 0U;
+    struct sql_store *s = all->store;
+    s->blind |= sql_store_int(&v[3]) != 0 ? SQL_STORE_BRAKE_LAG : 0U;
     for (uint32_t i = 0; i < s->ignored_count; i++) {
-        if (sa_is(&v[0], s->ignored_standby[i]) || sa_is(&v[2], s->ignored_standby[i])) {
+        if (sql_store_is(&v[0], s->ignored_standby[i]) ||
+            sql_store_is(&v[2], s->ignored_standby[i])) {
             return DR_OK;
         }
     }
-    int64_t lag_s = sa_int(&v[1]) - (all->delay_count > 0 ? all->delay_s[--all->delay_count] : 0);
+    int64_t lag_s =
+        sql_store_int(&v[1]) - (all->delay_count > 0 ? all->delay_s[--all->delay_count] : 0);
     if (lag_s > all->out->lag_s) {
         all->out->lag_s = lag_s;
         all->out->is_standby = true;
@@ -307,12 +317,12 @@ static enum dr_code take_sender(void *arg, const struct dr_value *v, DR_UNUSED u
 static enum dr_code read_senders(struct standbys *all, struct dr_err *err)
 {
     enum dr_code rc = dr_sqldb_query(all->store->db, senders_sql, NULL, 0, take_sender, all, err);
-    return accept_blindness(all->store, SA_BRAKE_LAG, rc, err);
+    return accept_blindness(all->store, SQL_STORE_BRAKE_LAG, rc, err);
 }
 
-static void read_replica(struct sa_replica *r, struct standbys *all)
+static void read_replica(struct sql_store_replica *r, struct standbys *all)
 {
-    struct sa_vitals *out = all->out;
+    struct sql_store_vitals *out = all->out;
     const struct dr_value written = {.type = DR_V_INT, .i = all->written};
     struct dr_err err = {0};
     all->lag_s = -1;
@@ -334,56 +344,58 @@ static void read_replica(struct sa_replica *r, struct standbys *all)
     }
 }
 
-enum dr_code sa_read_vitals(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals *out,
+                                   struct dr_err *err)
 {
-    *out = (struct sa_vitals){
+    *out = (struct sql_store_vitals){
         .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
     enum dr_code rc = s->is_pg ? read_postgres(s, out, err) : read_mariadb(s, out, err);
     struct standbys all = {.store = s, .out = out};
     if (rc == DR_OK && s->is_pg && s->replica_count > 0 && !out->is_read_only) {
-        rc = sa_ask_number(s->db, "SELECT (pg_current_wal_lsn() - '0/0')::bigint", NULL, NULL,
-                           &all.written, NULL, err);
+        rc = sql_store_ask_number(s->db, "SELECT (pg_current_wal_lsn() - '0/0')::bigint", NULL,
+                                  NULL, &all.written, NULL, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < s->replica_count && !out->is_replica_down; i++) {
         read_replica(&s->replica[i], &all);
     }
-    if (rc == DR_OK && s->is_pg && !out->is_replica_down && (s->blind & SA_BRAKE_LAG) == 0) {
+    if (rc == DR_OK && s->is_pg && !out->is_replica_down && (s->blind & SQL_STORE_BRAKE_LAG) == 0) {
         rc = read_senders(&all, err);
     }
     return rc;
 }
 
-enum dr_code sa_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
+enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
+                              struct dr_err *err)
 {
-    struct sa_store *s = impl;
-    struct sa_vitals vitals;
+    struct sql_store *s = impl;
+    struct sql_store_vitals vitals;
     *out = (struct dr_health){0};
-    enum dr_code rc = sa_find_node(node, err);
+    enum dr_code rc = sql_store_find_node(node, err);
     if (rc == DR_OK) {
-        rc = sa_read_vitals(s, &vitals, err);
+        rc = sql_store_read_vitals(s, &vitals, err);
     }
     if (rc == DR_OK) {
-        sa_judge(&vitals, s, out);
+        sql_store_judge(&vitals, s, out);
     }
     return rc;
 }
 
-void sa_add_blind(const struct sa_store *s, struct dr_str *warning)
+void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning)
 {
     static const struct {
-        enum sa_brake brake;
+        enum sql_store_brake brake;
         const char *text;
     } all[] = {
-        {SA_BRAKE_LAG, "the lag of standbys cannot be read (grant pg_monitor)"},
-        {SA_BRAKE_HISTORY, "InnoDB's history length cannot be read (grant PROCESS)"},
-        {SA_BRAKE_SLOTS, "replication slots cannot be read (grant pg_monitor)"},
-        {SA_BRAKE_VACUUM, "running vacuums cannot be read (grant pg_monitor)"},
-        {SA_BRAKE_HORIZON, "the age of snapshots cannot be read (grant pg_monitor)"},
-        {SA_BRAKE_WAITS, "waiting sessions cannot be read (grant PROCESS or pg_monitor)"},
+        {SQL_STORE_BRAKE_LAG, "the lag of standbys cannot be read (grant pg_monitor)"},
+        {SQL_STORE_BRAKE_HISTORY, "InnoDB's history length cannot be read (grant PROCESS)"},
+        {SQL_STORE_BRAKE_SLOTS, "replication slots cannot be read (grant pg_monitor)"},
+        {SQL_STORE_BRAKE_VACUUM, "running vacuums cannot be read (grant pg_monitor)"},
+        {SQL_STORE_BRAKE_HORIZON, "the age of snapshots cannot be read (grant pg_monitor)"},
+        {SQL_STORE_BRAKE_WAITS, "waiting sessions cannot be read (grant PROCESS or pg_monitor)"},
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if ((s->blind & all[i].brake) != 0) {
-            sa_warn(warning, all[i].text);
+            sql_store_warn(warning, all[i].text);
         }
     }
 }

@@ -113,15 +113,15 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
     return DR_OK;
 }
 
-enum dr_code sa_identify(void *impl, const char *node, struct dr_store_identity *out,
-                         struct dr_err *err)
+enum dr_code sql_store_identify(void *impl, const char *node, struct dr_store_identity *out,
+                                struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct reading r = {.engine = s->is_pg            ? &postgres
                                   : s->info->is_mysql ? &mysql
                                                       : &mariadb,
                         .out = out};
-    enum dr_code rc = node == NULL ? DR_OK : sa_find_node(node, err);
+    enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
     if (rc != DR_OK) {
         return rc;
     }

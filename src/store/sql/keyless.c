@@ -14,7 +14,7 @@
 
 enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024 };
 
-struct sa_ahead {
+struct sql_store_ahead {
     struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's ctid */
     int64_t *later;        /* how many twins of each row come after it */
     uint64_t from, upto;   /* the rows that were handed out last */
@@ -24,7 +24,7 @@ struct sa_ahead {
     bool is_erased; /* all of the last batch, so `later` still holds */
 };
 
-void sa_forget_lists(struct sa_store *s)
+void sql_store_forget_lists(struct sql_store *s)
 {
     dr_key_list_fini(&s->keys);
     if (s->ahead != NULL) {
@@ -35,7 +35,7 @@ void sa_forget_lists(struct sa_store *s)
     }
 }
 
-static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *item,
+static enum dr_code decode_row(const struct sql_store_change *c, const struct dr_item *item,
                                struct dr_value *row, struct dr_err *err)
 {
     uint32_t count = 0;
@@ -52,20 +52,21 @@ static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *
                          c->table->shown);
 }
 
-static void add_same_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+static void add_same_value(struct sql_store_query *q, const struct sql_store_column *c,
+                           const struct dr_value *v)
 {
-    if (v->type != DR_V_NULL && !sa_is_archived_plainly(c)) {
+    if (v->type != DR_V_NULL && !sql_store_is_archived_plainly(c)) {
         dr_str_addf(&q->text, "%s = ?", c->read);
-        sa_bind(q, v);
+        sql_store_bind(q, v);
         return;
     }
-    bool is_plain = c->class == SA_INT || (!q->is_pg && c->class == SA_DECIMAL) ||
-                    (!q->is_pg && c->class == SA_FLOAT);
+    bool is_plain = c->class == SQL_STORE_INT || (!q->is_pg && c->class == SQL_STORE_DECIMAL) ||
+                    (!q->is_pg && c->class == SQL_STORE_FLOAT);
     if (v->type == DR_V_NULL || is_plain) {
-        sa_add_equal(q, c, v);
+        sql_store_add_equal(q, c, v);
         return;
     }
-    if (c->class == SA_BLOB) {
+    if (c->class == SQL_STORE_BLOB) {
         dr_str_addf(&q->text, q->is_pg ? "%s = ?::bytea" : "CAST(%s AS BINARY) = ?", c->quoted);
     } else if (q->is_pg) {
         /* Both sides are cast: for char(n) and inet the cast differs from the text that was read.
@@ -75,69 +76,69 @@ static void add_same_value(struct sa_query *q, const struct sa_column *c, const 
         dr_str_addf(&q->text, "CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(? AS BINARY)",
                     c->quoted);
     }
-    sa_bind(q, v);
+    sql_store_bind(q, v);
 }
 
 /* Whether an index could find the column's value, if it were compared in the usual way. */
-static bool is_searchable(const struct sa_table *t, uint32_t column)
+static bool is_searchable(const struct sql_store_table *t, uint32_t column)
 {
-    const struct sa_column *c = &t->column[column];
-    for (uint32_t i = 0; c->class != SA_INT && c->is_sortable && i < t->index_count; i++) {
+    const struct sql_store_column *c = &t->column[column];
+    for (uint32_t i = 0; c->class != SQL_STORE_INT && c->is_sortable && i < t->index_count; i++) {
         for (uint32_t k = 0; k < t->index[i].shown.field_count; k++) {
             if (t->index[i].column[k] == (int)column) {
-                return sa_is_archived_plainly(c) && c->class != SA_FLOAT &&
-                       (c->class != SA_PLAIN || !t->index[i].shown.is_partial);
+                return sql_store_is_archived_plainly(c) && c->class != SQL_STORE_FLOAT &&
+                       (c->class != SQL_STORE_PLAIN || !t->index[i].shown.is_partial);
             }
         }
     }
     return false;
 }
 
-static void add_same_row(struct sa_query *q, const struct sa_table *t, const struct dr_value *row,
-                         bool *is_first)
+static void add_same_row(struct sql_store_query *q, const struct sql_store_table *t,
+                         const struct dr_value *row, bool *is_first)
 {
     for (uint32_t i = 0; i < t->column_count; i++) {
-        const struct sa_column *c = &t->column[i];
+        const struct sql_store_column *c = &t->column[i];
         if (c->read == NULL) {
             continue;
         }
-        sa_add_and(q, is_first);
+        sql_store_add_and(q, is_first);
         add_same_value(q, c, &row[c->archived_at]);
         if (is_searchable(t, i)) {
-            sa_add_and(q, is_first);
-            sa_add_equal(q, c, &row[c->archived_at]);
+            sql_store_add_and(q, is_first);
+            sql_store_add_equal(q, c, &row[c->archived_at]);
         }
     }
 }
 
 /* `place` is a ctid at which the row was seen, or NULL. */
-static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row,
+static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value *row,
                                const struct dr_item *place, uint64_t *affected_out,
                                struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     const char *from = c->table->from;
-    sa_query_init(&q, c->store);
+    sql_store_query_init(&q, c->store);
     dr_str_addf(&q.text, "DELETE FROM %s", from);
     if (c->store->is_pg) {
         dr_str_addf(&q.text, " WHERE (tableoid, ctid) = (SELECT tableoid, ctid FROM %s", from);
     }
     if (place != NULL) {
-        sa_add_and(&q, &is_first);
+        sql_store_add_and(&q, &is_first);
         dr_str_add(&q.text, "ctid = ?::tid");
-        sa_bind(&q, &(struct dr_value){
-                        .type = DR_V_TEXT, .data = place->value, .len = place->value_len});
+        sql_store_bind(&q, &(struct dr_value){
+                               .type = DR_V_TEXT, .data = place->value, .len = place->value_len});
     }
     add_same_row(&q, c->table, row, &is_first);
     /* The row is compared as text in UTC. It equals a selected row in every column, so an
      * expression of another zone is not asked again. */
     if (c->walk.spec.zone == NULL) {
-        sa_add_selection(&q, &c->walk, &is_first);
+        sql_store_add_selection(&q, &c->walk, &is_first);
     }
     dr_str_add(&q.text, c->store->is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1");
-    enum dr_code rc = sa_query_exec(c->store, &q, affected_out, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_exec(c->store, &q, affected_out, err);
+    sql_store_query_fini(&q);
     return rc == DR_OK && *affected_out > 1
                ? dr_fail(err, DR_INTERNAL, "%s: %" PRIu64 " rows were deleted instead of one",
                          c->table->shown, *affected_out)
@@ -145,9 +146,9 @@ static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row,
 }
 
 /* The row that was read ahead for this item, or NULL if the batch has another origin. */
-static const struct dr_item *find_ahead(const struct sa_change *c, uint64_t i)
+static const struct dr_item *find_ahead(const struct sql_store_change *c, uint64_t i)
 {
-    const struct sa_ahead *a = c->store->ahead;
+    const struct sql_store_ahead *a = c->store->ahead;
     if (a == NULL || a->upto - a->from != c->batch->count) {
         return NULL;
     }
@@ -158,15 +159,15 @@ static const struct dr_item *find_ahead(const struct sa_change *c, uint64_t i)
                : NULL;
 }
 
-static struct dr_value *make_row(const struct sa_change *c)
+static struct dr_value *make_row(const struct sql_store_change *c)
 {
     return dr_arena_alloc(c->arena, (c->table->archived_count + 1) * sizeof(struct dr_value));
 }
 
-enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err)
+enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err *err)
 {
     if (c->range->mask != NULL) {
-        return sa_mask_keyless(c, err);
+        return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -187,7 +188,7 @@ enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
+enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
     enum dr_code rc = dr_sqldb_begin(c->store->db, err);
     if (rc != DR_OK) {
@@ -195,48 +196,48 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
     }
     rc = dr_fault_pass("store.sql.erase.begun", err);
     if (rc == DR_OK) {
-        rc = sa_keyless_delete(c, err);
+        rc = sql_store_keyless_delete(c, err);
     }
     if (rc == DR_OK) {
-        rc = sa_check_epoch(c, err);
+        rc = sql_store_check_epoch(c, err);
     }
-    rc = sa_end_change(c, rc, "store.sql.erase.committed", err);
+    rc = sql_store_end_change(c, rc, "store.sql.erase.committed", err);
     if (rc == DR_OK && c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }
     return rc;
 }
 
-static enum dr_code count_identical(struct sa_change *c, const struct dr_value *stored,
+static enum dr_code count_identical(struct sql_store_change *c, const struct dr_value *stored,
                                     int64_t *out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
-    sa_query_init(&q, c->store);
+    sql_store_query_init(&q, c->store);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->table->from);
     add_same_row(&q, c->table, stored, &is_first);
-    enum dr_code rc = sa_query_number(c->store, &q, out, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_number(c->store, &q, out, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* ---- reading ahead ---- */
 
 struct reading {
-    struct sa_change change; /* of the rows, once they are read */
-    const struct sa_walk *walk;
-    struct sa_ahead *ahead;
+    struct sql_store_change change; /* of the rows, once they are read */
+    const struct sql_store_walk *walk;
+    struct sql_store_ahead *ahead;
     struct dr_str text;
 };
 
-static void add_select(struct sa_query *q, const struct sa_walk *w)
+static void add_select(struct sql_store_query *q, const struct sql_store_walk *w)
 {
     bool is_first = true;
     dr_str_add(&q->text, "SELECT ");
-    sa_add_archived(q, w->table);
+    sql_store_add_archived(q, w->table);
     dr_str_add(&q->text, q->is_pg ? ", ctid AS drover_ctid" : "");
-    sa_add_from(q, w);
-    sa_add_selection(q, w, &is_first);
+    sql_store_add_from(q, w);
+    sql_store_add_selection(q, w, &is_first);
 }
 
 static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t count,
@@ -262,7 +263,7 @@ static enum dr_code count_twin(void *arg, const struct dr_value *value, DR_UNUSE
     uint64_t at = 0;
     dr_str_clear(&r->text);
     dr_values_encode(value, r->walk->table->archived_count, &r->text);
-    if (sa_find_item(&r->change, r->text.data, r->text.len, &at)) {
+    if (sql_store_find_item(&r->change, r->text.data, r->text.len, &at)) {
         r->ahead->later[at]++;
     }
     return r->text.is_short ? dr_fail_nomem(err) : DR_OK;
@@ -270,12 +271,12 @@ static enum dr_code count_twin(void *arg, const struct dr_value *value, DR_UNUSE
 
 /* Puts the size of each group of twins at its first row, and counts down from there. If not all
  * selected rows were read, they are read again for that. */
-static enum dr_code count_twins(struct sa_store *s, struct reading *r, const struct sa_query *all,
-                                struct dr_err *err)
+static enum dr_code count_twins(struct sql_store *s, struct reading *r,
+                                const struct sql_store_query *all, struct dr_err *err)
 {
-    struct sa_ahead *a = r->ahead;
-    const struct sa_change *c = &r->change;
-    enum dr_code rc = a->rows->is_end ? DR_OK : sa_query_rows(s, all, count_twin, r, err);
+    struct sql_store_ahead *a = r->ahead;
+    const struct sql_store_change *c = &r->change;
+    enum dr_code rc = a->rows->is_end ? DR_OK : sql_store_query_rows(s, all, count_twin, r, err);
     for (uint64_t i = 0, first = 0; a->rows->is_end && i < a->rows->count; i++) {
         first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
         a->later[first]++;
@@ -288,24 +289,24 @@ static enum dr_code count_twins(struct sa_store *s, struct reading *r, const str
     return rc;
 }
 
-static enum dr_code read_ahead(struct sa_store *s, const struct sa_walk *w,
+static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk *w,
                                const struct dr_budget *budget, struct dr_err *err)
 {
     /* A rehearsal needs no twins, and counting them reads all selected rows. */
     const bool is_brief = budget->is_check || budget->is_sample;
     const uint64_t rows_max = is_brief ? budget->items_max : AHEAD_ROWS_MAX;
-    struct sa_query q;
-    sa_forget_lists(s);
-    struct sa_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
+    struct sql_store_query q;
+    sql_store_forget_lists(s);
+    struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
     struct reading r = {.walk = w, .ahead = a};
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_batch_create(&a->rows, err);
     if (rc != DR_OK) {
         return rc;
     }
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     add_select(&q, w);
     dr_str_addf(&q.text, " LIMIT %" PRIu64, rows_max);
-    rc = sa_query_rows(s, &q, take_ahead, &r, err);
+    rc = sql_store_query_rows(s, &q, take_ahead, &r, err);
     a->epoch = w->table->epoch;
     a->rows->is_end = rc == DR_OK && a->rows->count < rows_max;
     if (rc == DR_STOPPED && a->rows->bytes >= AHEAD_BYTES_MAX) {
@@ -314,25 +315,25 @@ static enum dr_code read_ahead(struct sa_store *s, const struct sa_walk *w,
     }
     if (rc == DR_OK && budget->with_values && !is_brief) {
         a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
-        rc = a->later == NULL ? dr_fail_nomem(err) : sa_change_sort(&r.change, a->rows, err);
+        rc = a->later == NULL ? dr_fail_nomem(err) : sql_store_change_sort(&r.change, a->rows, err);
     }
     if (rc == DR_OK && a->later != NULL) {
-        sa_query_clear(&q);
+        sql_store_query_clear(&q);
         add_select(&q, w);
         rc = count_twins(s, &r, &q, err);
     }
-    sa_change_fini(&r.change);
+    sql_store_change_fini(&r.change);
     dr_str_fini(&r.text);
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* The twins outside the batch are those after the last one in it. */
-static enum dr_code note_twins(const struct sa_ahead *a, const struct sa_table *t,
+static enum dr_code note_twins(const struct sql_store_ahead *a, const struct sql_store_table *t,
                                struct dr_batch *batch, struct dr_err *err)
 {
-    struct sa_change c = {.table = (struct sa_table *)t};
-    enum dr_code rc = sa_change_sort(&c, batch, err);
+    struct sql_store_change c = {.table = (struct sql_store_table *)t};
+    enum dr_code rc = sql_store_change_sort(&c, batch, err);
     struct dr_value *row = rc == DR_OK ? make_row(&c) : NULL;
     int64_t outside = 0;
     if (rc == DR_OK && row == NULL) {
@@ -346,11 +347,11 @@ static enum dr_code note_twins(const struct sa_ahead *a, const struct sa_table *
             rc = dr_sql_batch_note_twins(batch, c.sorted[i], outside, row, t->archived_count, err);
         }
     }
-    sa_change_fini(&c);
+    sql_store_change_fini(&c);
     return rc;
 }
 
-static enum dr_code hand_out(struct sa_ahead *a, const struct dr_budget *budget,
+static enum dr_code hand_out(struct sql_store_ahead *a, const struct dr_budget *budget,
                              struct dr_batch *batch, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -370,11 +371,11 @@ static enum dr_code hand_out(struct sa_ahead *a, const struct dr_budget *budget,
 
 /* The cursor holds the number of rows returned, and of those selected at the start, so that the
  * walk ends even if they are not erased. */
-static enum dr_code read_cursor(struct sa_store *s, const struct sa_walk *w,
+static enum dr_code read_cursor(struct sql_store *s, const struct sql_store_walk *w,
                                 const struct dr_cursor *from, struct dr_value *at,
                                 struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     uint32_t count = 0;
     if (from != NULL && from->len > 0) {
@@ -386,22 +387,23 @@ static enum dr_code read_cursor(struct sa_store *s, const struct sa_walk *w,
                                  "%s: the cursor is damaged or belongs to another walk",
                                  w->table->shown);
     }
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     dr_str_add(&q.text, "SELECT count(*)");
-    sa_add_from(&q, w);
-    sa_add_selection(&q, w, &is_first);
-    enum dr_code rc = sa_query_number(s, &q, &at[1].i, err);
-    sa_query_fini(&q);
+    sql_store_add_from(&q, w);
+    sql_store_add_selection(&q, w, &is_first);
+    enum dr_code rc = sql_store_query_number(s, &q, &at[1].i, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
-enum dr_code sa_keyless_scan(struct sa_store *s, const struct dr_range *r, const struct sa_walk *w,
-                             const struct dr_budget *budget, const struct dr_cursor *from,
-                             struct dr_batch *batch, struct dr_err *err)
+enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *r,
+                                    const struct sql_store_walk *w, const struct dr_budget *budget,
+                                    const struct dr_cursor *from, struct dr_batch *batch,
+                                    struct dr_err *err)
 {
     struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
     struct dr_str text = {0};
-    const struct sa_ahead *old = s->ahead;
+    const struct sql_store_ahead *old = s->ahead;
     enum dr_code rc = read_cursor(s, w, from, at, err);
     bool is_fresh = old != NULL && old->mark != 0 && old->mark == dr_key_list_mark(r, from) &&
                     old->epoch == w->table->epoch && old->upto < old->rows->count &&
@@ -429,13 +431,13 @@ enum dr_code sa_keyless_scan(struct sa_store *s, const struct dr_range *r, const
         s->ahead->mark = dr_key_list_mark(r, &batch->after);
     }
     if (rc != DR_OK || batch->count == 0) {
-        sa_forget_lists(s);
+        sql_store_forget_lists(s);
     }
     dr_str_fini(&text);
     return rc;
 }
 
-enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err)
+enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err)
 {
     struct dr_value *row = make_row(c);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;

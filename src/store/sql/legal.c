@@ -8,17 +8,17 @@
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err)
 {
-    const struct sa_store *s = impl;
+    const struct sql_store *s = impl;
     return dr_sql_legal_examine(s->db, selection, out, err);
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     s->holds = holds;
-    sa_forget_lists(s);
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) {
-        sa_table_destroy(s->table[i]);
+    sql_store_forget_lists(s);
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
+        sql_store_table_destroy(s->table[i]);
         s->table[i] = NULL;
     }
 }
@@ -26,35 +26,35 @@ static void use(void *impl, struct dr_legal_holds *holds)
 static enum dr_code find(void *impl, const char *database, const char *table, const char **name_out,
                          struct dr_err *err)
 {
-    const struct sa_store *s = impl;
+    const struct sql_store *s = impl;
     return dr_sql_legal_find(s->db, s->holds, database, table, name_out, err);
 }
 
-const struct dr_legal_ops sa_legal_ops = {
+const struct dr_legal_ops sql_store_legal_ops = {
     .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .use = use, .find = find};
 
-enum dr_code sa_count_held(struct sa_store *s, const struct sa_walk *w, uint64_t *out,
-                           struct dr_err *err)
+enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
+                                  uint64_t *out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     int64_t rows = 0;
     *out = 0;
     if (w->table->legal.held == NULL) {
         return DR_OK;
     }
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", w->table->from);
     s->holds->is_inverted = true;
-    sa_add_selection(&q, w, &is_first);
+    sql_store_add_selection(&q, w, &is_first);
     s->holds->is_inverted = false;
-    enum dr_code rc = sa_query_number(s, &q, &rows, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
+    sql_store_query_fini(&q);
     *out = (uint64_t)rows;
     return rc;
 }
 
-bool sa_has_subquery(const struct sa_walk *w)
+bool sql_store_has_subquery(const struct sql_store_walk *w)
 {
     const char *held = w->table->legal.held;
     return (w->spec.where != NULL && strcasestr(w->spec.where, "select") != NULL) ||

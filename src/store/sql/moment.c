@@ -10,8 +10,8 @@
 #include "store/sql_text/sqltext.h"
 
 struct asking {
-    struct sa_store *store;
-    const struct sa_walk *walk;
+    struct sql_store *store;
+    const struct sql_store_walk *walk;
 };
 
 /* Failures that are about the statement, and not about the server or the connection. */
@@ -23,13 +23,13 @@ static bool is_rejected(enum dr_code rc)
 static enum dr_code accepts(void *arg, const char *expression, bool *out, struct dr_err *err)
 {
     const struct asking *asking = arg;
-    struct sa_query q;
+    struct sql_store_query q;
     int64_t ignored = 0;
-    sa_query_init_in(&q, asking->store, asking->walk);
+    sql_store_query_init_in(&q, asking->store, asking->walk);
     dr_str_addf(&q.text, "EXPLAIN SELECT 1 FROM %s WHERE ", asking->walk->table->from);
     dr_sql_add_where(&q.text, expression);
-    enum dr_code rc = sa_query_number(asking->store, &q, &ignored, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_number(asking->store, &q, &ignored, err);
+    sql_store_query_fini(&q);
     *out = rc == DR_OK;
     if (is_rejected(rc)) {
         dr_err_clear(err);
@@ -39,7 +39,7 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
 }
 
 /* The zone that the job names, as the server spells it. NULL when memory is short. */
-static const char *spell_zone(const struct sa_store *s, const char *name, struct dr_arena *a)
+static const char *spell_zone(const struct sql_store *s, const char *name, struct dr_arena *a)
 {
     if (dr_purge_zone(name) == NULL) {
         return s->is_pg ? "UTC" : "+00:00";
@@ -51,7 +51,7 @@ static const char *spell_zone(const struct sa_store *s, const char *name, struct
 }
 
 /* The zone in which a new session of this user begins. */
-static enum dr_code read_zone(struct sa_store *s, struct dr_arena *a, const char **out,
+static enum dr_code read_zone(struct sql_store *s, struct dr_arena *a, const char **out,
                               struct dr_err *err)
 {
     struct dr_value zone;
@@ -73,22 +73,22 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
     if (count != 2) {
         return dr_fail(err, DR_CORRUPT, "the server did not report its time");
     }
-    clock->at_us = sa_int(&v[0]);
-    clock->offset_s = (int32_t)sa_int(&v[1]);
+    clock->at_us = sql_store_int(&v[0]);
+    clock->offset_s = (int32_t)sql_store_int(&v[1]);
     return DR_OK;
 }
 
-static enum dr_code read_clock(struct sa_store *s, const struct sa_walk *w,
+static enum dr_code read_clock(struct sql_store *s, const struct sql_store_walk *w,
                                struct dr_sql_clock *clock, struct dr_err *err)
 {
-    struct sa_query q;
-    sa_query_init_in(&q, s, w);
+    struct sql_store_query q;
+    sql_store_query_init_in(&q, s, w);
     dr_str_add(&q.text, s->is_pg ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
                                    "extract(timezone FROM now())::int"
                                  : "SELECT UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)), "
                                    "TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())");
-    enum dr_code rc = sa_query_rows(s, &q, take_clock, clock, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_clock, clock, err);
+    sql_store_query_fini(&q);
     if (is_rejected(rc) && w->spec.named_zone != NULL) {
         return dr_fail(err, DR_INPUT,
                        "\"where_timezone\": the server does not know the zone %s; %sgive an offset "
@@ -100,8 +100,8 @@ static enum dr_code read_clock(struct sa_store *s, const struct sa_walk *w,
 }
 
 /* How a new session of the server's own client reads an expression. */
-static enum dr_code read_reading(struct sa_store *s, struct dr_arena *a, struct dr_sql_reading *out,
-                                 struct dr_err *err)
+static enum dr_code read_reading(struct sql_store *s, struct dr_arena *a,
+                                 struct dr_sql_reading *out, struct dr_err *err)
 {
     struct dr_value setting;
     bool is_found = false;
@@ -140,7 +140,7 @@ static bool has_token(const char *where, const char *pattern, const char *next)
 static enum dr_code translate(struct asking *asking, struct dr_arena *a, const char **out,
                               const char **warning_out, struct dr_err *err)
 {
-    struct sa_store *s = asking->store;
+    struct sql_store *s = asking->store;
     const char *written = asking->walk->spec.written;
     struct dr_sql_reading reading;
     struct dr_err ignored = {0};
@@ -180,8 +180,8 @@ static enum dr_code translate(struct asking *asking, struct dr_arena *a, const c
     return rc;
 }
 
-enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_arena *a,
-                           json_t **moment_out, struct dr_err *err)
+enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
+                                  json_t **moment_out, struct dr_err *err)
 {
     struct asking asking = {.store = s, .walk = w};
     struct dr_sql_clock clock = {.dialect = s->is_pg ? DR_CLOCK_POSTGRES : DR_CLOCK_MARIADB,

@@ -21,11 +21,11 @@ static json_t *columns_of(const json_t *schema)
 static enum dr_code take_existing(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
                                   struct dr_err *err)
 {
-    return json_array_append_new(arg, json_integer(sa_int(&v[0]))) == 0 ? DR_OK
-                                                                        : dr_fail_nomem(err);
+    return json_array_append_new(arg, json_integer(sql_store_int(&v[0]))) == 0 ? DR_OK
+                                                                               : dr_fail_nomem(err);
 }
 
-static enum dr_code note_column(struct sa_store *s, const struct sa_table *t,
+static enum dr_code note_column(struct sql_store *s, const struct sql_store_table *t,
                                 const struct dr_batch *batch, uint32_t at, json_t *column,
                                 struct dr_err *err)
 {
@@ -38,10 +38,10 @@ static enum dr_code note_column(struct sa_store *s, const struct sa_table *t,
         uint32_t count = 0;
         rc = dr_values_decode(batch->item[i].value, batch->item[i].value_len, row,
                               t->archived_count + 1, &count, err);
-        dr_str_addf(&oids, ",%" PRId64, sa_int(&row[at]));
+        dr_str_addf(&oids, ",%" PRId64, sql_store_int(&row[at]));
     }
     dr_str_addc(&oids, '}');
-    const struct dr_value param = sa_text(dr_str_text(&oids));
+    const struct dr_value param = sql_store_text(dr_str_text(&oids));
     if (rc == DR_OK) {
         rc = oids.is_short
                  ? dr_fail_nomem(err)
@@ -60,14 +60,14 @@ static enum dr_code note_column(struct sa_store *s, const struct sa_table *t,
     return rc;
 }
 
-static enum dr_code note_objects(struct sa_store *s, const struct sa_table *t,
+static enum dr_code note_objects(struct sql_store *s, const struct sql_store_table *t,
                                  struct dr_batch *batch, struct dr_err *err)
 {
     json_t *schema = NULL;
     size_t bytes = strlen(t->schema_text);
     enum dr_code rc = dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err);
     for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
-        const struct sa_column *c = &t->column[i];
+        const struct sql_store_column *c = &t->column[i];
         if (c->is_oid && c->read != NULL) {
             rc = note_column(s, t, batch, c->archived_at,
                              json_array_get(columns_of(schema), c->archived_at), err);
@@ -80,8 +80,8 @@ static enum dr_code note_objects(struct sa_store *s, const struct sa_table *t,
     return rc == DR_OK && batch->schema == NULL ? dr_fail_nomem(err) : rc;
 }
 
-enum dr_code sa_set_schema(struct sa_store *s, const struct sa_table *t, struct dr_batch *batch,
-                           struct dr_err *err)
+enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
+                                  struct dr_batch *batch, struct dr_err *err)
 {
     for (uint32_t i = 0; batch->count > 0 && i < t->column_count; i++) {
         if (t->column[i].is_oid) {
@@ -107,7 +107,7 @@ static enum dr_code take_lost(void *arg, const struct dr_value *v, DR_UNUSED uin
     if (!DR_ARRAY_GROW_IN(lost->arena, lost->oid, lost->count, lost->room)) {
         return dr_fail_nomem(err);
     }
-    lost->oid[lost->count++] = sa_int(&v[0]);
+    lost->oid[lost->count++] = sql_store_int(&v[0]);
     return DR_OK;
 }
 
@@ -118,7 +118,7 @@ static int compare_oids(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static enum dr_code reject_by_column(struct sa_store *s, struct dr_sql_batch *b, uint32_t at,
+static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b, uint32_t at,
                                      const json_t *list, struct dr_err *err)
 {
     struct lost lost = {.arena = b->arena};
@@ -131,7 +131,7 @@ static enum dr_code reject_by_column(struct sa_store *s, struct dr_sql_batch *b,
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    const struct dr_value param = sa_text(text);
+    const struct dr_value param = sql_store_text(text);
     enum dr_code rc = dr_sqldb_query(
         s->db,
         "SELECT wanted::int8 FROM unnest(translate(?::text, '[]', '{}')::oid[]) wanted WHERE NOT "
@@ -139,7 +139,7 @@ static enum dr_code reject_by_column(struct sa_store *s, struct dr_sql_batch *b,
         &param, 1, take_lost, &lost, err);
     dr_free(text);
     for (uint64_t i = 0; rc == DR_OK && lost.count > 0 && i < b->batch->count; i++) {
-        int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? sa_int(&b->row[i].value[at]) : 0;
+        int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? sql_store_int(&b->row[i].value[at]) : 0;
         if (bsearch(&oid, lost.oid, lost.count, sizeof oid, compare_oids) != NULL) {
             dr_sql_batch_reject(b, i, DR_REJECT_REFUSED, reason);
         }
@@ -147,7 +147,8 @@ static enum dr_code reject_by_column(struct sa_store *s, struct dr_sql_batch *b,
     return rc;
 }
 
-enum dr_code sa_reject_lost_objects(struct sa_store *s, struct dr_sql_batch *b, struct dr_err *err)
+enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
+                                           struct dr_err *err)
 {
     const struct dr_restore *restore = b->range->restore;
     const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,

@@ -193,14 +193,14 @@ static bool read_span(struct dr_partition *p, const struct key *k, const struct 
 /* ---- proving ---- */
 
 /* False if the server cannot evaluate it. */
-static bool ask_is_zero(struct dr_partition *p, struct sa_query *q)
+static bool ask_is_zero(struct dr_partition *p, struct sql_store_query *q)
 {
     int64_t number = 1;
     q->zone = p->spec.zone;
     if (p->rc == DR_OK) {
-        p->rc = sa_query_number(p->store, q, &number, p->err);
+        p->rc = sql_store_query_number(p->store, q, &number, p->err);
     }
-    sa_query_fini(q);
+    sql_store_query_fini(q);
     return !partition_forgive(p, NULL) && p->rc == DR_OK && number == 0;
 }
 
@@ -210,8 +210,8 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
                           DR_UNUSED struct dr_err *err)
 {
     struct dr_partition *p = arg;
-    struct sa_query q;
-    sa_query_init(&q, p->store);
+    struct sql_store_query q;
+    sql_store_query_init(&q, p->store);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT %s FROM %s WHERE FALSE",
                 partition_quote(p, column), p->table->quoted);
     for (; *values != NULL; values++) {
@@ -222,7 +222,7 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
     dr_str_add(&q.text, " THEN FALSE ELSE TRUE END");
     *out = ask_is_zero(p, &q);
     if (*out && constant != NULL) {
-        sa_query_init(&q, p->store);
+        sql_store_query_init(&q, p->store);
         dr_str_add(&q.text, "SELECT ");
         dr_sql_add_where(&q.text, constant);
         dr_str_add(&q.text, " IS NULL");
@@ -325,8 +325,8 @@ static const char *find_detached(struct dr_partition *p)
     return rows.count == 0 ? NULL : partition_cell(&rows, 0, 0);
 }
 
-enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, json_t **out,
-                                  struct dr_err *err)
+enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
+                                         json_t **out, struct dr_err *err)
 {
     struct search search = {.dropped = json_array(), .kept = json_array()};
     partition_init(&search.p, s, w->table->shown, err);

@@ -14,14 +14,14 @@ struct partition_twin {
 /* A table, and for a step one of its partitions. The first failure sticks in `rc`: later statements
  * are not sent, and give no rows. */
 struct dr_partition {
-    struct sa_store *store;
+    struct sql_store *store;
     const struct partition_dialect *dialect;
     struct dr_arena *arena;
     enum dr_code rc;
     struct dr_err *err; /* of the call that is running */
     const char *collection;
-    struct sa_table *walked;    /* the survey's, which a new look-up could destroy; or NULL */
-    struct dr_sql_table *table; /* NULL until partition_load_table */
+    struct sql_store_table *walked; /* the survey's, which a new look-up could destroy; or NULL */
+    struct dr_sql_table *table;     /* NULL until partition_load_table */
     struct dr_purge_spec spec;
     const char *restorable; /* a condition, or NULL */
 
@@ -67,7 +67,7 @@ extern const struct partition_dialect partition_postgres, partition_mariadb;
 
 /* ---- partition_session.c ---- */
 /* Call partition_fini also after a failure. */
-void partition_init(struct dr_partition *p, struct sa_store *s, const char *collection,
+void partition_init(struct dr_partition *p, struct sql_store *s, const char *collection,
                     struct dr_err *err);
 void partition_fini(struct dr_partition *p);
 void partition_load_table(struct dr_partition *p);

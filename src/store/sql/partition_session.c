@@ -54,7 +54,7 @@ const char *partition_take(struct dr_partition *p, struct dr_str *text)
 
 const char *partition_quote(struct dr_partition *p, const char *name)
 {
-    return keep(p, sa_quote(p->arena, name));
+    return keep(p, sql_store_quote(p->arena, name));
 }
 
 const char *partition_member(const json_t *object, const char *key)
@@ -94,7 +94,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     struct gathering *g = arg;
     g->columns = count;
     for (uint32_t i = 0; i < count; i++) {
-        const char *text = v[i].type == DR_V_NULL ? "" : sa_copy(g->arena, &v[i]);
+        const char *text = v[i].type == DR_V_NULL ? "" : sql_store_copy(g->arena, &v[i]);
         if (text == NULL || !DR_ARRAY_GROW(g->cell, g->count, g->room)) {
             return dr_fail_nomem(err);
         }
@@ -103,12 +103,12 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     return DR_OK;
 }
 
-static struct partition_rows gather(struct dr_partition *p, struct sa_query *q)
+static struct partition_rows gather(struct dr_partition *p, struct sql_store_query *q)
 {
     struct gathering g = {.arena = p->arena};
     struct partition_rows rows = {0};
     if (p->rc == DR_OK) {
-        p->rc = sa_query_rows(p->store, q, take_row, &g, p->err);
+        p->rc = sql_store_query_rows(p->store, q, take_row, &g, p->err);
     }
     if (p->rc == DR_OK && g.count > 0) {
         rows.cell = dr_arena_memdup(p->arena, g.cell, g.count * sizeof *g.cell);
@@ -117,7 +117,7 @@ static struct partition_rows gather(struct dr_partition *p, struct sa_query *q)
         rows.columns = g.columns;
     }
     dr_free(g.cell);
-    sa_query_fini(q);
+    sql_store_query_fini(q);
     return rows;
 }
 
@@ -125,12 +125,12 @@ struct partition_rows partition_ask(struct dr_partition *p, const char *sql, con
                                     const char *b)
 {
     const char *const param[] = {a, b};
-    struct sa_query q;
-    sa_query_init(&q, p->store);
+    struct sql_store_query q;
+    sql_store_query_init(&q, p->store);
     dr_str_add(&q.text, sql);
     for (size_t i = 0; i < 2 && param[i] != NULL; i++) {
-        const struct dr_value value = sa_text(param[i]);
-        sa_bind(&q, &value);
+        const struct dr_value value = sql_store_text(param[i]);
+        sql_store_bind(&q, &value);
     }
     return gather(p, &q);
 }
@@ -166,8 +166,8 @@ uint64_t partition_count(struct dr_partition *p, uint64_t *strangers_out)
     uint64_t rows = 0;
     const char *from;
     for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
-        struct sa_query q;
-        sa_query_init(&q, p->store);
+        struct sql_store_query q;
+        sql_store_query_init(&q, p->store);
         dr_str_add(&q.text, "SELECT count(*)");
         if (strangers_out != NULL) {
             q.zone = p->spec.zone;
@@ -188,7 +188,7 @@ uint64_t partition_count(struct dr_partition *p, uint64_t *strangers_out)
 
 /* ---- the table ---- */
 
-void partition_init(struct dr_partition *p, struct sa_store *s, const char *collection,
+void partition_init(struct dr_partition *p, struct sql_store *s, const char *collection,
                     struct dr_err *err)
 {
     *p = (struct dr_partition){.store = s,
@@ -209,13 +209,14 @@ void partition_fini(struct dr_partition *p)
 
 void partition_load_table(struct dr_partition *p)
 {
-    struct sa_walk w = {.table = p->walked};
+    struct sql_store_walk w = {.table = p->walked};
     if (p->rc != DR_OK || p->table != NULL) {
         return;
     }
-    p->rc = p->walked != NULL ? DR_OK : sa_table_get(p->store, p->collection, &w.table, p->err);
+    p->rc =
+        p->walked != NULL ? DR_OK : sql_store_table_get(p->store, p->collection, &w.table, p->err);
     if (p->rc == DR_OK) {
-        p->rc = sa_select_restorable(p->store, &w, p->err);
+        p->rc = sql_store_select_restorable(p->store, &w, p->err);
     }
     if (p->rc == DR_OK) {
         p->restorable = w.restorable == NULL ? NULL : partition_text(p, "%s", w.restorable);
@@ -248,7 +249,7 @@ static const char *name_partition(const struct dr_partition *p)
 static enum dr_code open_partition(void *impl, const struct dr_range *range, const char *owner,
                                    struct dr_partition **out, struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_partition *p = dr_malloc(sizeof *p);
     if (p == NULL) {
         return dr_fail_nomem(err);
@@ -374,7 +375,7 @@ static enum dr_code remake_partition(struct dr_partition *p, struct dr_err *diff
     return explain_wait(p, "made again");
 }
 
-const struct dr_partition_ops sa_partition_ops = {
+const struct dr_partition_ops sql_store_partition_ops = {
     .open = open_partition,
     .close = close_partition,
     .name = name_partition,

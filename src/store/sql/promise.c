@@ -10,16 +10,17 @@
 enum { CHECK_BLOCK_BYTES = 8 * 1024 };
 
 struct checking {
-    struct sa_store *store;
+    struct sql_store *store;
     struct dr_range range;
     struct dr_undo_check *check;
     struct dr_sql_promise_table table;
     struct dr_str warning;
 };
 
-enum dr_code sa_select_restorable(struct sa_store *s, struct sa_walk *w, struct dr_err *err)
+enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
+                                         struct dr_err *err)
 {
-    struct sa_table *t = w->table;
+    struct sql_store_table *t = w->table;
     const struct dr_sql_promise_table table = {
         .db = s->db, .arena = t->arena, .schema = t->schema, .table = t->name};
     enum dr_code rc =
@@ -33,33 +34,33 @@ enum dr_code sa_select_restorable(struct sa_store *s, struct sa_walk *w, struct 
 static enum dr_code count_selected(struct checking *k, const char *prefix, const char *condition,
                                    uint64_t rows_max, int64_t *out, struct dr_err *err)
 {
-    struct sa_walk w;
-    struct sa_query q;
+    struct sql_store_walk w;
+    struct sql_store_query q;
     bool is_first = false;
     struct dr_range scan = k->range;
     scan.access = DR_BY_SCAN;
-    enum dr_code rc = sa_walk_plan(k->store, &scan, k->table.arena, &w, err);
+    enum dr_code rc = sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err);
     if (rc != DR_OK) {
         return rc;
     }
-    sa_query_init_in(&q, k->store, &w);
+    sql_store_query_init_in(&q, k->store, &w);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
                 condition);
-    sa_add_selection(&q, &w, &is_first);
-    sa_add_unreferenced(&q, &w, &is_first);
+    sql_store_add_selection(&q, &w, &is_first);
+    sql_store_add_unreferenced(&q, &w, &is_first);
     dr_str_addf(&q.text, " LIMIT %" PRIu64 ") drover_found", rows_max);
-    rc = sa_query_number(k->store, &q, out, err);
-    sa_query_fini(&q);
+    rc = sql_store_query_number(k->store, &q, out, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 static enum dr_code check_erased(struct checking *k, struct dr_err *err)
 {
-    struct sa_walk w = {0};
+    struct sql_store_walk w = {0};
     int64_t rows = 0;
-    enum dr_code rc = sa_table_get(k->store, k->range.collection, &w.table, err);
+    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &w.table, err);
     if (rc == DR_OK) {
-        rc = sa_select_restorable(k->store, &w, err); /* as the walk knew it */
+        rc = sql_store_select_restorable(k->store, &w, err); /* as the walk knew it */
     }
     if (rc != DR_OK || w.restorable == NULL) {
         return rc;
@@ -113,14 +114,14 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
         return rc;
     }
     if (is_met) {
-        sa_warn(&k->warning, condition.reason);
+        sql_store_warn(&k->warning, condition.reason);
     }
     rc = dr_sql_promise_restorable(&k->table, &condition, err);
     if (rc == DR_OK) {
         rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
     }
     if (rc == DR_OK && is_met) {
-        sa_warn(&k->warning, "some rows may stay and block the run, because ");
+        sql_store_warn(&k->warning, "some rows may stay and block the run, because ");
         dr_str_add(&k->warning, condition.reason);
     }
     dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
@@ -138,7 +139,7 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
         rc = add_warnings(k, err);
     }
     if (rc == DR_OK && obstacle == NULL && k->check->may_rehearse) {
-        rc = sa_rehearse(k->store, &k->range, k->check, err);
+        rc = sql_store_rehearse(k->store, &k->range, k->check, err);
     }
     return rc;
 }
@@ -146,8 +147,8 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
 /* The survey of the masks has checked the privileges. */
 static enum dr_code check_masks(struct checking *k, struct dr_err *err)
 {
-    struct sa_table *t = NULL;
-    enum dr_code rc = sa_table_get(k->store, k->range.collection, &t, err);
+    struct sql_store_table *t = NULL;
+    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &t, err);
     if (rc != DR_OK || !k->check->may_rehearse) {
         return rc;
     }
@@ -155,20 +156,21 @@ static enum dr_code check_masks(struct checking *k, struct dr_err *err)
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, "it would run triggers");
         return DR_OK;
     }
-    return sa_rehearse(k->store, &k->range, k->check, err);
+    return sql_store_rehearse(k->store, &k->range, k->check, err);
 }
 
-enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
-                           struct dr_err *err)
+enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
+                                  struct dr_undo_check *check, struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct checking k = {.store = s,
                          .range = *range,
                          .check = check,
                          .table = {.db = s->db, .arena = dr_arena_create(CHECK_BLOCK_BYTES)}};
-    enum dr_code rc = k.table.arena == NULL ? dr_fail_nomem(err)
-                                            : sa_split_name(range->collection, k.table.arena,
-                                                            &k.table.schema, &k.table.table, err);
+    enum dr_code rc = k.table.arena == NULL
+                          ? dr_fail_nomem(err)
+                          : sql_store_split_name(range->collection, k.table.arena, &k.table.schema,
+                                                 &k.table.table, err);
     if (rc == DR_OK) {
         rc = check->is_erased      ? check_erased(&k, err)
              : range->mask != NULL ? check_masks(&k, err)
@@ -179,7 +181,7 @@ enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_u
         rc = dr_fail(err, DR_UNREACHABLE, "%s", lost.msg);
     }
     if (rc != DR_OK) {
-        sa_table_forget(s, range->collection); /* a retry must see the remedy */
+        sql_store_table_forget(s, range->collection); /* a retry must see the remedy */
     }
     dr_str_fini(&k.warning);
     dr_arena_destroy(k.table.arena);

@@ -6,26 +6,27 @@
 #include "base/array.h"
 #include "store/sql/sql_private.h"
 
-void sa_query_init(struct sa_query *q, const struct sa_store *s)
+void sql_store_query_init(struct sql_store_query *q, const struct sql_store *s)
 {
-    *q = (struct sa_query){.is_pg = s->is_pg};
+    *q = (struct sql_store_query){.is_pg = s->is_pg};
     dr_str_init(&q->text);
 }
 
-void sa_query_init_in(struct sa_query *q, const struct sa_store *s, const struct sa_walk *w)
+void sql_store_query_init_in(struct sql_store_query *q, const struct sql_store *s,
+                             const struct sql_store_walk *w)
 {
-    sa_query_init(q, s);
+    sql_store_query_init(q, s);
     q->zone = w->spec.zone;
 }
 
-void sa_query_fini(struct sa_query *q)
+void sql_store_query_fini(struct sql_store_query *q)
 {
     dr_str_fini(&q->text);
     dr_free(q->bind);
-    *q = (struct sa_query){0};
+    *q = (struct sql_store_query){0};
 }
 
-void sa_query_clear(struct sa_query *q)
+void sql_store_query_clear(struct sql_store_query *q)
 {
     dr_str_clear(&q->text);
     q->bind_count = 0;
@@ -33,7 +34,7 @@ void sa_query_clear(struct sa_query *q)
     q->returns_columns = false;
 }
 
-void sa_bind(struct sa_query *q, const struct dr_value *v)
+void sql_store_bind(struct sql_store_query *q, const struct dr_value *v)
 {
     if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
         q->is_short = true;
@@ -42,29 +43,31 @@ void sa_bind(struct sa_query *q, const struct dr_value *v)
     q->bind[q->bind_count++] = *v;
 }
 
-struct dr_value sa_text(const char *text)
+struct dr_value sql_store_text(const char *text)
 {
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }
 
 /* A boolean is read as a number but must be sent to PostgreSQL as text. */
-static struct dr_value as_bound(const struct sa_column *c, const struct dr_value *v)
+static struct dr_value as_bound(const struct sql_store_column *c, const struct dr_value *v)
 {
-    return c->is_bool && v->type == DR_V_INT ? sa_text(v->i != 0 ? "t" : "f") : *v;
+    return c->is_bool && v->type == DR_V_INT ? sql_store_text(v->i != 0 ? "t" : "f") : *v;
 }
 
-void sa_add_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+void sql_store_add_value(struct sql_store_query *q, const struct sql_store_column *c,
+                         const struct dr_value *v)
 {
     struct dr_value bound = as_bound(c, v);
     /* An unsigned number over INT64_MAX travels as text; compared as such it would be a double.
      * MySQL cuts a parameter off at INT64_MAX if it is cast to UNSIGNED. */
-    bool is_big = !q->is_pg && c->class == SA_INT && v->type == DR_V_TEXT;
+    bool is_big = !q->is_pg && c->class == SQL_STORE_INT && v->type == DR_V_TEXT;
     dr_str_add(&q->text, is_big ? "CAST(? AS DECIMAL(20,0))" : c->param);
-    sa_bind(q, &bound);
+    sql_store_bind(q, &bound);
 }
 
 /* A SET is sorted by the bits of its members, whose names hold no commas. */
-static void add_set_rank(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+static void add_set_rank(struct sql_store_query *q, const struct sql_store_column *c,
+                         const struct dr_value *v)
 {
     dr_str_add(&q->text, "(0");
     for (size_t at = 0; v->type == DR_V_TEXT && at < v->len;) {
@@ -72,17 +75,17 @@ static void add_set_rank(struct sa_query *q, const struct sa_column *c, const st
         const char *comma = memchr(member, ',', v->len - at);
         size_t len = comma == NULL ? v->len - at : (size_t)(comma - member);
         dr_str_addf(&q->text, " | (1 << (%s - 1))", c->rank);
-        sa_bind(q, &(struct dr_value){.type = DR_V_TEXT, .data = member, .len = len});
+        sql_store_bind(q, &(struct dr_value){.type = DR_V_TEXT, .data = member, .len = len});
         at += len + 1;
     }
     dr_str_addc(&q->text, ')');
 }
 
-void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
-                    const struct dr_value *v)
+void sql_store_add_compare(struct sql_store_query *q, const struct sql_store_column *c,
+                           const char *sign, const struct dr_value *v)
 {
-    if (sa_is_shifted(q, c)) {
-        sa_add_shifted_compare(q, c, sign, v);
+    if (sql_store_is_shifted(q, c)) {
+        sql_store_add_shifted_compare(q, c, sign, v);
         return;
     }
     dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
@@ -90,51 +93,52 @@ void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *s
         add_set_rank(q, c, v);
         return;
     }
-    if (q->is_pg && c->class == SA_INT && !c->is_bool && sign[0] == '>') {
+    if (q->is_pg && c->class == SQL_STORE_INT && !c->is_bool && sign[0] == '>') {
         dr_str_add(&q->text, "?::bigint"); /* a cursor of take.c may lie beyond the column's type */
-        sa_bind(q, v);
+        sql_store_bind(q, v);
         return;
     }
     if (c->rank != NULL && sign[0] != '=') {
         dr_str_add(&q->text, c->rank);
-        sa_bind(q, v);
+        sql_store_bind(q, v);
         return;
     }
-    sa_add_value(q, c, v);
+    sql_store_add_value(q, c, v);
 }
 
-void sa_add_equal(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_column *c,
+                         const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {
         dr_str_addf(&q->text, "%s IS NULL", c->quoted);
         return;
     }
-    sa_add_compare(q, c, "=", v);
+    sql_store_add_compare(q, c, "=", v);
 }
 
-enum dr_code sa_query_check(const struct sa_query *q, struct dr_err *err)
+enum dr_code sql_store_query_check(const struct sql_store_query *q, struct dr_err *err)
 {
     return q->is_short || q->text.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-enum dr_code sa_query_exec(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
-                           struct dr_err *err)
+enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
+                                  uint64_t *affected, struct dr_err *err)
 {
-    enum dr_code rc = sa_query_check(q, err);
+    enum dr_code rc = sql_store_query_check(q, err);
     if (rc == DR_OK && q->zone != NULL) {
-        return sa_run_in_zone(s, q, affected, NULL, NULL, err);
+        return sql_store_run_in_zone(s, q, affected, NULL, NULL, err);
     }
     return rc == DR_OK
                ? dr_sqldb_exec(s->db, dr_str_text(&q->text), q->bind, q->bind_count, affected, err)
                : rc;
 }
 
-enum dr_code sa_query_rows(struct sa_store *s, const struct sa_query *q, dr_sqldb_row_fn row,
-                           void *arg, struct dr_err *err)
+enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
+                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc = sa_query_check(q, err);
+    enum dr_code rc = sql_store_query_check(q, err);
     if (rc == DR_OK && (q->zone != NULL || q->must_not_sort)) {
-        return sa_run_in_zone(s, q, NULL, row, arg, err);
+        return sql_store_run_in_zone(s, q, NULL, row, arg, err);
     }
     return rc == DR_OK
                ? dr_sqldb_query(s->db, dr_str_text(&q->text), q->bind, q->bind_count, row, arg, err)
@@ -142,7 +146,7 @@ enum dr_code sa_query_rows(struct sa_store *s, const struct sa_query *q, dr_sqld
 }
 
 /* Also reads the leading digits of a text, because counts may arrive as NUMERIC. */
-int64_t sa_int(const struct dr_value *v)
+int64_t sql_store_int(const struct dr_value *v)
 {
     char buf[32];
     int64_t i = 0;
@@ -177,32 +181,32 @@ static enum dr_code take_number(void *arg, const struct dr_value *value, uint32_
     struct number *n = arg;
     (void)err;
     if (!n->is_found && count > 0 && value[0].type != DR_V_NULL) {
-        n->value = sa_int(&value[0]);
+        n->value = sql_store_int(&value[0]);
         n->is_found = true;
     }
     return DR_OK;
 }
 
-enum dr_code sa_query_number(struct sa_store *s, const struct sa_query *q, int64_t *out,
-                             struct dr_err *err)
+enum dr_code sql_store_query_number(struct sql_store *s, const struct sql_store_query *q,
+                                    int64_t *out, struct dr_err *err)
 {
     struct number n = {0};
-    enum dr_code rc = sa_query_rows(s, q, take_number, &n, err);
+    enum dr_code rc = sql_store_query_rows(s, q, take_number, &n, err);
     *out = n.value;
     return rc;
 }
 
-enum dr_code sa_ask_number(struct dr_sqldb *db, const char *sql, const char *a, const char *b,
-                           int64_t *out, bool *found_out, struct dr_err *err)
+enum dr_code sql_store_ask_number(struct dr_sqldb *db, const char *sql, const char *a,
+                                  const char *b, int64_t *out, bool *found_out, struct dr_err *err)
 {
     struct number n = {0};
     struct dr_value param[2];
     uint32_t count = 0;
     if (a != NULL) {
-        param[count++] = sa_text(a);
+        param[count++] = sql_store_text(a);
     }
     if (b != NULL) {
-        param[count++] = sa_text(b);
+        param[count++] = sql_store_text(b);
     }
     enum dr_code rc = dr_sqldb_query(db, sql, param, count, take_number, &n, err);
     *out = n.value;
@@ -212,7 +216,7 @@ enum dr_code sa_ask_number(struct dr_sqldb *db, const char *sql, const char *a, 
     return rc;
 }
 
-char *sa_copy(struct dr_arena *a, const struct dr_value *v)
+char *sql_store_copy(struct dr_arena *a, const struct dr_value *v)
 {
     if (v->type == DR_V_INT) {
         return dr_arena_printf(a, "%lld", (long long)v->i);
@@ -230,13 +234,13 @@ char *sa_copy(struct dr_arena *a, const struct dr_value *v)
     return copy;
 }
 
-bool sa_is(const struct dr_value *v, const char *text)
+bool sql_store_is(const struct dr_value *v, const char *text)
 {
     return (v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len == strlen(text) &&
            strncasecmp(v->data, text, v->len) == 0;
 }
 
-char *sa_quote(struct dr_arena *a, const char *name)
+char *sql_store_quote(struct dr_arena *a, const char *name)
 {
     struct dr_str text;
     dr_str_init(&text);
@@ -246,8 +250,8 @@ char *sa_quote(struct dr_arena *a, const char *name)
     return copy;
 }
 
-enum dr_code sa_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to,
-                           struct dr_err *err)
+enum dr_code sql_store_copy_value(struct dr_arena *a, const struct dr_value *from,
+                                  struct dr_value *to, struct dr_err *err)
 {
     *to = *from;
     if ((from->type == DR_V_TEXT || from->type == DR_V_BLOB) && from->len > 0) {

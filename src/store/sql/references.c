@@ -9,7 +9,7 @@
 
 /* An expression that reads the table may select more after each pass ("has no replies"), so it
  * must not be repeated level by level. */
-static bool can_check(const struct sa_walk *w, const struct sa_child *child)
+static bool can_check(const struct sql_store_walk *w, const struct sql_store_child *child)
 {
     if (w->table->key_count == 0 || !child->is_readable || w->spec.unmasked != NULL) {
         return false;
@@ -20,10 +20,10 @@ static bool can_check(const struct sa_walk *w, const struct sa_child *child)
     return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
 }
 
-void sa_plan_references(struct sa_walk *w)
+void sql_store_plan_references(struct sql_store_walk *w)
 {
     for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
-        const struct sa_child *child = &w->table->child[i];
+        const struct sql_store_child *child = &w->table->child[i];
         bool is_checked = can_check(w, child);
         w->checks_references = w->checks_references || is_checked;
         w->is_tree = w->is_tree || (is_checked && child->is_self);
@@ -34,8 +34,8 @@ void sa_plan_references(struct sa_walk *w)
 
 /* With `is_per_row` the form is one that planners cannot turn into a join, which would read all of
  * the child for every batch. */
-static void add_no_child(struct sa_query *q, const struct sa_table *t, const struct sa_child *child,
-                         bool is_per_row)
+static void add_no_child(struct sql_store_query *q, const struct sql_store_table *t,
+                         const struct sql_store_child *child, bool is_per_row)
 {
     dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
                 q->is_pg ? "NOT EXISTS " : "", child->quoted, child->join);
@@ -51,12 +51,13 @@ static void add_no_child(struct sa_query *q, const struct sa_table *t, const str
     dr_str_add(&q->text, !q->is_pg ? " LIMIT 1) IS NULL" : is_per_row ? " OFFSET 0)" : ")");
 }
 
-void sa_add_unreferenced(struct sa_query *q, const struct sa_walk *w, bool *is_first)
+void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_store_walk *w,
+                                bool *is_first)
 {
     for (uint32_t i = 0; i < w->table->child_count; i++) {
-        const struct sa_child *child = &w->table->child[i];
+        const struct sql_store_child *child = &w->table->child[i];
         if (can_check(w, child)) {
-            sa_add_and(q, is_first);
+            sql_store_add_and(q, is_first);
             add_no_child(q, w->table, child, child->is_indexed);
         }
     }
@@ -64,50 +65,51 @@ void sa_add_unreferenced(struct sa_query *q, const struct sa_walk *w, bool *is_f
 
 /* ---- the survey ---- */
 
-static void warn_of_child(const struct sa_child *child, struct dr_str *warning)
+static void warn_of_child(const struct sql_store_child *child, struct dr_str *warning)
 {
     if (!child->is_readable) {
-        sa_warn(warning, child->name);
+        sql_store_warn(warning, child->name);
         dr_str_add(warning, " refers to it, and this user cannot read all of that table");
     } else if (!child->is_indexed) {
-        sa_warn(warning, "deleting one row reads all of ");
+        sql_store_warn(warning, "deleting one row reads all of ");
         dr_str_addf(warning, "%s: first run CREATE INDEX CONCURRENTLY ON %s (%s)", child->name,
                     child->quoted, child->columns);
     }
 }
 
-enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, json_t **out,
-                                  struct dr_str *warning, struct dr_err *err)
+enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
+                                         json_t **out, struct dr_str *warning, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     struct dr_str names;
     bool is_first = true;
     int64_t rows = 0;
     dr_str_init(&names);
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     /* A difference, because only "no child AND no child" can be planned as joins. */
     for (int i = 0; i < 2; i++) {
         dr_str_addf(&q.text, "%s (SELECT count(*) FROM %s", i == 0 ? "SELECT" : ") -",
                     w->table->from);
         is_first = true;
-        sa_add_selection(&q, w, &is_first);
+        sql_store_add_selection(&q, w, &is_first);
     }
     for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
-        const struct sa_child *child = &w->table->child[i];
+        const struct sql_store_child *child = &w->table->child[i];
         warn_of_child(child, warning);
         if (child->is_self || !can_check(w, child)) {
             continue;
         }
-        sa_add_and(&q, &is_first);
+        sql_store_add_and(&q, &is_first);
         add_no_child(&q, w->table, child, false);
         if (i == 0 || strcmp(child[-1].name, child->name) != 0) {
             dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", child->name);
         }
     }
     dr_str_addc(&q.text, ')');
-    enum dr_code rc = names.len > 0 ? sa_query_number(s, &q, &rows, err) : DR_OK;
+    enum dr_code rc = names.len > 0 ? sql_store_query_number(s, &q, &rows, err) : DR_OK;
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) {
-        sa_warn(warning, "rows that other tables refer to stay; they could not be counted in time");
+        sql_store_warn(warning,
+                       "rows that other tables refer to stay; they could not be counted in time");
         dr_err_clear(err);
         rc = DR_OK;
     }
@@ -116,7 +118,7 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
                          "is_tree", w->is_tree);
         rc = *out == NULL || names.is_short ? dr_fail_nomem(err) : DR_OK;
     }
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     dr_str_fini(&names);
     return rc;
 }
@@ -125,17 +127,18 @@ static enum dr_code take_heir(void *arg, const struct dr_value *v, DR_UNUSED uin
                               DR_UNUSED struct dr_err *err)
 {
     for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
-        if (o->kind == DR_OBSTACLE_HEIR && sa_is(&v[0], o->schema) && sa_is(&v[1], o->table)) {
+        if (o->kind == DR_OBSTACLE_HEIR && sql_store_is(&v[0], o->schema) &&
+            sql_store_is(&v[1], o->table)) {
             o->is_idle = false;
         }
     }
     return DR_OK;
 }
 
-enum dr_code sa_survey_relatives(struct sa_store *s, const struct sa_walk *w,
-                                 struct dr_collection *c, struct dr_err *err)
+enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
+                                        struct dr_collection *c, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     c->keeps_parents = !w->may_cascade;
     if (w->table->described->heirs.count == 0) {
@@ -145,20 +148,20 @@ enum dr_code sa_survey_relatives(struct sa_store *s, const struct sa_walk *w,
         o->is_idle = o->kind == DR_OBSTACLE_HEIR;
     }
     /* Without the bounds of the walk, which are those of the table's own rows. */
-    const struct sa_walk all = {.table = w->table,
-                                .filter = w->filter,
-                                .spec = {.where = w->spec.where, .zone = w->spec.zone}};
-    sa_query_init_in(&q, s, &all);
+    const struct sql_store_walk all = {.table = w->table,
+                                       .filter = w->filter,
+                                       .spec = {.where = w->spec.where, .zone = w->spec.zone}};
+    sql_store_query_init_in(&q, s, &all);
     dr_str_addf(&q.text,
                 "SELECT nspname::text, relname::text FROM pg_class c, pg_namespace n, "
                 "(SELECT DISTINCT tableoid AS heir FROM %s",
                 w->table->quoted);
-    sa_add_selection(&q, &all, &is_first);
+    sql_store_add_selection(&q, &all, &is_first);
     dr_str_add(&q.text, ") due WHERE c.oid = heir AND n.oid = relnamespace");
-    enum dr_code rc = sa_query_rows(s, &q, take_heir, c->obstacles, err);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_heir, c->obstacles, err);
     for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != NULL; o = o->next) {
         o->is_idle = false;
     }
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     return rc;
 }

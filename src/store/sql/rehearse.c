@@ -6,7 +6,7 @@
 enum { SCAN_MS_MAX = 5000 };
 
 struct rehearsal {
-    struct sa_store *store;
+    struct sql_store *store;
     struct dr_range range;
     struct dr_undo_check *check;
     struct dr_batch *batch;
@@ -20,11 +20,11 @@ static enum dr_code read_some(struct rehearsal *r, struct dr_err *err)
                                      .ms_max = SCAN_MS_MAX,
                                      .with_values = true,
                                      .is_check = true};
-    enum dr_code rc = sa_scan(r->store, &r->range, &budget, NULL, r->batch, err);
+    enum dr_code rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
     if (rc == DR_NOT_FOUND && r->range.access == DR_BY_INDEX) { /* the plan has yet to create it */
         dr_err_clear(err);
         r->range.access = DR_BY_SCAN;
-        rc = sa_scan(r->store, &r->range, &budget, NULL, r->batch, err);
+        rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
     }
     return rc;
 }
@@ -32,11 +32,11 @@ static enum dr_code read_some(struct rehearsal *r, struct dr_err *err)
 static enum dr_code restore_and_compare(struct rehearsal *r, struct dr_err *err)
 {
     struct dr_sql_batch b;
-    enum dr_code rc = sa_batch_init(&b, r->store, &r->range, r->batch, err);
+    enum dr_code rc = sql_store_batch_init(&b, r->store, &r->range, r->batch, err);
     if (rc == DR_OK) {
         rc = dr_sql_batch_rehearse(&b, r->check, err);
     }
-    sa_batch_fini(&b);
+    sql_store_batch_fini(&b);
     return rc == DR_OK ? dr_sql_promise_check_deferred(r->store->db, err) : rc;
 }
 
@@ -49,7 +49,7 @@ static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
     if (rc != DR_OK || r->batch->count == 0) {
         return rc;
     }
-    rc = sa_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     return rc == DR_OK ? restore_and_compare(r, err) : rc;
 }
@@ -75,12 +75,12 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
                              : "its first rows cannot be changed now";
 }
 
-enum dr_code sa_rehearse(struct sa_store *s, const struct dr_range *range,
-                         struct dr_undo_check *check, struct dr_err *err)
+enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
+                                struct dr_undo_check *check, struct dr_err *err)
 {
     struct rehearsal r = {.store = s, .range = *range, .check = check};
-    struct sa_table *t = NULL;
-    enum dr_code rc = sa_table_get(s, range->collection, &t, err);
+    struct sql_store_table *t = NULL;
+    enum dr_code rc = sql_store_table_get(s, range->collection, &t, err);
     if (rc == DR_OK && t->key_count == 0 && t->by_enum == NULL &&
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
         dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
@@ -94,7 +94,7 @@ enum dr_code sa_rehearse(struct sa_store *s, const struct dr_range *range,
     }
     rc = run_rehearsal(&r, err);
     dr_sql_promise_end(s->db);
-    sa_table_forget(s, range->collection);
+    sql_store_table_forget(s, range->collection);
     const char *obstacle = name_obstacle(&r, rc);
     dr_batch_destroy(r.batch);
     check->rehearsed = rc == DR_OK ? check->rehearsed : 0;

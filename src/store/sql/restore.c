@@ -36,7 +36,7 @@ static enum dr_code take_names(struct dr_sql_batch *b, const struct dr_value *na
         return dr_fail_nomem(err);
     }
     for (uint32_t k = 0; k < count; k++) {
-        b->shape.column[k] = (struct dr_sql_column){.name = sa_copy(b->arena, &name[k])};
+        b->shape.column[k] = (struct dr_sql_column){.name = sql_store_copy(b->arena, &name[k])};
         if (b->shape.column[k].name == NULL) {
             return dr_fail_nomem(err);
         }
@@ -82,18 +82,19 @@ static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
 
 /* ---- both formats ---- */
 
-enum dr_code sa_batch_init(struct dr_sql_batch *b, struct sa_store *s, const struct dr_range *range,
-                           const struct dr_batch *batch, struct dr_err *err)
+enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
+                                  const struct dr_range *range, const struct dr_batch *batch,
+                                  struct dr_err *err)
 {
     const char *schema = NULL;
     const char *table = NULL;
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
     *b = (struct dr_sql_batch){
         .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
-    enum dr_code rc =
-        b->loader == NULL || b->arena == NULL ? dr_fail_nomem(err) : sa_find_node(range->node, err);
+    enum dr_code rc = b->loader == NULL || b->arena == NULL ? dr_fail_nomem(err)
+                                                            : sql_store_find_node(range->node, err);
     if (rc == DR_OK) {
-        rc = sa_split_name(range->collection, b->arena, &schema, &table, err);
+        rc = sql_store_split_name(range->collection, b->arena, &schema, &table, err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_batch_decode(b, schema, table, err);
@@ -101,13 +102,13 @@ enum dr_code sa_batch_init(struct dr_sql_batch *b, struct sa_store *s, const str
     return rc == DR_OK && batch->schema == NULL ? decode_format_1(b, err) : rc;
 }
 
-void sa_batch_fini(struct dr_sql_batch *b)
+void sql_store_batch_fini(struct dr_sql_batch *b)
 {
     dr_sql_batch_fini(b);
     dr_arena_destroy(b->arena);
 }
 
-static enum dr_code write_rows(struct sa_store *s, struct dr_sql_batch *b, struct dr_tally *tally,
+static enum dr_code write_rows(struct sql_store *s, struct dr_sql_batch *b, struct dr_tally *tally,
                                struct dr_err *err)
 {
     enum dr_code rc = dr_fault_pass("store.sql.restore.begun", err);
@@ -126,18 +127,19 @@ static enum dr_code write_rows(struct sa_store *s, struct dr_sql_batch *b, struc
     return rc;
 }
 
-enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err)
+enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
+                               const struct dr_batch *batch, struct dr_tally *tally,
+                               struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_sql_batch b;
-    enum dr_code rc = sa_batch_init(&b, s, range, batch, err);
+    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
     const enum dr_restore_mode mode = dr_sql_batch_mode(&b);
     if (rc == DR_OK && mode != DR_RESTORE_COMPARE) {
         rc = dr_sqldb_begin(s->db, err);
     }
     if (rc == DR_OK && mode != DR_RESTORE_COMPARE && range->mask == NULL) {
-        rc = sa_reject_lost_objects(s, &b, err);
+        rc = sql_store_reject_lost_objects(s, &b, err);
     }
     if (rc == DR_OK) {
         rc = mode == DR_RESTORE_WRITE ? write_rows(s, &b, tally, err)
@@ -147,34 +149,34 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
     }
-    sa_batch_fini(&b);
+    sql_store_batch_fini(&b);
     return rc;
 }
 
-static enum dr_code mask_rows(struct sa_change *c, bool is_locked, struct dr_err *err)
+static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct dr_err *err)
 {
     struct dr_sql_batch b;
-    enum dr_code rc = sa_batch_init(&b, c->store, c->range, c->batch, err);
+    enum dr_code rc = sql_store_batch_init(&b, c->store, c->range, c->batch, err);
     if (rc == DR_OK) {
         rc = dr_sql_mask_apply(&b, is_locked, err);
     }
-    sa_batch_fini(&b);
+    sql_store_batch_fini(&b);
     return rc;
 }
 
-enum dr_code sa_mask_same(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                          struct dr_err *err)
+enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 struct dr_err *err)
 {
     for (uint64_t i = 0; i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = true;
     }
     for (uint64_t i = 0; i < count; i++) {
-        c->batch->item[pick[i]].has_stayed = c->state[pick[i]] != SA_SAME;
+        c->batch->item[pick[i]].has_stayed = c->state[pick[i]] != SQL_STORE_SAME;
     }
     return mask_rows(c, true, err);
 }
 
-enum dr_code sa_mask_keyless(struct sa_change *c, struct dr_err *err)
+enum dr_code sql_store_mask_keyless(struct sql_store_change *c, struct dr_err *err)
 {
     enum dr_code rc = mask_rows(c, false, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
@@ -183,11 +185,12 @@ enum dr_code sa_mask_keyless(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sa_probe_rows(struct sa_store *s, const struct dr_range *range,
-                           const struct dr_batch *batch, struct dr_tally *tally, struct dr_err *err)
+enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err)
 {
     struct dr_sql_batch b;
-    enum dr_code rc = sa_batch_init(&b, s, range, batch, err);
+    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
     if (rc == DR_OK) {
         rc = dr_sqldb_begin(s->db, err);
     }
@@ -195,6 +198,6 @@ enum dr_code sa_probe_rows(struct sa_store *s, const struct dr_range *range,
         rc = dr_sql_batch_probe(&b, tally, err);
     }
     dr_sqldb_rollback(s->db);
-    sa_batch_fini(&b);
+    sql_store_batch_fini(&b);
     return rc;
 }

@@ -2,54 +2,54 @@
 /* Writes lists of columns and keys. */
 #include "store/sql/sql_private.h"
 
-bool sa_is_archived_plainly(const struct sa_column *c)
+bool sql_store_is_archived_plainly(const struct sql_store_column *c)
 {
     return c->read == c->quoted;
 }
 
-void sa_add_archived(struct sa_query *q, const struct sa_table *t)
+void sql_store_add_archived(struct sql_store_query *q, const struct sql_store_table *t)
 {
     q->returns_columns = true;
     for (uint32_t i = 0; i < t->column_count; i++) {
-        const struct sa_column *c = &t->column[i];
+        const struct sql_store_column *c = &t->column[i];
         dr_str_add(&q->text, c->read == NULL || c->archived_at == 0 ? "" : ", ");
-        if (sa_is_archived_plainly(c)) {
-            sa_add_read(q, c);
+        if (sql_store_is_archived_plainly(c)) {
+            sql_store_add_read(q, c);
         } else if (c->read != NULL) {
             dr_str_add(&q->text, c->read);
         }
     }
 }
 
-void sa_add_stored(struct sa_query *q, const struct sa_table *t)
+void sql_store_add_stored(struct sql_store_query *q, const struct sql_store_table *t)
 {
     const char *comma = "";
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
             dr_str_add(&q->text, comma);
-            sa_add_read(q, &t->column[i]);
+            sql_store_add_read(q, &t->column[i]);
             comma = ", ";
         }
     }
 }
 
-void sa_add_read_key(struct sa_query *q, const struct sa_table *t)
+void sql_store_add_read_key(struct sql_store_query *q, const struct sql_store_table *t)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_add(&q->text, i == 0 ? "" : ", ");
-        sa_add_read(q, &t->column[t->key[i]]);
+        sql_store_add_read(q, &t->column[t->key[i]]);
     }
 }
 
-void sa_add_key_columns(struct sa_query *q, const struct sa_table *t)
+void sql_store_add_key_columns(struct sql_store_query *q, const struct sql_store_table *t)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(&q->text, "%s%s", i == 0 ? "" : ", ", t->column[t->key[i]].quoted);
     }
 }
 
-enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
-                           struct dr_value *key, struct dr_err *err)
+enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct dr_item *item,
+                                  struct dr_value *key, struct dr_err *err)
 {
     uint32_t count = 0;
     enum dr_code rc = dr_values_decode(item->key, item->key_len, key, t->key_count, &count, err);
@@ -70,35 +70,37 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
 /* PostgreSQL takes far longer to plan a long OR than to run it. For a long list it would read a
  * table of middling size once for each batch, so limits that it cannot see through hide the length.
  */
-static void add_key_rows(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
-                         const uint64_t *pick, uint64_t from, uint64_t upto)
+static void add_key_rows(struct sql_store_query *q, const struct sql_store_table *t,
+                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
+                         uint64_t upto)
 {
     dr_str_addc(&q->text, '(');
-    sa_add_key_columns(q, t);
+    sql_store_add_key_columns(q, t);
     dr_str_add(&q->text, ") IN (SELECT * FROM (VALUES ");
     for (uint64_t i = from; i < upto; i++) {
         for (uint32_t k = 0; k < t->key_count; k++) {
             dr_str_add(&q->text, k > 0 ? "," : i == from ? "(" : "),(");
-            sa_add_value(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
+            sql_store_add_value(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
         }
     }
     dr_str_addf(&q->text, ") LIMIT (SELECT %d)) drover_keys LIMIT (SELECT %d))", INT32_MAX,
                 INT32_MAX);
 }
 
-void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
-                 const uint64_t *pick, uint64_t from, uint64_t upto)
+void sql_store_add_keys(struct sql_store_query *q, const struct sql_store_table *t,
+                        const struct dr_value *keys, const uint64_t *pick, uint64_t from,
+                        uint64_t upto)
 {
     if (q->is_pg) {
         add_key_rows(q, t, keys, pick, from, upto);
         return;
     }
-    if (t->key_count == 1 && !sa_is_shifted(q, &t->column[t->key[0]])) {
-        const struct sa_column *c = &t->column[t->key[0]];
+    if (t->key_count == 1 && !sql_store_is_shifted(q, &t->column[t->key[0]])) {
+        const struct sql_store_column *c = &t->column[t->key[0]];
         dr_str_addf(&q->text, "%s IN (", c->quoted);
         for (uint64_t i = from; i < upto; i++) {
             dr_str_add(&q->text, i == from ? "" : ",");
-            sa_add_value(q, c, &keys[pick[i]]);
+            sql_store_add_value(q, c, &keys[pick[i]]);
         }
         dr_str_addc(&q->text, ')');
         return;
@@ -107,7 +109,7 @@ void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_v
         dr_str_add(&q->text, i == from ? "((" : " OR (");
         for (uint32_t k = 0; k < t->key_count; k++) {
             dr_str_add(&q->text, k == 0 ? "" : " AND ");
-            sa_add_equal(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
+            sql_store_add_equal(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
         }
         dr_str_add(&q->text, i + 1 == upto ? "))" : ")");
     }

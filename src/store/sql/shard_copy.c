@@ -10,8 +10,8 @@ enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
 
 /* ---- the cursor: a JSON array of the last key's texts ---- */
 
-enum dr_code sh_cursor_read(const struct dr_cursor *cursor, const struct sh_table *t,
-                            char **text_out, bool *found_out, struct dr_err *err)
+enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
+                                   char **text_out, bool *found_out, struct dr_err *err)
 {
     json_t *list = NULL;
     *found_out = cursor->len > 0;
@@ -34,8 +34,8 @@ enum dr_code sh_cursor_read(const struct dr_cursor *cursor, const struct sh_tabl
     return rc;
 }
 
-enum dr_code sh_cursor_write(const struct sh_table *t, char *const *text, struct dr_cursor *cursor,
-                             struct dr_err *err)
+enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
+                                    struct dr_cursor *cursor, struct dr_err *err)
 {
     json_t *list = json_array();
     char *out = NULL;
@@ -64,7 +64,7 @@ enum dr_code sh_cursor_write(const struct sh_table *t, char *const *text, struct
 /* ---- where a batch ends ---- */
 
 struct bound {
-    const struct sh_table *t;
+    const struct sql_shard_table *t;
     char **text;
     bool is_found;
 };
@@ -75,7 +75,7 @@ static enum dr_code take_bound(void *arg, const struct dr_value *v, uint32_t cou
     struct bound *b = arg;
     for (uint32_t i = 0; i < b->t->key_count && i < count; i++) {
         b->text[i] = v[i].type == DR_V_INT ? dr_arena_printf(b->t->arena, "%lld", (long long)v[i].i)
-                                           : sa_copy(b->t->arena, &v[i]);
+                                           : sql_store_copy(b->t->arena, &v[i]);
         if (b->text[i] == NULL) {
             return dr_fail_nomem(err);
         }
@@ -84,8 +84,9 @@ static enum dr_code take_bound(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
-enum dr_code shard_narrow_range(struct sa_store *s, const struct sh_table *t, uint64_t rows_max,
-                                struct sh_range *range, struct dr_err *err)
+enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_table *t,
+                                uint64_t rows_max, struct sql_shard_range *range,
+                                struct dr_err *err)
 {
     struct dr_str sql;
     struct bound b = {.t = t, .text = range->upto};
@@ -98,31 +99,32 @@ enum dr_code shard_narrow_range(struct sa_store *s, const struct sh_table *t, ui
     }
     dr_str_addf(&sql, " FROM %s%s%s", s->is_pg ? "ONLY " : "", t->quoted,
                 s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
-    enum dr_code rc = sh_add_range(&sql, s, t, range, err);
+    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
     dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
                 (unsigned long long)(rows_max - 1));
     if (rc == DR_OK && sql.is_short) {
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sh_rows(s->db, take_bound, &b, err, "%s", sql.data);
+        rc = sql_shard_rows(s->db, take_bound, &b, err, "%s", sql.data);
     }
     range->has_upto = range->has_upto || b.is_found;
     dr_str_fini(&sql);
     return rc;
 }
 
-enum dr_code sh_add_range(struct dr_str *to, const struct sa_store *s, const struct sh_table *t,
-                          const struct sh_range *range, struct dr_err *err)
+enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
+                                 const struct sql_shard_table *t,
+                                 const struct sql_shard_range *range, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (range->has_after) {
         dr_str_add(to, " WHERE ");
-        rc = sh_add_bound(to, s, t, true, range->after, err);
+        rc = sql_shard_add_bound(to, s, t, true, range->after, err);
     }
     if (rc == DR_OK && range->has_upto) {
         dr_str_add(to, range->has_after ? " AND " : " WHERE ");
-        rc = sh_add_bound(to, s, t, false, range->upto, err);
+        rc = sql_shard_add_bound(to, s, t, false, range->upto, err);
     }
     return rc == DR_OK && to->is_short ? dr_fail_nomem(err) : rc;
 }
@@ -130,15 +132,15 @@ enum dr_code sh_add_range(struct dr_str *to, const struct sa_store *s, const str
 /* ---- one batch ---- */
 
 struct batch {
-    struct sh_move *m;
-    struct sh_range at;
+    struct sql_shard_move *m;
+    struct sql_shard_range at;
     struct dr_str range; /* " WHERE ..." or empty */
 };
 
 static enum dr_code make_range(struct batch *b, struct dr_err *err)
 {
     dr_str_clear(&b->range);
-    return sh_add_range(&b->range, b->m->source, &b->m->table, &b->at, err);
+    return sql_shard_add_range(&b->range, b->m->source, &b->m->table, &b->at, err);
 }
 
 /* PostgreSQL copies straight into the shard, or into a staging table if rows conflict. MariaDB
@@ -148,22 +150,23 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < b->m->target_count; i++) {
-        struct sa_store *to = b->m->target[i];
+        struct sql_store *to = b->m->target[i];
         int64_t in_the_way = is_all_staged;
-        into[i] = sh_place(to, b->m->arena, "", b->m->id->name);
+        into[i] = sql_shard_place(to, b->m->arena, "", b->m->id->name);
         staged[i] = false;
         if (into[i] == NULL) {
             return dr_fail_nomem(err);
         }
         if (to->is_pg && !is_all_staged) {
-            rc = sh_number(to->db, &in_the_way, err,
-                           "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
-                           dr_str_text(&b->range));
+            rc = sql_shard_number(to->db, &in_the_way, err,
+                                  "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
+                                  dr_str_text(&b->range));
         }
         if (rc == DR_OK && to->is_pg && in_the_way > 0) {
             staged[i] = true;
-            into[i] = dr_arena_printf(b->m->arena, "pg_temp.\"" SH_ROWS "%s\"", b->m->id->name);
-            rc = into[i] == NULL ? dr_fail_nomem(err) : sh_stage_make(b->m, to, err);
+            into[i] =
+                dr_arena_printf(b->m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
+            rc = into[i] == NULL ? dr_fail_nomem(err) : sql_shard_stage_make(b->m, to, err);
         }
     }
     return rc;
@@ -172,7 +175,7 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
 static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t bytes_max,
                                struct dr_sqldb_piped *piped, struct dr_err *err)
 {
-    struct sh_move *m = b->m;
+    struct sql_shard_move *m = b->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     bool staged[DR_SHARD_TARGETS_MAX] = {false};
     struct dr_str select;
@@ -186,10 +189,10 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sh_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err);
+        rc = sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err);
     }
     for (uint32_t i = 0; rc == DR_OK && !piped->is_over && i < m->target_count; i++) {
-        rc = staged[i] ? sh_stage_apply(m, m->target[i], true, err) : DR_OK;
+        rc = staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK;
     }
     dr_str_fini(&select);
     return rc;
@@ -197,12 +200,12 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
 
 /* ---- the size of a batch ---- */
 
-uint64_t sh_plan_rows(struct sa_store *s, const struct dr_shard_id *id,
-                      const struct dr_budget *budget)
+uint64_t sql_shard_plan_rows(struct sql_store *s, const struct dr_shard_id *id,
+                             const struct dr_budget *budget)
 {
-    struct sa_pace *p = &s->pace;
+    struct sql_store_pace *p = &s->pace;
     if (strcmp(p->name, id->name) != 0) {
-        *p = (struct sa_pace){0};
+        *p = (struct sql_store_pace){0};
         dr_copy_text(p->name, sizeof p->name, id->name);
     }
     uint64_t row_bytes = p->row_bytes == 0 ? ROW_BYTES_GUESS : p->row_bytes;
@@ -213,7 +216,7 @@ uint64_t sh_plan_rows(struct sa_store *s, const struct dr_shard_id *id,
     return rows == 0 ? 1 : rows;
 }
 
-void shard_note_pace(struct sa_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms)
+void shard_note_pace(struct sql_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms)
 {
     if (piped->rows > 0) {
         s->pace.row_bytes = piped->bytes / piped->rows + 1;
@@ -231,7 +234,7 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
     for (int round = 0; round < ROUNDS_MAX; round++) {
         uint64_t bytes_max = rows == 1 ? UINT64_MAX : budget->bytes_max;
         *piped = (struct dr_sqldb_piped){0};
-        rc = round == 0 ? DR_OK : sh_move_again(b->m, err);
+        rc = round == 0 ? DR_OK : sql_shard_move_again(b->m, err);
         if (rc == DR_OK) {
             b->at.has_upto = false;
             rc = shard_narrow_range(b->m->source, &b->m->table, rows, &b->at, err);
@@ -254,36 +257,36 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
     return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");
 }
 
-enum dr_code sh_copy(void *source, void *const *target, uint32_t target_count,
-                     const struct dr_shard_id *id, const struct dr_budget *budget,
-                     struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
-                     bool *is_end_out, struct dr_err *err)
+enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_count,
+                            const struct dr_shard_id *id, const struct dr_budget *budget,
+                            struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
+                            bool *is_end_out, struct dr_err *err)
 {
-    struct sa_store *s = source;
-    struct sh_move m;
+    struct sql_store *s = source;
+    struct sql_shard_move m;
     struct batch b = {.m = &m};
     struct dr_sqldb_piped piped = {0};
     dr_mono_ms begun = dr_mono_now();
     dr_str_init(&b.range);
-    enum dr_code rc = sh_move_begin(&m, source, target, target_count, id, true, err);
+    enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, true, err);
     if (rc == DR_OK) {
-        rc = sh_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err);
+        rc = sql_shard_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err);
     }
     if (rc == DR_OK) {
-        rc = copy_batch(&b, budget, sh_plan_rows(s, id, budget), &piped, err);
+        rc = copy_batch(&b, budget, sql_shard_plan_rows(s, id, budget), &piped, err);
     }
     bool is_end = rc == DR_OK && !b.at.has_upto;
     if (is_end && s->is_pg) {
-        rc = sh_sync_numbers(&m, err);
+        rc = sql_shard_sync_numbers(&m, err);
     }
     if (rc == DR_OK) {
-        rc = sh_move_commit(&m, err);
+        rc = sql_shard_move_commit(&m, err);
     }
     if (rc == DR_OK && is_end && !s->is_pg) {
-        rc = sh_sync_numbers(&m, err);
+        rc = sql_shard_sync_numbers(&m, err);
     }
     if (rc == DR_OK && !is_end) {
-        rc = sh_cursor_write(&m.table, b.at.upto, cursor, err);
+        rc = sql_shard_cursor_write(&m.table, b.at.upto, cursor, err);
     }
     if (rc == DR_OK) {
         shard_note_pace(s, &piped, dr_mono_now() - begun);
@@ -292,6 +295,6 @@ enum dr_code sh_copy(void *source, void *const *target, uint32_t target_count,
         *is_end_out = is_end;
     }
     dr_str_fini(&b.range);
-    sh_move_end(&m);
+    sql_shard_move_end(&m);
     return rc;
 }

@@ -10,10 +10,10 @@ enum { KEYS_MAX = 900, COMPOSITE_KEYS_MAX = 100, PIECE_BYTES = 256 * 1024 };
 /* ---- deleting ---- */
 
 /* "1" for the list after IN, or "(a = 1 AND b = 2)". */
-static enum dr_code add_key(struct dr_str *sql, const struct sh_move *m,
+static enum dr_code add_key(struct dr_str *sql, const struct sql_shard_move *m,
                             const struct shard_line *line, struct dr_err *err)
 {
-    const struct sh_table *t = &m->table;
+    const struct sql_shard_table *t = &m->table;
     const char *at = line->values;
     struct dr_str text = {0};
     enum dr_code rc = DR_OK;
@@ -30,11 +30,11 @@ static enum dr_code add_key(struct dr_str *sql, const struct sh_move *m,
     return rc;
 }
 
-enum dr_code shard_deliver_keys(struct sh_move *m, struct sa_store *to,
+enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
                                 const struct shard_line *keys, struct dr_err *err)
 {
     const bool is_composite = m->table.key_count > 1;
-    const char *place = sh_place(to, m->arena, "", m->id->name);
+    const char *place = sql_shard_place(to, m->arena, "", m->id->name);
     struct dr_str list = {0};
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
     while (rc == DR_OK && keys != NULL) {
@@ -52,11 +52,11 @@ enum dr_code shard_deliver_keys(struct sh_move *m, struct sa_store *to,
             rc = dr_fail_nomem(err);
         }
         if (rc == DR_OK) { /* a scan would wait for the rows that other steps are writing */
-            rc = sh_exec(to->db, NULL, err,
-                         to->is_pg ? "DELETE FROM %s WHERE %s%s(%s)"
-                                   : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(%s)",
-                         place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ",
-                         list.data);
+            rc = sql_shard_exec(
+                to->db, NULL, err,
+                to->is_pg ? "DELETE FROM %s WHERE %s%s(%s)"
+                          : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(%s)",
+                place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ", list.data);
         }
     }
     dr_str_fini(&list);
@@ -74,7 +74,7 @@ static void add_next_lines(void *arg, struct dr_str *out)
 }
 
 /* Takes `sql`. */
-static enum dr_code feed(struct sa_store *to, char *sql, const struct shard_line *line,
+static enum dr_code feed(struct sql_store *to, char *sql, const struct shard_line *line,
                          uint64_t warnings_max, uint64_t *affected_out, struct dr_err *err)
 {
     const struct dr_sqldb_input input = {
@@ -85,7 +85,7 @@ static enum dr_code feed(struct sa_store *to, char *sql, const struct shard_line
     return rc;
 }
 
-static enum dr_code copy_postgres(struct sh_move *m, struct sa_store *to, const char *place,
+static enum dr_code copy_postgres(struct sql_shard_move *m, struct sql_store *to, const char *place,
                                   const struct shard_line *line, bool displace, struct dr_err *err)
 {
     uint64_t affected = 0;
@@ -93,14 +93,14 @@ static enum dr_code copy_postgres(struct sh_move *m, struct sa_store *to, const 
         return feed(to, dr_asprintf("COPY %s (%s) FROM STDIN", place, m->table.columns), line, 0,
                     &affected, err);
     }
-    enum dr_code rc = sh_stage_make(m, to, err);
+    enum dr_code rc = sql_shard_stage_make(m, to, err);
     if (rc == DR_OK) {
         rc = feed(to,
-                  dr_asprintf("COPY pg_temp.\"" SH_ROWS "%s\" (%s) FROM STDIN", m->id->name,
+                  dr_asprintf("COPY pg_temp.\"" SQL_SHARD_ROWS "%s\" (%s) FROM STDIN", m->id->name,
                               m->table.columns),
                   line, 0, &affected, err);
     }
-    return rc == DR_OK ? sh_stage_apply(m, to, true, err) : rc;
+    return rc == DR_OK ? sql_shard_stage_apply(m, to, true, err) : rc;
 }
 
 /* A binary string is converted to the column's type as a field of LOAD DATA is. */
@@ -123,7 +123,7 @@ static void add_values(struct dr_str *sql, const struct shard_line *line, struct
 }
 
 /* For a server that allows no LOAD DATA LOCAL. `head` is the statement up to its values. */
-static enum dr_code insert_values(struct sa_store *to, const char *head,
+static enum dr_code insert_values(struct sql_store *to, const char *head,
                                   const struct shard_line *line, struct dr_err *err)
 {
     struct dr_str sql = {0};
@@ -144,7 +144,7 @@ static enum dr_code insert_values(struct sa_store *to, const char *head,
 }
 
 /* LOAD DATA LOCAL skips a duplicate with a warning. */
-static enum dr_code load_mariadb(struct sh_move *m, struct sa_store *to, const char *place,
+static enum dr_code load_mariadb(struct sql_shard_move *m, struct sql_store *to, const char *place,
                                  const struct shard_parcel *rows, uint32_t shard, bool displace,
                                  struct dr_err *err)
 {
@@ -175,11 +175,11 @@ static enum dr_code load_mariadb(struct sh_move *m, struct sa_store *to, const c
     return rc;
 }
 
-enum dr_code shard_deliver_rows(struct sh_move *m, struct sa_store *to,
+enum dr_code shard_deliver_rows(struct sql_shard_move *m, struct sql_store *to,
                                 const struct shard_parcel *rows, uint32_t shard, bool displace,
                                 struct dr_err *err)
 {
-    const char *place = sh_place(to, m->arena, "", m->id->name);
+    const char *place = sql_shard_place(to, m->arena, "", m->id->name);
     if (place == NULL) {
         return dr_fail_nomem(err);
     }

@@ -29,7 +29,7 @@ static uint64_t parse_wrapped(const char *text, size_t bytes)
     return is_negative ? 0 - n : n;
 }
 
-uint64_t sh_hash_of(const struct dr_value *v)
+uint64_t sql_shard_hash_of(const struct dr_value *v)
 {
     return v->type == DR_V_INT    ? (uint64_t)v->i
            : v->type == DR_V_TEXT ? parse_wrapped(v->data, v->len)
@@ -45,14 +45,15 @@ static enum dr_code take_sum(void *arg, const struct dr_value *v, uint32_t count
     if (count != 2) {
         return DR_OK;
     }
-    uint64_t hash = sh_hash_of(&v[1]);
-    s->rows += (uint64_t)sa_int(&v[0]);
+    uint64_t hash = sql_shard_hash_of(&v[1]);
+    s->rows += (uint64_t)sql_store_int(&v[0]);
     s->hash = x->is_pg ? s->hash + hash : s->hash ^ hash;
     return DR_OK;
 }
 
 /* A row of PostgreSQL as text tells NULL from '' and floats exactly. */
-void sh_add_row_hash(struct dr_str *to, const struct sa_store *s, const struct sh_table *t)
+void sql_shard_add_row_hash(struct dr_str *to, const struct sql_store *s,
+                            const struct sql_shard_table *t)
 {
     if (s->is_pg) {
         dr_str_add(to, "pg_catalog.hashtextextended((t.*)::text COLLATE \"C\", 0)");
@@ -65,49 +66,49 @@ void sh_add_row_hash(struct dr_str *to, const struct sa_store *s, const struct s
     dr_str_add(to, ")), 16), 16, 10) AS UNSIGNED)");
 }
 
-static void add_hashes(struct dr_str *to, const struct sa_store *s, const struct sh_table *t,
-                       bool is_hashed)
+static void add_hashes(struct dr_str *to, const struct sql_store *s,
+                       const struct sql_shard_table *t, bool is_hashed)
 {
     dr_str_add(to, s->is_pg ? "SELECT count(*), sum(" : "SELECT COUNT(*), BIT_XOR(");
     if (is_hashed) {
         dr_str_add(to, "pg_catalog.hash_record_extended(t.*, 0)");
     } else {
-        sh_add_row_hash(to, s, t);
+        sql_shard_add_row_hash(to, s, t);
     }
     dr_str_addf(to, s->is_pg ? ")::text FROM ONLY %s t" : ") FROM %s FORCE INDEX (PRIMARY)",
                 t->quoted);
 }
 
-enum dr_code shard_sum_range(struct sa_store *s, const struct sh_table *t, bool is_hashed,
-                             const struct sh_range *range, struct dr_shard_sum *sum,
+enum dr_code shard_sum_range(struct sql_store *s, const struct sql_shard_table *t, bool is_hashed,
+                             const struct sql_shard_range *range, struct dr_shard_sum *sum,
                              struct dr_err *err)
 {
     struct dr_str sql;
     dr_str_init(&sql);
     add_hashes(&sql, s, t, is_hashed);
-    enum dr_code rc = sh_add_range(&sql, s, t, range, err);
+    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
     if (rc == DR_OK) {
-        rc = sh_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
+        rc = sql_shard_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
     }
     dr_str_fini(&sql);
     return rc;
 }
 
-enum dr_code sh_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
-                       struct dr_err *err)
+enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
+                              struct dr_err *err)
 {
-    struct sa_store *s = impl;
-    struct sh_thing shard;
-    struct sh_table t;
+    struct sql_store *s = impl;
+    struct sql_shard_thing shard;
+    struct sql_shard_table t;
     struct dr_shard_sum sum = {0};
-    struct sh_range piece = {.has_upto = true};
+    struct sql_shard_range piece = {.has_upto = true};
     struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
-        rc = sh_need(s, id, SH_SHARD, false, a, &shard, err);
+        rc = sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err);
     }
     if (rc == DR_OK) {
-        rc = sh_table_load(s, id->name, a, &t, err);
+        rc = sql_shard_table_load(s, id->name, a, &t, err);
     }
     while (rc == DR_OK && piece.has_upto) {
         piece.has_upto = false;
@@ -131,13 +132,13 @@ enum dr_code sh_digest(void *impl, const struct dr_shard_id *id, struct dr_shard
 
 /* One node's part: the servers count at the same time. */
 struct side {
-    struct sa_store *s;
+    struct sql_store *s;
     const struct dr_shard_id *id;
-    const struct sh_range *at;
+    const struct sql_shard_range *at;
     uint64_t rows_max;
     struct dr_arena *arena;
-    struct sh_thing shard;
-    struct sh_table table;
+    struct sql_shard_thing shard;
+    struct sql_shard_table table;
     struct dr_shard_sum sum;
     bool is_hashed; /* on all sides, or none: servers of different age hash differently */
     bool is_over;   /* more than rows_max */
@@ -151,7 +152,7 @@ struct comparing {
     struct side source;
     struct side target[DR_SHARD_TARGETS_MAX];
     uint32_t target_count;
-    struct sh_range at;
+    struct sql_shard_range at;
 };
 
 /* Checks whether a target has more rows than the source, without counting all of them. */
@@ -162,13 +163,13 @@ static enum dr_code count_range(struct side *x)
     dr_str_init(&sql);
     dr_str_addf(&sql, "SELECT COUNT(*) FROM (SELECT 1 FROM %s%s%s", x->s->is_pg ? "ONLY " : "",
                 x->table.quoted, x->s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
-    enum dr_code rc = sh_add_range(&sql, x->s, &x->table, x->at, &x->err);
+    enum dr_code rc = sql_shard_add_range(&sql, x->s, &x->table, x->at, &x->err);
     dr_str_addf(&sql, " LIMIT %" PRIu64 ") x", x->rows_max + 1);
     if (rc == DR_OK && sql.is_short) {
         rc = dr_fail_nomem(&x->err);
     }
     if (rc == DR_OK) {
-        rc = sh_number(x->s->db, &rows, &x->err, "%s", sql.data);
+        rc = sql_shard_number(x->s->db, &rows, &x->err, "%s", sql.data);
     }
     x->is_over = (uint64_t)rows > x->rows_max;
     dr_str_fini(&sql);
@@ -180,9 +181,9 @@ static enum dr_code load_side(struct side *x)
     x->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = x->arena == NULL ? dr_fail_nomem(&x->err) : DR_OK;
     if (rc == DR_OK) {
-        rc = sh_need(x->s, x->id, SH_SHARD, false, x->arena, &x->shard, &x->err);
+        rc = sql_shard_need(x->s, x->id, SQL_SHARD, false, x->arena, &x->shard, &x->err);
     }
-    return rc == DR_OK ? sh_table_load(x->s, x->id->name, x->arena, &x->table, &x->err) : rc;
+    return rc == DR_OK ? sql_shard_table_load(x->s, x->id->name, x->arena, &x->table, &x->err) : rc;
 }
 
 static enum dr_code sum_side(struct side *x)
@@ -261,11 +262,11 @@ static enum dr_code sum_next(struct comparing *c, const struct dr_budget *budget
                              const struct dr_cursor *cursor, struct dr_err *err)
 {
     struct side *x = &c->source;
-    struct sh_range *at = &c->at;
-    uint64_t rows_max = sh_plan_rows(x->s, x->id, budget);
+    struct sql_shard_range *at = &c->at;
+    uint64_t rows_max = sql_shard_plan_rows(x->s, x->id, budget);
     enum dr_code rc = load_side(x);
     if (rc == DR_OK) {
-        rc = sh_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err);
+        rc = sql_shard_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err);
     }
     if (rc == DR_OK) {
         rc = shard_narrow_range(x->s, &x->table, rows_max, at, &x->err);
@@ -283,16 +284,17 @@ static enum dr_code sum_next(struct comparing *c, const struct dr_budget *budget
 
 static enum dr_code find_logged(const struct comparing *c, bool *out, struct dr_err *err)
 {
-    struct sh_look_at node[DR_SHARD_TARGETS_MAX + 1] = {{c->source.s, &c->source.table}};
+    struct sql_shard_look_at node[DR_SHARD_TARGETS_MAX + 1] = {{c->source.s, &c->source.table}};
     for (uint32_t i = 0; i < c->target_count; i++) {
-        node[i + 1] = (struct sh_look_at){c->target[i].s, &c->target[i].table};
+        node[i + 1] = (struct sql_shard_look_at){c->target[i].s, &c->target[i].table};
     }
-    return sh_is_logged(node, c->target_count + 1, c->source.id, &c->at, out, err);
+    return sql_shard_is_logged(node, c->target_count + 1, c->source.id, &c->at, out, err);
 }
 
-enum dr_code sh_compare(void *source, void *const *target, uint32_t target_count,
-                        const struct dr_shard_id *id, const struct dr_budget *budget,
-                        struct dr_cursor *cursor, struct dr_shard_compared *out, struct dr_err *err)
+enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t target_count,
+                               const struct dr_shard_id *id, const struct dr_budget *budget,
+                               struct dr_cursor *cursor, struct dr_shard_compared *out,
+                               struct dr_err *err)
 {
     bool is_same = true;
     bool is_logged = false;
@@ -305,7 +307,7 @@ enum dr_code sh_compare(void *source, void *const *target, uint32_t target_count
     for (uint32_t i = 0; i < target_count; i++) {
         c->target[i] = (struct side){.s = target[i], .id = id, .at = &c->at};
     }
-    const struct sh_table *t = &c->source.table;
+    const struct sql_shard_table *t = &c->source.table;
     enum dr_code rc = sum_next(c, budget, cursor, err);
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         rc = judge_target(c, &c->target[i], &is_same, err);
@@ -323,7 +325,7 @@ enum dr_code sh_compare(void *source, void *const *target, uint32_t target_count
         dr_shard_name_range(&after, &upto, out);
     }
     if (rc == DR_OK && (is_same || is_logged) && c->at.has_upto) {
-        rc = sh_cursor_write(t, c->at.upto, cursor, err);
+        rc = sql_shard_cursor_write(t, c->at.upto, cursor, err);
     }
     for (uint32_t i = 0; i < target_count; i++) {
         dr_arena_destroy(c->target[i].arena);

@@ -17,24 +17,26 @@ static enum dr_code take_postgres(struct shard_entries *x, uint64_t entries_max,
     struct dr_sqldb *db = x->m->source->db;
     const char *name = x->m->id->name;
     int64_t truncates = 0;
-    enum dr_code rc = sh_exec(db, NULL, err,
-                              "CREATE TEMPORARY TABLE \"" SH_TAKEN "%s\" ON COMMIT DROP AS SELECT "
-                              "drover_kind, %s FROM %s LIMIT 0",
-                              name, x->m->table.keys, x->log);
+    enum dr_code rc =
+        sql_shard_exec(db, NULL, err,
+                       "CREATE TEMPORARY TABLE \"" SQL_SHARD_TAKEN "%s\" ON COMMIT DROP AS SELECT "
+                       "drover_kind, %s FROM %s LIMIT 0",
+                       name, x->m->table.keys, x->log);
     if (rc == DR_OK) {
-        rc = sh_exec(db, &x->entries, err,
-                     "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
-                     "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
-                     "pg_temp.\"" SH_TAKEN "%s\" SELECT * FROM gone",
-                     x->log, x->log, (unsigned long long)entries_max, x->m->table.keys, name);
+        rc = sql_shard_exec(
+            db, &x->entries, err,
+            "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
+            "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
+            "pg_temp.\"" SQL_SHARD_TAKEN "%s\" SELECT * FROM gone",
+            x->log, x->log, (unsigned long long)entries_max, x->m->table.keys, name);
     }
     if (rc == DR_OK && x->entries > 0) {
-        rc = sh_number(db, &truncates, err,
-                       "SELECT count(*) FROM pg_temp.\"" SH_TAKEN "%s\" WHERE drover_kind = 't'",
-                       name);
+        rc = sql_shard_number(
+            db, &truncates, err,
+            "SELECT count(*) FROM pg_temp.\"" SQL_SHARD_TAKEN "%s\" WHERE drover_kind = 't'", name);
     }
     if (rc == DR_OK && x->entries > 0) {
-        rc = sh_exec(db, NULL, err, "ANALYZE pg_temp.\"" SH_TAKEN "%s\"", name);
+        rc = sql_shard_exec(db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_TAKEN "%s\"", name);
     }
     x->is_truncated = truncates > 0;
     return rc;
@@ -60,9 +62,9 @@ static enum dr_code take_mariadb(struct shard_entries *x, uint64_t entries_max, 
 {
     dr_str_clear(&x->ids);
     x->entries = 0;
-    return sh_rows(x->m->source->db, take_id, x, err,
-                   "SELECT drover_id FROM %s ORDER BY drover_id LIMIT %llu", x->log,
-                   (unsigned long long)entries_max);
+    return sql_shard_rows(x->m->source->db, take_id, x, err,
+                          "SELECT drover_id FROM %s ORDER BY drover_id LIMIT %llu", x->log,
+                          (unsigned long long)entries_max);
 }
 
 enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
@@ -76,17 +78,17 @@ enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *
     if (x->m->source->is_pg || x->entries == 0) {
         return DR_OK;
     }
-    return sh_exec(x->m->source->db, NULL, err,
-                   "DELETE l FROM %s AS l FORCE INDEX (PRIMARY) WHERE l.drover_id IN (%s)", x->log,
-                   dr_str_text(&x->ids));
+    return sql_shard_exec(x->m->source->db, NULL, err,
+                          "DELETE l FROM %s AS l FORCE INDEX (PRIMARY) WHERE l.drover_id IN (%s)",
+                          x->log, dr_str_text(&x->ids));
 }
 
 enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err)
 {
     int64_t left = 0;
-    enum dr_code rc =
-        sh_number(x->m->source->db, &left, err,
-                  "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log, LEFT_EXACT_MAX);
+    enum dr_code rc = sql_shard_number(x->m->source->db, &left, err,
+                                       "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log,
+                                       LEFT_EXACT_MAX);
     *out = (uint64_t)left;
     return rc;
 }
@@ -95,7 +97,7 @@ enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, st
  * key may be spelled differently. */
 void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bool is_renamed)
 {
-    const struct sh_table *t = &x->m->table;
+    const struct sql_shard_table *t = &x->m->table;
     dr_str_add(to, "(SELECT DISTINCT ");
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(to, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
@@ -104,7 +106,7 @@ void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bo
         }
     }
     if (x->m->source->is_pg) {
-        dr_str_addf(to, " FROM pg_temp.\"" SH_TAKEN "%s\" WHERE drover_kind <> 't') k",
+        dr_str_addf(to, " FROM pg_temp.\"" SQL_SHARD_TAKEN "%s\" WHERE drover_kind <> 't') k",
                     x->m->id->name);
     } else {
         dr_str_addf(to, " FROM %s FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)) k", x->log,
@@ -114,7 +116,7 @@ void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bo
 
 void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
 {
-    const struct sh_move *m = x->m;
+    const struct sql_shard_move *m = x->m;
     shard_entries_add_keys(to, x, true);
     dr_str_addf(to, " %s %s%s ON ", m->source->is_pg ? "JOIN ONLY" : "STRAIGHT_JOIN",
                 m->table.quoted, m->source->is_pg ? " AS t" : " AS t FORCE INDEX (PRIMARY)");
@@ -125,22 +127,24 @@ void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
 
 /* ---- the targets ---- */
 
-static enum dr_code make_keys_table(struct sh_move *m, struct sa_store *to, struct dr_err *err)
+static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *to,
+                                    struct dr_err *err)
 {
     struct dr_str keys;
     enum dr_code rc = DR_OK;
     dr_str_init(&keys);
-    sh_add_definitions(&keys, &m->table);
+    sql_shard_add_definitions(&keys, &m->table);
     if (!to->is_pg) {
-        rc = sh_exec(to->db, NULL, err, "DROP TEMPORARY TABLE IF EXISTS \"" SH_KEYS "%s\"",
-                     m->id->name);
+        rc = sql_shard_exec(to->db, NULL, err,
+                            "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"", m->id->name);
     }
     if (rc == DR_OK && keys.is_short) {
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sh_exec(to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SH_KEYS "%s\" (%s)%s",
-                     m->id->name, keys.data, to->is_pg ? " ON COMMIT DROP" : " ENGINE=InnoDB");
+        rc = sql_shard_exec(to->db, NULL, err,
+                            "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s)%s", m->id->name,
+                            keys.data, to->is_pg ? " ON COMMIT DROP" : " ENGINE=InnoDB");
     }
     dr_str_fini(&keys);
     return rc;
@@ -148,13 +152,13 @@ static enum dr_code make_keys_table(struct sh_move *m, struct sa_store *to, stru
 
 static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 {
-    struct sh_move *m = x->m;
+    struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     struct dr_str select;
     struct dr_sqldb_piped piped = {0};
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
-        into[i] = dr_arena_printf(m->arena, "%s\"" SH_KEYS "%s\"",
+        into[i] = dr_arena_printf(m->arena, "%s\"" SQL_SHARD_KEYS "%s\"",
                                   m->source->is_pg ? "pg_temp." : "", m->id->name);
         rc = into[i] == NULL ? dr_fail_nomem(err) : make_keys_table(m, m->target[i], err);
     }
@@ -169,7 +173,7 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sh_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
+        rc = sql_shard_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
     }
     dr_str_fini(&select);
     return rc;
@@ -177,44 +181,45 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 
 /* Deletes the target's rows with these keys. MariaDB is forced to use the index, because a scan
  * would wait for unrelated locks. */
-static enum dr_code clear_target(struct shard_entries *x, struct sa_store *to, struct dr_err *err)
+static enum dr_code clear_target(struct shard_entries *x, struct sql_store *to, struct dr_err *err)
 {
-    struct sh_move *m = x->m;
+    struct sql_shard_move *m = x->m;
     struct dr_str join;
-    char *place = sh_place(to, m->arena, "", m->id->name);
+    char *place = sql_shard_place(to, m->arena, "", m->id->name);
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && x->is_truncated) {
-        rc = sh_exec(to->db, NULL, err, "DELETE FROM %s", place);
+        rc = sql_shard_exec(to->db, NULL, err, "DELETE FROM %s", place);
     }
     if (rc != DR_OK) {
         return rc;
     }
     if (to->is_pg) {
-        rc = sh_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SH_KEYS "%s\"", m->id->name);
-        return rc == DR_OK ? sh_stage_make(m, to, err) : rc;
+        rc = sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_KEYS "%s\"",
+                            m->id->name);
+        return rc == DR_OK ? sql_shard_stage_make(m, to, err) : rc;
     }
     dr_str_init(&join);
-    sh_add_join(&join, &m->table, "t", "k");
-    rc = join.is_short
-             ? dr_fail_nomem(err)
-             : sh_exec(to->db, NULL, err,
-                       "DELETE t FROM \"" SH_KEYS "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
-                       "ON %s",
-                       m->id->name, place, join.data);
+    sql_shard_add_join(&join, &m->table, "t", "k");
+    rc = join.is_short ? dr_fail_nomem(err)
+                       : sql_shard_exec(to->db, NULL, err,
+                                        "DELETE t FROM \"" SQL_SHARD_KEYS
+                                        "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
+                                        "ON %s",
+                                        m->id->name, place, join.data);
     dr_str_fini(&join);
     return rc;
 }
 
 static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 {
-    struct sh_move *m = x->m;
+    struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     struct dr_str select;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
         into[i] = m->source->is_pg
-                      ? dr_arena_printf(m->arena, "pg_temp.\"" SH_ROWS "%s\"", m->id->name)
-                      : sh_place(m->target[i], m->arena, "", m->id->name);
+                      ? dr_arena_printf(m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name)
+                      : sql_shard_place(m->target[i], m->arena, "", m->id->name);
         rc = into[i] == NULL ? dr_fail_nomem(err) : clear_target(x, m->target[i], err);
     }
     dr_str_init(&select);
@@ -224,11 +229,11 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sh_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err);
+        rc = sql_shard_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err);
     }
     for (uint32_t i = 0;
          rc == DR_OK && !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
-        rc = sh_stage_apply(m, m->target[i], false, err);
+        rc = sql_shard_stage_apply(m, m->target[i], false, err);
     }
     dr_str_fini(&select);
     return rc;
@@ -253,21 +258,21 @@ static enum dr_code take_and_send(struct shard_entries *x, uint64_t entries_max,
 /* Commits. Sequences are advanced before that, and MariaDB's counters afterwards. */
 static enum dr_code finish(struct shard_entries *x, bool is_drained, struct dr_err *err)
 {
-    struct sh_move *m = x->m;
+    struct sql_shard_move *m = x->m;
     struct dr_sqldb *db = m->source->db;
     enum dr_code rc = DR_OK;
     if (m->source->is_pg) {
-        rc = is_drained ? sh_sync_numbers(m, err) : DR_OK;
+        rc = is_drained ? sql_shard_sync_numbers(m, err) : DR_OK;
         if (rc == DR_OK) {
-            rc = sh_move_commit(m, err);
+            rc = sql_shard_move_commit(m, err);
         }
         return rc == DR_OK ? dr_sqldb_commit(db, err) : rc;
     }
-    rc = sh_move_commit(m, err);
+    rc = sql_shard_move_commit(m, err);
     if (rc == DR_OK) {
         rc = shard_entries_forget(x, err);
     }
-    return rc == DR_OK && is_drained ? sh_sync_numbers(m, err) : rc;
+    return rc == DR_OK && is_drained ? sql_shard_sync_numbers(m, err) : rc;
 }
 
 static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget *budget,
@@ -276,7 +281,7 @@ static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget
     uint64_t entries_max = budget->items_max < ENTRIES_MAX ? budget->items_max : ENTRIES_MAX;
     entries_max = entries_max == 0 ? 1 : entries_max;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        enum dr_code rc = round == 0 ? DR_OK : sh_move_again(x->m, err);
+        enum dr_code rc = round == 0 ? DR_OK : sql_shard_move_again(x->m, err);
         x->bytes_max = entries_max == 1 ? UINT64_MAX : budget->bytes_max;
         if (rc == DR_OK) {
             rc = take_and_send(x, entries_max, err);
@@ -289,18 +294,18 @@ static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget
     return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");
 }
 
-enum dr_code sh_follow(void *source, void *const *target, uint32_t target_count,
-                       const struct dr_shard_id *id, const struct dr_budget *budget,
-                       uint64_t *applied_out, uint64_t *left_out, struct dr_err *err)
+enum dr_code sql_shard_follow(void *source, void *const *target, uint32_t target_count,
+                              const struct dr_shard_id *id, const struct dr_budget *budget,
+                              uint64_t *applied_out, uint64_t *left_out, struct dr_err *err)
 {
-    struct sa_store *s = source;
-    struct sh_move m;
-    struct sh_thing log;
+    struct sql_store *s = source;
+    struct sql_shard_move m;
+    struct sql_shard_thing log;
     struct shard_entries x = {.m = &m};
     dr_str_init(&x.ids);
-    enum dr_code rc = sh_move_begin(&m, source, target, target_count, id, false, err);
+    enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, false, err);
     if (rc == DR_OK) {
-        rc = sh_need(s, id, SH_LOGGED, false, m.arena, &log, err);
+        rc = sql_shard_need(s, id, SQL_SHARD_LOGGED, false, m.arena, &log, err);
     }
     x.log = rc == DR_OK ? log.quoted : "";
     if (rc == DR_OK) {
@@ -313,6 +318,6 @@ enum dr_code sh_follow(void *source, void *const *target, uint32_t target_count,
         *applied_out = x.entries;
     }
     dr_str_fini(&x.ids);
-    sh_move_end(&m);
+    sql_shard_move_end(&m);
     return rc;
 }

@@ -29,13 +29,14 @@ static const char *const addresses[] = {"uuid", "inet6", "inet4"};
 /* Sets how a column is read for the pipe, a digest and a cursor. A FLOAT is read as a DOUBLE, or it
  * would have only six digits. Large values are hashed separately to stay below max_allowed_packet.
  */
-static enum dr_code describe(struct sh_table *t, struct sh_column *c, const char *type,
-                             const char *charset, const char *collation, struct dr_err *err)
+static enum dr_code describe(struct sql_shard_table *t, struct sql_shard_column *c,
+                             const char *type, const char *charset, const char *collation,
+                             struct dr_err *err)
 {
     struct dr_arena *a = t->arena;
     const char *q = c->quoted;
     c->select = q;
-    c->kind = SH_HEX;
+    c->kind = SQL_SHARD_HEX;
     c->before = "x'";
     c->behind = "'";
     c->key_text = dr_arena_printf(a, "HEX(%s)", q);
@@ -56,11 +57,11 @@ static enum dr_code describe(struct sh_table *t, struct sh_column *c, const char
         c->digest = dr_arena_printf(a, "IFNULL(MD5(%s), 'N')", q);
     }
     if (IS_IN(type, integers) || IS_IN(type, floats)) {
-        c->kind = SH_PLAIN;
+        c->kind = SQL_SHARD_PLAIN;
         c->before = c->behind = "";
         c->key_text = dr_arena_printf(a, "CAST(%s AS CHAR)", c->select);
     } else if (IS_IN(type, times) || IS_IN(type, addresses)) {
-        c->kind = SH_QUOTED;
+        c->kind = SQL_SHARD_QUOTED;
         c->key_text = dr_arena_printf(a, "CAST(%s AS CHAR)", q);
     } else if (charset != NULL) {
         c->before = dr_arena_printf(a, "_%s x'", charset);
@@ -75,19 +76,19 @@ static enum dr_code describe(struct sh_table *t, struct sh_column *c, const char
 static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
                                 struct dr_err *err)
 {
-    struct sh_table *t = arg;
-    struct sh_column *c = count < 7 ? NULL : sh_new_column(t);
+    struct sql_shard_table *t = arg;
+    struct sql_shard_column *c = count < 7 ? NULL : sql_shard_new_column(t);
     if (c == NULL) {
         return dr_fail_nomem(err);
     }
-    char *type = sa_copy(t->arena, &v[1]);
-    char *whole = sa_copy(t->arena, &v[2]);
-    char *charset = v[3].type == DR_V_NULL ? NULL : sa_copy(t->arena, &v[3]);
-    char *collation = v[4].type == DR_V_NULL ? NULL : sa_copy(t->arena, &v[4]);
-    c->name = sa_copy(t->arena, &v[0]);
-    c->quoted = c->name == NULL ? NULL : sa_quote(t->arena, c->name);
-    c->is_generated = sa_int(&v[5]) != 0;
-    c->key_at = (uint32_t)sa_int(&v[6]);
+    char *type = sql_store_copy(t->arena, &v[1]);
+    char *whole = sql_store_copy(t->arena, &v[2]);
+    char *charset = v[3].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[3]);
+    char *collation = v[4].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[4]);
+    c->name = sql_store_copy(t->arena, &v[0]);
+    c->quoted = c->name == NULL ? NULL : sql_store_quote(t->arena, c->name);
+    c->is_generated = sql_store_int(&v[5]) != 0;
+    c->key_at = (uint32_t)sql_store_int(&v[6]);
     if (type == NULL || whole == NULL || c->quoted == NULL) {
         return dr_fail_nomem(err);
     }
@@ -100,35 +101,36 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
                                  : describe(t, c, type, charset, collation, err);
 }
 
-enum dr_code sh_load_mariadb(struct sa_store *s, const char *table, struct sh_table *t,
-                             struct dr_err *err)
+enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
+                                    struct sql_shard_table *t, struct dr_err *err)
 {
-    const char *schema = sh_literal(s, t->arena, s->info->schema);
-    const char *name = sh_literal(s, t->arena, table);
+    const char *schema = sql_shard_literal(s, t->arena, s->info->schema);
+    const char *name = sql_shard_literal(s, t->arena, table);
     if (schema == NULL || name == NULL) {
         return dr_fail_nomem(err);
     }
-    return sh_rows(s->db, take_column, t, err,
-                   "SELECT c.COLUMN_NAME, LOWER(c.DATA_TYPE), c.COLUMN_TYPE, "
-                   "c.CHARACTER_SET_NAME, c.COLLATION_NAME, c.EXTRA LIKE '%%GENERATED%%' AND "
-                   "c.EXTRA NOT LIKE '%%DEFAULT_GENERATED%%', COALESCE((SELECT i.SEQ_IN_INDEX "
-                   "FROM information_schema.STATISTICS i WHERE i.TABLE_SCHEMA = %s AND "
-                   "i.TABLE_NAME = %s AND i.INDEX_NAME = 'PRIMARY' AND i.COLUMN_NAME = "
-                   "c.COLUMN_NAME), 0) FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = "
-                   "%s AND c.TABLE_NAME = %s ORDER BY c.ORDINAL_POSITION",
-                   schema, name, schema, name);
+    return sql_shard_rows(
+        s->db, take_column, t, err,
+        "SELECT c.COLUMN_NAME, LOWER(c.DATA_TYPE), c.COLUMN_TYPE, "
+        "c.CHARACTER_SET_NAME, c.COLLATION_NAME, c.EXTRA LIKE '%%GENERATED%%' AND "
+        "c.EXTRA NOT LIKE '%%DEFAULT_GENERATED%%', COALESCE((SELECT i.SEQ_IN_INDEX "
+        "FROM information_schema.STATISTICS i WHERE i.TABLE_SCHEMA = %s AND "
+        "i.TABLE_NAME = %s AND i.INDEX_NAME = 'PRIMARY' AND i.COLUMN_NAME = "
+        "c.COLUMN_NAME), 0) FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = "
+        "%s AND c.TABLE_NAME = %s ORDER BY c.ORDINAL_POSITION",
+        schema, name, schema, name);
 }
 
 /* An ENUM sorts by number but compares by name, so such a key cannot be walked in order. */
-enum dr_code sh_flaw_mariadb(struct sa_store *s, const char *table, struct dr_arena *a, char **out,
-                             struct dr_err *err)
+enum dr_code sql_shard_flaw_mariadb(struct sql_store *s, const char *table, struct dr_arena *a,
+                                    char **out, struct dr_err *err)
 {
-    const char *schema = sh_literal(s, a, s->info->schema);
-    const char *name = sh_literal(s, a, table);
+    const char *schema = sql_shard_literal(s, a, s->info->schema);
+    const char *name = sql_shard_literal(s, a, table);
     if (schema == NULL || name == NULL) {
         return dr_fail_nomem(err);
     }
-    return sh_text(
+    return sql_shard_text(
         s->db, a, out, err,
         "SELECT CASE WHEN t.TABLE_TYPE <> 'BASE TABLE' THEN 'it is not a plain table' WHEN "
         "t.ENGINE "
@@ -157,24 +159,24 @@ enum { EVENTS = 3, LOOK_MS_MAX = 250 };
 
 /* Trigger names are unique in a schema. The hash includes the operation, so that a held copy and a
  * new one do not collide. Triggers are looked up by their table. */
-static void name_trigger(const struct dr_shard_id *id, enum sh_trigger what, int event, char *buf,
-                         size_t bytes)
+static void name_trigger(const struct dr_shard_id *id, enum sql_shard_trigger what, int event,
+                         char *buf, size_t bytes)
 {
-    char text[2 * SH_NAME_BYTES + 2];
+    char text[2 * SQL_SHARD_NAME_BYTES + 2];
     (void)snprintf(text, sizeof text, "%s %s", id->name, id->operation);
-    (void)snprintf(buf, bytes, "drover_%c%c_%016llx", what == SH_CAPTURE ? 'c' : 'f', "iud"[event],
-                   (unsigned long long)XXH64(text, strlen(text), 0));
+    (void)snprintf(buf, bytes, "drover_%c%c_%016llx", what == SQL_SHARD_CAPTURE ? 'c' : 'f',
+                   "iud"[event], (unsigned long long)XXH64(text, strlen(text), 0));
 }
 
-static void add_log_insert(struct dr_str *to, const char *log, const struct sh_table *t,
+static void add_log_insert(struct dr_str *to, const char *log, const struct sql_shard_table *t,
                            const char *prefix)
 {
     dr_str_addf(to, "INSERT INTO %s (%s) VALUES (", log, t->keys);
-    sh_add_keys(to, t, prefix);
+    sql_shard_add_keys(to, t, prefix);
     dr_str_add(to, "); ");
 }
 
-static void add_capture_body(struct dr_str *to, const char *log, const struct sh_table *t,
+static void add_capture_body(struct dr_str *to, const char *log, const struct sql_shard_table *t,
                              int event)
 {
     if (event != 0) {
@@ -194,34 +196,35 @@ static void add_capture_body(struct dr_str *to, const char *log, const struct sh
     dr_str_add(to, event == 1 ? "END IF; " : "");
 }
 
-static enum dr_code make_trigger(struct sa_store *s, const struct dr_shard_id *id,
-                                 const char *place, enum sh_trigger what, int event,
-                                 const struct sh_table *t, struct dr_arena *a, struct dr_err *err)
+static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *id,
+                                 const char *place, enum sql_shard_trigger what, int event,
+                                 const struct sql_shard_table *t, struct dr_arena *a,
+                                 struct dr_err *err)
 {
-    char name[SH_NAME_BYTES];
+    char name[SQL_SHARD_NAME_BYTES];
     struct dr_str text;
-    char *log = sh_place(s, a, SH_LOG, id->name);
+    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, id->name);
     char *trigger = NULL;
     name_trigger(id, what, event, name, sizeof name);
-    trigger = sh_place(s, a, "", name);
+    trigger = sql_shard_place(s, a, "", name);
     if (log == NULL || trigger == NULL) {
         return dr_fail_nomem(err);
     }
     dr_str_init(&text);
     dr_str_addf(&text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
-                what == SH_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
-    if (what == SH_CAPTURE) {
+                what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
+    if (what == SQL_SHARD_CAPTURE) {
         add_capture_body(&text, log, t, event);
     } else {
         dr_str_addf(&text,
-                    "IF NOT (@drover_pass <=> '%s') AND NOT EXISTS (SELECT 1 FROM " SH_FENCES
+                    "IF NOT (@drover_pass <=> '%s') AND NOT EXISTS (SELECT 1 FROM " SQL_SHARD_FENCES
                     " WHERE name = '%s' AND is_lifted LOCK IN SHARE MODE) THEN SIGNAL SQLSTATE "
-                    "'45000' SET MESSAGE_TEXT = '" SH_REFUSAL "'; END IF; ",
+                    "'45000' SET MESSAGE_TEXT = '" SQL_SHARD_REFUSAL "'; END IF; ",
                     id->owner, id->name);
     }
     dr_str_add(&text, "END");
     enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : sh_exec(s->db, NULL, err, "%s", text.data);
+        text.is_short ? dr_fail_nomem(err) : sql_shard_exec(s->db, NULL, err, "%s", text.data);
     dr_str_fini(&text);
     return rc;
 }
@@ -236,47 +239,50 @@ static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t c
 {
     struct found *f = arg;
     for (int e = 0; count == 2 && e < EVENTS; e++) {
-        if (sa_is(&v[1], event_of[e])) {
-            f->name[e] = sa_copy(f->a, &v[0]);
+        if (sql_store_is(&v[1], event_of[e])) {
+            f->name[e] = sql_store_copy(f->a, &v[0]);
             return f->name[e] == NULL ? dr_fail_nomem(err) : DR_OK;
         }
     }
     return DR_OK;
 }
 
-static enum dr_code find_triggers(struct sa_store *s, const char *table, enum sh_trigger what,
-                                  struct found *f, struct dr_err *err)
+static enum dr_code find_triggers(struct sql_store *s, const char *table,
+                                  enum sql_shard_trigger what, struct found *f, struct dr_err *err)
 {
-    const char *schema = sh_literal(s, f->a, s->info->schema);
+    const char *schema = sql_shard_literal(s, f->a, s->info->schema);
     return schema == NULL
                ? dr_fail_nomem(err)
-               : sh_rows(s->db, take_trigger, f, err,
-                         "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
-                         "WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = '%s' AND "
-                         "LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
-                         schema, table, what == SH_CAPTURE ? 'c' : 'f');
+               : sql_shard_rows(
+                     s->db, take_trigger, f, err,
+                     "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
+                     "WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = '%s' AND "
+                     "LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
+                     schema, table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
 }
 
 /* Each CREATE TRIGGER commits by itself, but the table's lock stays ours from first to last, so
  * nobody writes between two of them. */
-static enum dr_code change_triggers(struct sa_store *s, const struct dr_shard_id *id,
-                                    const char *place, enum sh_trigger what, bool is_on,
-                                    const struct sh_table *t, struct found *f, struct dr_err *err)
+static enum dr_code change_triggers(struct sql_store *s, const struct dr_shard_id *id,
+                                    const char *place, enum sql_shard_trigger what, bool is_on,
+                                    const struct sql_shard_table *t, struct found *f,
+                                    struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (int e = 0; rc == DR_OK && e < EVENTS; e++) {
         if (is_on && f->name[e] == NULL) {
             rc = make_trigger(s, id, place, what, e, t, f->a, err);
         } else if (!is_on && f->name[e] != NULL) {
-            char *trigger = sh_place(s, f->a, "", f->name[e]);
-            rc = trigger == NULL ? dr_fail_nomem(err)
-                                 : sh_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger);
+            char *trigger = sql_shard_place(s, f->a, "", f->name[e]);
+            rc = trigger == NULL
+                     ? dr_fail_nomem(err)
+                     : sql_shard_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger);
         }
     }
     return rc;
 }
 
-static void forget_made(struct sa_store *s, const char *table, enum sh_trigger what,
+static void forget_made(struct sql_store *s, const char *table, enum sql_shard_trigger what,
                         struct dr_arena *a, const struct found *before)
 {
     struct found now = {.a = a};
@@ -284,10 +290,11 @@ static void forget_made(struct sa_store *s, const char *table, enum sh_trigger w
         return;
     }
     for (int e = 0; e < EVENTS; e++) {
-        char *trigger =
-            now.name[e] == NULL || before->name[e] != NULL ? NULL : sh_place(s, a, "", now.name[e]);
+        char *trigger = now.name[e] == NULL || before->name[e] != NULL
+                            ? NULL
+                            : sql_shard_place(s, a, "", now.name[e]);
         if (trigger != NULL &&
-            sh_exec(s->db, NULL, NULL, "DROP TRIGGER IF EXISTS %s", trigger) != DR_OK) {
+            sql_shard_exec(s->db, NULL, NULL, "DROP TRIGGER IF EXISTS %s", trigger) != DR_OK) {
             return; /* the next fence, or its taking away, finds it */
         }
     }
@@ -295,29 +302,30 @@ static void forget_made(struct sa_store *s, const char *table, enum sh_trigger w
 
 /* While a lock request waits, MariaDB ends transactions that have read the table and then write to
  * it with a deadlock. Where writers are not held yet, this first looks for an idle moment. */
-static enum dr_code lock_table(struct sa_store *s, const char *place, enum sh_trigger what,
+static enum dr_code lock_table(struct sql_store *s, const char *place, enum sql_shard_trigger what,
                                uint32_t wait_ms, struct dr_err *err)
 {
-    const bool may_look = what == SH_CAPTURE && !s->info->is_mysql;
+    const bool may_look = what == SQL_SHARD_CAPTURE && !s->info->is_mysql;
     const dr_mono_ms until = dr_mono_now() + (wait_ms < LOOK_MS_MAX ? wait_ms : LOOK_MS_MAX);
     while (may_look && dr_mono_now() < until) {
-        enum dr_code rc = sh_exec(s->db, NULL, err, "LOCK TABLES %s WRITE NOWAIT", place);
+        enum dr_code rc = sql_shard_exec(s->db, NULL, err, "LOCK TABLES %s WRITE NOWAIT", place);
         if (rc != DR_BUSY) {
             return rc;
         }
         dr_err_clear(err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
-    return sh_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
+    return sql_shard_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
 }
 
-enum dr_code sh_trigger_set_mariadb(struct sa_store *s, const struct dr_shard_id *id,
-                                    const char *table, enum sh_trigger what, bool is_on,
-                                    const struct sh_table *t, uint32_t wait_ms, struct dr_err *err)
+enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_shard_id *id,
+                                           const char *table, enum sql_shard_trigger what,
+                                           bool is_on, const struct sql_shard_table *t,
+                                           uint32_t wait_ms, struct dr_err *err)
 {
     struct dr_arena *a = dr_arena_create(8192);
     struct found before = {.a = a};
-    char *place = a == NULL ? NULL : sh_place(s, a, "", table);
+    char *place = a == NULL ? NULL : sql_shard_place(s, a, "", table);
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : lock_table(s, place, what, wait_ms, err);
     if (rc == DR_OK) {
         rc = find_triggers(s, table, what, &before, err);
@@ -329,7 +337,7 @@ enum dr_code sh_trigger_set_mariadb(struct sa_store *s, const struct dr_shard_id
         }
     }
     /* Also after a time-out, which may have come just as the lock was granted. */
-    enum dr_code unlocked = sh_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
+    enum dr_code unlocked = sql_shard_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
     dr_arena_destroy(a);
     return rc == DR_OK ? unlocked : rc;
 }

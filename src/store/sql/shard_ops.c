@@ -12,7 +12,7 @@
 
 enum { ARENA_BYTES = 16 * 1024, ROWS_EXACT_MAX = 1000000, MADE_OF_BYTES = 40 };
 
-static enum dr_code begin_ddl(struct sa_store *s, struct dr_arena **a, struct dr_err *err)
+static enum dr_code begin_ddl(struct sql_store *s, struct dr_arena **a, struct dr_err *err)
 {
     *a = dr_arena_create(ARENA_BYTES);
     if (*a == NULL) {
@@ -21,7 +21,7 @@ static enum dr_code begin_ddl(struct sa_store *s, struct dr_arena **a, struct dr
     return s->is_pg ? dr_sqldb_begin(s->db, err) : DR_OK;
 }
 
-static enum dr_code end_ddl(struct sa_store *s, struct dr_arena *a, enum dr_code rc,
+static enum dr_code end_ddl(struct sql_store *s, struct dr_arena *a, enum dr_code rc,
                             struct dr_err *err)
 {
     if (s->is_pg && rc == DR_OK) {
@@ -52,75 +52,75 @@ struct recipe {
     const json_t *definition;
 };
 
-static enum dr_code run_definition(struct sa_store *s, const json_t *definition, size_t from,
+static enum dr_code run_definition(struct sql_store *s, const json_t *definition, size_t from,
                                    struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = from; rc == DR_OK && i < json_array_size(definition); i++) {
-        rc = sh_sql(s, json_string_value(json_array_get(definition, i)), NULL, err);
+        rc = sql_shard_sql(s, json_string_value(json_array_get(definition, i)), NULL, err);
     }
     return rc;
 }
 
-static enum dr_code create_table(struct sa_store *s, const struct dr_shard_id *id,
-                                 const struct sh_thing *t, const struct recipe *r,
+static enum dr_code create_table(struct sql_store *s, const struct dr_shard_id *id,
+                                 const struct sql_shard_thing *t, const struct recipe *r,
                                  struct dr_err *err)
 {
     if (r->definition != NULL) {
-        return sh_sql(s, json_string_value(json_array_get(r->definition, 0)), NULL, err);
+        return sql_shard_sql(s, json_string_value(json_array_get(r->definition, 0)), NULL, err);
     }
     char *sql = s->is_pg ? dr_asprintf("CREATE TABLE %s (%s) %s", t->quoted, r->columns, r->extra)
-                         : dr_asprintf("CREATE TABLE %s (%s) COMMENT='" SH_STAMP "%s' %s",
+                         : dr_asprintf("CREATE TABLE %s (%s) COMMENT='" SQL_SHARD_STAMP "%s' %s",
                                        t->quoted, r->columns, id->owner, r->extra);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sh_sql(s, sql, NULL, err);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sql_shard_sql(s, sql, NULL, err);
     dr_free(sql);
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SH_STAMP "%s'", t->quoted,
-                     id->owner);
+        rc = sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
+                            t->quoted, id->owner);
     }
     return rc;
 }
 
 /* Is what was made fit to be a shard? */
-static enum dr_code check_table(struct sa_store *s, const struct dr_shard_id *id,
+static enum dr_code check_table(struct sql_store *s, const struct dr_shard_id *id,
                                 struct dr_arena *a, struct dr_err *err)
 {
     char *flaw = NULL;
-    struct sh_thing now;
-    struct sh_table table;
-    enum dr_code rc = sh_look(s, id, SH_SHARD, false, a, &now, err);
+    struct sql_shard_thing now;
+    struct sql_shard_table table;
+    enum dr_code rc = sql_shard_look(s, id, SQL_SHARD, false, a, &now, err);
     if (rc == DR_OK && !now.is_ours) {
         return dr_fail(err, DR_REFUSED,
                        "the comment of %s is drover's own; take COMMENT out of the table's options",
                        now.quoted);
     }
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_flaw_postgres(s, id->name, a, &flaw, err);
+        rc = sql_shard_flaw_postgres(s, id->name, a, &flaw, err);
     }
     if (rc == DR_OK && !s->is_pg) {
-        rc = sh_flaw_mariadb(s, id->name, a, &flaw, err);
+        rc = sql_shard_flaw_mariadb(s, id->name, a, &flaw, err);
     }
     if (rc == DR_OK && flaw != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be a shard: %s", now.quoted, flaw);
     }
-    return rc == DR_OK ? sh_table_load(s, id->name, a, &table, err) : rc;
+    return rc == DR_OK ? sql_shard_table_load(s, id->name, a, &table, err) : rc;
 }
 
-static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *id,
+static enum dr_code ensure_inside(struct sql_store *s, const struct dr_shard_id *id,
                                   const struct recipe *r, struct dr_arena *a, struct dr_err *err)
 {
-    struct sh_thing t;
+    struct sql_shard_thing t;
     char made_of[MADE_OF_BYTES];
     hash_columns(r->columns, r->extra, made_of);
-    enum dr_code rc = sh_records_table(s, err);
+    enum dr_code rc = sql_shard_records_table(s, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_SHARD, s->is_pg, a, &t, err);
+        rc = sql_shard_look(s, id, SQL_SHARD, s->is_pg, a, &t, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     if (dr_plain_is_named(id) && r->definition == NULL && (t.owner == NULL || t.is_ours)) {
-        return sh_record_put(s, id, SH_SHARD, made_of, err);
+        return sql_shard_record_put(s, id, SQL_SHARD, made_of, err);
     }
     if (t.exists && t.is_ours) {
         /* MariaDB may have been interrupted before the grants, which can be repeated. */
@@ -133,7 +133,7 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
         return dr_fail(err, DR_EXISTS, "%s is there already and not ours (owner on record: %s)",
                        t.quoted, t.owner == NULL ? "none" : t.owner);
     }
-    rc = sh_record_put(s, id, SH_SHARD, made_of, err);
+    rc = sql_shard_record_put(s, id, SQL_SHARD, made_of, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -147,8 +147,9 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     }
     if (!s->is_pg && rc != DR_OK && rc != DR_UNKNOWN && rc != DR_UNREACHABLE) {
         enum dr_code undone =
-            is_made ? sh_exec(s->db, NULL, NULL, "DROP TABLE IF EXISTS %s", t.quoted) : DR_OK;
-        undone = undone == DR_OK ? sh_record_drop(s, id, SH_SHARD, NULL) : undone;
+            is_made ? sql_shard_exec(s->db, NULL, NULL, "DROP TABLE IF EXISTS %s", t.quoted)
+                    : DR_OK;
+        undone = undone == DR_OK ? sql_shard_record_drop(s, id, SQL_SHARD, NULL) : undone;
         if (undone != DR_OK) {
             dr_wrap(err, "and what was half made could not be removed; drop it");
         }
@@ -156,18 +157,19 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     return rc;
 }
 
-enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                       const char *extra, const json_t *definition, struct dr_err *err)
+enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
+                              const char *extra, const json_t *definition, struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     const struct recipe recipe = {columns, extra, definition};
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK && s->is_pg) {
         /* Two sessions cannot create drover_shards concurrently. */
         int64_t unused = 0;
-        rc = sh_number(s->db, &unused, err,
-                       "SELECT 1 FROM (SELECT pg_advisory_xact_lock(hashtext('drover_shards'))) x");
+        rc = sql_shard_number(
+            s->db, &unused, err,
+            "SELECT 1 FROM (SELECT pg_advisory_xact_lock(hashtext('drover_shards'))) x");
     }
     if (rc == DR_OK) {
         rc = ensure_inside(s, id, &recipe, a, err);
@@ -177,16 +179,17 @@ enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *col
 
 /* ---- capture ---- */
 
-enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trigger what,
-                             bool *all_out, bool *some_out, struct dr_err *err)
+enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
+                                    enum sql_shard_trigger what, bool *all_out, bool *some_out,
+                                    struct dr_err *err)
 {
     int64_t n = 0;
     struct dr_arena *a = dr_arena_create(1024);
-    const char *schema = a == NULL ? NULL : sh_literal(s, a, s->info->schema);
-    const char *name = what == SH_CAPTURE ? "drover_capture" : "drover_fence";
+    const char *schema = a == NULL ? NULL : sql_shard_literal(s, a, s->info->schema);
+    const char *name = what == SQL_SHARD_CAPTURE ? "drover_capture" : "drover_fence";
     enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_number(
+        rc = sql_shard_number(
             s->db, &n, err,
             "SELECT CASE WHEN bool_and(g.tgenabled = 'A') THEN count(*) ELSE least(count(*), 1) "
             "END FROM pg_catalog.pg_trigger g JOIN pg_catalog.pg_class c ON "
@@ -195,15 +198,15 @@ enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trig
             "'%s_truncate')",
             schema, table, name, name);
     } else if (rc == DR_OK) {
-        rc = sh_number(s->db, &n, err,
-                       "SELECT COUNT(DISTINCT EVENT_MANIPULATION) FROM "
-                       "information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND "
-                       "EVENT_OBJECT_TABLE = '%s' AND LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
-                       schema, table, what == SH_CAPTURE ? 'c' : 'f');
+        rc = sql_shard_number(s->db, &n, err,
+                              "SELECT COUNT(DISTINCT EVENT_MANIPULATION) FROM "
+                              "information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND "
+                              "EVENT_OBJECT_TABLE = '%s' AND LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
+                              schema, table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
     }
     bool is_lifted = false;
-    if (rc == DR_OK && !s->is_pg && what == SH_FENCE && n > 0) {
-        rc = sh_fence_is_lifted(s, table, &is_lifted, err);
+    if (rc == DR_OK && !s->is_pg && what == SQL_SHARD_FENCE && n > 0) {
+        rc = sql_shard_fence_is_lifted(s, table, &is_lifted, err);
     }
     *all_out = n == (s->is_pg ? 2 : 3) && !is_lifted;
     *some_out = n > 0;
@@ -211,12 +214,14 @@ enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trig
     return rc;
 }
 
-enum dr_code sh_trigger_set(struct sa_store *s, const struct dr_shard_id *id, const char *table,
-                            enum sh_trigger what, bool is_on, const struct sh_table *t,
-                            uint32_t wait_ms, struct dr_err *err)
+enum dr_code sql_shard_trigger_set(struct sql_store *s, const struct dr_shard_id *id,
+                                   const char *table, enum sql_shard_trigger what, bool is_on,
+                                   const struct sql_shard_table *t, uint32_t wait_ms,
+                                   struct dr_err *err)
 {
-    enum dr_code rc = s->is_pg ? sh_trigger_set_postgres(s, id, table, what, is_on, t, wait_ms, err)
-                               : sh_trigger_set_mariadb(s, id, table, what, is_on, t, wait_ms, err);
+    enum dr_code rc =
+        s->is_pg ? sql_shard_trigger_set_postgres(s, id, table, what, is_on, t, wait_ms, err)
+                 : sql_shard_trigger_set_mariadb(s, id, table, what, is_on, t, wait_ms, err);
     if (rc == DR_BUSY) {
         dr_wrap(err, "transactions that use %s did not end within %u ms; nothing is changed", table,
                 wait_ms);
@@ -224,34 +229,37 @@ enum dr_code sh_trigger_set(struct sa_store *s, const struct dr_shard_id *id, co
     return rc;
 }
 
-static enum dr_code create_log(struct sa_store *s, const struct dr_shard_id *id,
-                               const struct sh_thing *log, const struct sh_table *t,
+static enum dr_code create_log(struct sql_store *s, const struct dr_shard_id *id,
+                               const struct sql_shard_thing *log, const struct sql_shard_table *t,
                                struct dr_err *err)
 {
     struct dr_str keys;
     dr_str_init(&keys);
-    sh_add_definitions(&keys, t);
+    sql_shard_add_definitions(&keys, t);
     enum dr_code rc = keys.is_short ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_exec(s->db, NULL, err,
-                     "CREATE TABLE %s (drover_at bigint NOT NULL, drover_kind \"char\" NOT NULL, "
-                     "%s)",
-                     log->quoted, keys.data);
+        rc = sql_shard_exec(
+            s->db, NULL, err,
+            "CREATE TABLE %s (drover_at bigint NOT NULL, drover_kind \"char\" NOT NULL, "
+            "%s)",
+            log->quoted, keys.data);
         if (rc == DR_OK) {
-            rc = sh_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted);
+            rc = sql_shard_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted);
         }
         if (rc == DR_OK) {
-            rc = sh_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL", log->quoted);
+            rc = sql_shard_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL",
+                                log->quoted);
         }
         if (rc == DR_OK) {
-            rc = sh_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SH_STAMP "%s'", log->quoted,
-                         id->owner);
+            rc = sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
+                                log->quoted, id->owner);
         }
     } else if (rc == DR_OK) {
-        rc = sh_exec(s->db, NULL, err,
-                     "CREATE TABLE %s (drover_id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY "
-                     "KEY, %s) ENGINE=InnoDB COMMENT='" SH_STAMP "%s'",
-                     log->quoted, keys.data, id->owner);
+        rc = sql_shard_exec(
+            s->db, NULL, err,
+            "CREATE TABLE %s (drover_id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY "
+            "KEY, %s) ENGINE=InnoDB COMMENT='" SQL_SHARD_STAMP "%s'",
+            log->quoted, keys.data, id->owner);
     }
     dr_str_fini(&keys);
     return rc;
@@ -265,24 +273,24 @@ static struct dr_shard_id log_id_of(const struct dr_shard_id *id)
     return log_id;
 }
 
-static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id, struct dr_arena *a,
-                               struct dr_err *err)
+static enum dr_code capture_on(struct sql_store *s, const struct dr_shard_id *id,
+                               struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_shard_id log_id = log_id_of(id);
-    struct sh_thing shard;
-    struct sh_thing log;
-    struct sh_table t;
+    struct sql_shard_thing shard;
+    struct sql_shard_thing log;
+    struct sql_shard_table t;
     bool is_all = false;
     bool is_some = false;
-    enum dr_code rc = sh_need(s, id, SH_SHARD, s->is_pg, a, &shard, err);
+    enum dr_code rc = sql_shard_need(s, id, SQL_SHARD, s->is_pg, a, &shard, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
+        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
     }
     if (rc == DR_OK) {
-        rc = sh_table_load(s, id->name, a, &t, err);
+        rc = sql_shard_table_load(s, id->name, a, &t, err);
     }
     if (rc == DR_OK) {
-        rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
+        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -290,38 +298,41 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
     if (!log.is_ours && (log.exists || log.owner != NULL)) {
         return dr_fail(err, DR_EXISTS, "%s is there already and not ours", log.quoted);
     }
-    rc = sh_record_put(s, &log_id, SH_LOGGED, "", err);
+    rc = sql_shard_record_put(s, &log_id, SQL_SHARD_LOGGED, "", err);
     if (rc == DR_OK && !log.exists) {
         rc = create_log(s, &log_id, &log, &t, err);
     }
     if (rc == DR_OK && !is_all) {
-        rc = sh_trigger_set(s, &log_id, id->name, SH_CAPTURE, true, &t, sh_lock_ms(id), err);
+        rc = sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, true, &t,
+                                   sql_shard_lock_ms(id), err);
     }
     return rc;
 }
 
-static enum dr_code drop_log(struct sa_store *s, const struct dr_shard_id *id,
-                             const struct sh_thing *log, struct dr_err *err)
+static enum dr_code drop_log(struct sql_store *s, const struct dr_shard_id *id,
+                             const struct sql_shard_thing *log, struct dr_err *err)
 {
     enum dr_code rc =
         s->is_pg ? DR_OK
-                 : sh_exec(s->db, NULL, err, "DROP TABLE IF EXISTS \"" SH_ROUTER "%s\"", id->name);
-    return rc == DR_OK && log->exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted)
-                                      : rc;
+                 : sql_shard_exec(s->db, NULL, err,
+                                  "DROP TABLE IF EXISTS \"" SQL_SHARD_ROUTER "%s\"", id->name);
+    return rc == DR_OK && log->exists
+               ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted)
+               : rc;
 }
 
 /* Triggers first: a writer whose trigger finds no log would fail. */
-static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id,
+static enum dr_code capture_off(struct sql_store *s, const struct dr_shard_id *id,
                                 struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_shard_id log_id = log_id_of(id);
-    struct sh_thing shard;
-    struct sh_thing log = {0};
+    struct sql_shard_thing shard;
+    struct sql_shard_thing log = {0};
     bool is_all = false;
     bool is_some = false;
-    enum dr_code rc = sh_look(s, id, SH_SHARD, false, a, &shard, err);
+    enum dr_code rc = sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
+        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
     }
     if (rc != DR_OK || log.owner == NULL) {
         return rc;
@@ -330,23 +341,26 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
         return dr_fail(err, DR_REFUSED, "%s is not ours; it is left alone", log.quoted);
     }
     if (s->is_pg && log.exists) { /* sends autovacuum away before writers are held */
-        rc = sh_exec(s->db, NULL, err, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", log.quoted);
+        rc = sql_shard_exec(s->db, NULL, err, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE",
+                            log.quoted);
     }
     if (rc == DR_OK && shard.exists && shard.is_ours) {
-        rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
+        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err);
         if (rc == DR_OK && is_some) {
-            rc = sh_trigger_set(s, &log_id, id->name, SH_CAPTURE, false, NULL, sh_lock_ms(id), err);
+            rc = sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, false, NULL,
+                                       sql_shard_lock_ms(id), err);
         }
     }
     if (rc == DR_OK && log.exists) {
         rc = drop_log(s, &log_id, &log, err);
     }
-    return rc == DR_OK ? sh_record_drop(s, &log_id, SH_LOGGED, err) : rc;
+    return rc == DR_OK ? sql_shard_record_drop(s, &log_id, SQL_SHARD_LOGGED, err) : rc;
 }
 
-enum dr_code sh_capture(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err)
+enum dr_code sql_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
+                               struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK) {
@@ -357,44 +371,45 @@ enum dr_code sh_capture(void *impl, const struct dr_shard_id *id, bool is_on, st
 
 /* ---- fence ---- */
 
-enum dr_code sh_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
-                      struct dr_err *err)
+enum dr_code sql_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
+                             struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_arena *a = NULL;
-    struct sh_thing shard;
+    struct sql_shard_thing shard;
     bool is_all = false;
     bool is_some = false;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_SHARD, s->is_pg, a, &shard, err);
+        rc = sql_shard_look(s, id, SQL_SHARD, s->is_pg, a, &shard, err);
     }
     if (rc == DR_OK && !shard.exists && !is_on) {
         return end_ddl(s, a, DR_OK, err); /* nothing is there to be fenced */
     }
     if (rc == DR_OK) {
-        rc = sh_need(s, id, SH_SHARD, false, a, &shard, err);
+        rc = sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err);
     }
     if (rc == DR_OK) {
-        rc = sh_trigger_look(s, id->name, SH_FENCE, &is_all, &is_some, err);
+        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err);
     }
     if (rc == DR_OK && (is_on ? !is_all : is_some)) {
-        rc = s->is_pg ? sh_trigger_set(s, id, id->name, SH_FENCE, is_on, NULL, wait_ms, err)
-                      : sh_fence_mariadb(s, id, is_on, wait_ms, err);
+        rc = s->is_pg ? sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, is_on, NULL,
+                                              wait_ms, err)
+                      : sql_shard_fence_mariadb(s, id, is_on, wait_ms, err);
     }
     return end_ddl(s, a, rc, err);
 }
 
 /* ---- hold ---- */
 
-static enum dr_code check_log_empty(struct sa_store *s, const struct sh_thing *log,
+static enum dr_code check_log_empty(struct sql_store *s, const struct sql_shard_thing *log,
                                     struct dr_err *err)
 {
     int64_t left = 0;
     enum dr_code rc = DR_OK;
     if (log->exists) {
-        rc = sh_number(s->db, &left, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT 1) x",
-                       log->quoted);
+        rc = sql_shard_number(s->db, &left, err,
+                              "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT 1) x", log->quoted);
     }
     return rc == DR_OK && left > 0
                ? dr_fail(err, DR_CONFLICT,
@@ -403,42 +418,45 @@ static enum dr_code check_log_empty(struct sa_store *s, const struct sh_thing *l
                : rc;
 }
 
-static enum dr_code rename_table(struct sa_store *s, const struct sh_thing *from,
-                                 const struct sh_thing *to, uint32_t wait_ms, struct dr_err *err)
+static enum dr_code rename_table(struct sql_store *s, const struct sql_shard_thing *from,
+                                 const struct sql_shard_thing *to, uint32_t wait_ms,
+                                 struct dr_err *err)
 {
     /* Writers queue up behind a rename that waits, so it does not wait for a long reader. */
     return s->is_pg
-               ? sh_exec(s->db, NULL, err,
-                         "DO $$BEGIN LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE; SET "
-                         "LOCAL lock_timeout = %d; ALTER TABLE %s RENAME TO \"%s\"; END$$",
-                         from->quoted, SH_READERS_WAIT_MS, from->quoted, to->table)
-               : sh_exec_within(s, wait_ms, err, "RENAME TABLE %s TO %s", from->quoted, to->quoted);
+               ? sql_shard_exec(s->db, NULL, err,
+                                "DO $$BEGIN LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE; SET "
+                                "LOCAL lock_timeout = %d; ALTER TABLE %s RENAME TO \"%s\"; END$$",
+                                from->quoted, SQL_SHARD_READERS_WAIT_MS, from->quoted, to->table)
+               : sql_shard_exec_within(s, wait_ms, err, "RENAME TABLE %s TO %s", from->quoted,
+                                       to->quoted);
 }
 
 /* Renames a shard out of use or back. A held table does not change, so its log is removed. */
-static enum dr_code hold_inside(struct sa_store *s, const struct dr_shard_id *id, bool is_on,
+static enum dr_code hold_inside(struct sql_store *s, const struct dr_shard_id *id, bool is_on,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    struct sh_thing from;
-    struct sh_thing to = {0};
-    struct sh_thing log;
-    enum sh_role from_role = is_on ? SH_SHARD : SH_IS_HELD;
-    enum sh_role to_role = is_on ? SH_IS_HELD : SH_SHARD;
-    enum dr_code rc = sh_look(s, id, from_role, s->is_pg, a, &from, err);
+    struct sql_shard_thing from;
+    struct sql_shard_thing to = {0};
+    struct sql_shard_thing log;
+    enum sql_shard_role from_role = is_on ? SQL_SHARD : SQL_SHARD_IS_HELD;
+    enum sql_shard_role to_role = is_on ? SQL_SHARD_IS_HELD : SQL_SHARD;
+    enum dr_code rc = sql_shard_look(s, id, from_role, s->is_pg, a, &from, err);
     if (rc == DR_OK) {
-        rc = sh_look(s, id, to_role, s->is_pg, a, &to, err);
+        rc = sql_shard_look(s, id, to_role, s->is_pg, a, &to, err);
     }
     if (rc == DR_OK && !from.exists && to.exists && to.is_ours) {
-        return sh_record_drop(s, id, from_role, err); /* done already, perhaps not to its end */
+        return sql_shard_record_drop(s, id, from_role,
+                                     err); /* done already, perhaps not to its end */
     }
     if (rc == DR_OK) {
-        rc = sh_need(s, id, from_role, false, a, &from, err);
+        rc = sql_shard_need(s, id, from_role, false, a, &from, err);
     }
     if (rc == DR_OK && (to.exists || (to.owner != NULL && !to.is_ours))) {
         return dr_fail(err, DR_EXISTS, "%s is there already; drop it first", to.quoted);
     }
     if (rc == DR_OK && is_on) {
-        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+        rc = sql_shard_look(s, id, SQL_SHARD_LOGGED, false, a, &log, err);
         if (rc == DR_OK) {
             rc = check_log_empty(s, &log, err);
         }
@@ -447,17 +465,18 @@ static enum dr_code hold_inside(struct sa_store *s, const struct dr_shard_id *id
         }
     }
     if (rc == DR_OK) {
-        rc = sh_record_put(s, id, to_role, from.made_of, err);
+        rc = sql_shard_record_put(s, id, to_role, from.made_of, err);
     }
     if (rc == DR_OK) {
-        rc = rename_table(s, &from, &to, sh_lock_ms(id), err);
+        rc = rename_table(s, &from, &to, sql_shard_lock_ms(id), err);
     }
-    return rc == DR_OK ? sh_record_drop(s, id, from_role, err) : rc;
+    return rc == DR_OK ? sql_shard_record_drop(s, id, from_role, err) : rc;
 }
 
-enum dr_code sh_hold(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err)
+enum dr_code sql_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
+                            struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK) {
@@ -468,15 +487,15 @@ enum dr_code sh_hold(void *impl, const struct dr_shard_id *id, bool is_on, struc
 
 /* ---- drop ---- */
 
-static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id, bool is_held,
+static enum dr_code drop_inside(struct sql_store *s, const struct dr_shard_id *id, bool is_held,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    struct sh_thing t;
-    struct sh_thing log = {0};
-    enum sh_role role = is_held ? SH_IS_HELD : SH_SHARD;
-    enum dr_code rc = sh_look(s, id, role, s->is_pg, a, &t, err);
+    struct sql_shard_thing t;
+    struct sql_shard_thing log = {0};
+    enum sql_shard_role role = is_held ? SQL_SHARD_IS_HELD : SQL_SHARD;
+    enum dr_code rc = sql_shard_look(s, id, role, s->is_pg, a, &t, err);
     if (rc == DR_OK && !is_held) {
-        rc = sh_look(s, id, SH_LOGGED, s->is_pg, a, &log, err);
+        rc = sql_shard_look(s, id, SQL_SHARD_LOGGED, s->is_pg, a, &log, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -490,24 +509,25 @@ static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id
     }
     if (strcmp(id->name, id->table) == 0) { /* the application's table is only forgotten */
         return log.exists ? dr_fail(err, DR_CONFLICT, "changes of %s are still logged", t.quoted)
-                          : sh_record_drop(s, id, role, err);
+                          : sql_shard_record_drop(s, id, role, err);
     }
-    rc = t.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
+    rc = t.exists ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
     if (rc == DR_OK && (t.exists || log.exists) && !is_held) {
         rc = drop_log(s, id, &log, err);
     }
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_functions_drop(s, id, err);
+        rc = sql_shard_functions_drop(s, id, err);
     }
     if (rc == DR_OK && !is_held) {
-        rc = sh_record_drop(s, id, SH_LOGGED, err);
+        rc = sql_shard_record_drop(s, id, SQL_SHARD_LOGGED, err);
     }
-    return rc == DR_OK ? sh_record_drop(s, id, role, err) : rc;
+    return rc == DR_OK ? sql_shard_record_drop(s, id, role, err) : rc;
 }
 
-enum dr_code sh_drop(void *impl, const struct dr_shard_id *id, bool is_held, struct dr_err *err)
+enum dr_code sql_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
+                            struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK) {
@@ -518,38 +538,40 @@ enum dr_code sh_drop(void *impl, const struct dr_shard_id *id, bool is_held, str
 
 /* ---- facts ---- */
 
-static enum dr_code count_rows(struct sa_store *s, const struct sh_thing *t, struct dr_arena *a,
-                               struct dr_shard_facts *out, struct dr_err *err)
+static enum dr_code count_rows(struct sql_store *s, const struct sql_shard_thing *t,
+                               struct dr_arena *a, struct dr_shard_facts *out, struct dr_err *err)
 {
     int64_t rows = 0;
     int64_t bytes = 0;
     int64_t estimate = 0;
-    const char *schema = sh_literal(s, a, s->info->schema);
-    const char *place = sh_literal(s, a, t->quoted);
-    enum dr_code rc =
-        schema == NULL || place == NULL
-            ? dr_fail_nomem(err)
-            : sh_number(s->db, &rows, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
-                        t->quoted, ROWS_EXACT_MAX + 1);
+    const char *schema = sql_shard_literal(s, a, s->info->schema);
+    const char *place = sql_shard_literal(s, a, t->quoted);
+    enum dr_code rc = schema == NULL || place == NULL
+                          ? dr_fail_nomem(err)
+                          : sql_shard_number(s->db, &rows, err,
+                                             "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
+                                             t->quoted, ROWS_EXACT_MAX + 1);
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_number(s->db, &bytes, err, "SELECT pg_catalog.pg_total_relation_size(%s)", place);
+        rc = sql_shard_number(s->db, &bytes, err, "SELECT pg_catalog.pg_total_relation_size(%s)",
+                              place);
         if (rc == DR_OK) {
-            rc = sh_number(s->db, &estimate, err,
-                           "SELECT reltuples::bigint FROM pg_catalog.pg_class WHERE oid = "
-                           "%s::regclass",
-                           place);
+            rc = sql_shard_number(s->db, &estimate, err,
+                                  "SELECT reltuples::bigint FROM pg_catalog.pg_class WHERE oid = "
+                                  "%s::regclass",
+                                  place);
         }
     } else if (rc == DR_OK) {
-        rc = sh_number(s->db, &bytes, err,
-                       "SELECT CAST(DATA_LENGTH + INDEX_LENGTH AS SIGNED) FROM "
-                       "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = '%s'",
-                       schema, t->table);
+        rc = sql_shard_number(
+            s->db, &bytes, err,
+            "SELECT CAST(DATA_LENGTH + INDEX_LENGTH AS SIGNED) FROM "
+            "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = '%s'",
+            schema, t->table);
         if (rc == DR_OK) {
-            rc = sh_number(s->db, &estimate, err,
-                           "SELECT CAST(TABLE_ROWS AS SIGNED) FROM "
-                           "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND "
-                           "TABLE_NAME = '%s'",
-                           schema, t->table);
+            rc = sql_shard_number(s->db, &estimate, err,
+                                  "SELECT CAST(TABLE_ROWS AS SIGNED) FROM "
+                                  "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND "
+                                  "TABLE_NAME = '%s'",
+                                  schema, t->table);
         }
     }
     out->rows = (uint64_t)(rows > ROWS_EXACT_MAX && estimate > rows ? estimate : rows);
@@ -557,27 +579,27 @@ static enum dr_code count_rows(struct sa_store *s, const struct sh_thing *t, str
     return rc;
 }
 
-enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
-                      struct dr_err *err)
+enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
+                             struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     const struct dr_shard_id log_id = log_id_of(id);
-    struct sh_thing shard;
-    struct sh_thing held;
-    struct sh_thing log;
+    struct sql_shard_thing shard;
+    struct sql_shard_thing held;
+    struct sql_shard_thing log;
     bool has_triggers = false;
     bool is_some = false;
     int64_t left = 0;
     struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_SHARD, false, a, &shard, err);
+        rc = sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err);
     }
     if (rc == DR_OK) {
-        rc = sh_look(s, id, SH_IS_HELD, false, a, &held, err);
+        rc = sql_shard_look(s, id, SQL_SHARD_IS_HELD, false, a, &held, err);
     }
     if (rc == DR_OK) {
-        rc = sh_look(s, &log_id, SH_LOGGED, false, a, &log, err);
+        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
     }
     if (rc != DR_OK) {
         goto out;
@@ -586,9 +608,10 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
     out->is_owned = shard.is_ours || held.is_ours;
     out->is_held = held.exists && held.is_ours;
     if (shard.exists && shard.is_ours) {
-        rc = sh_trigger_look(s, id->name, SH_FENCE, &out->is_fenced, &is_some, err);
+        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &out->is_fenced, &is_some, err);
         if (rc == DR_OK) {
-            rc = sh_trigger_look(s, id->name, SH_CAPTURE, &has_triggers, &is_some, err);
+            rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &has_triggers, &is_some,
+                                        err);
         }
         if (rc == DR_OK) {
             rc = count_rows(s, &shard, a, out, err);
@@ -596,8 +619,9 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
         out->is_captured = has_triggers && log.exists && log.is_ours;
     }
     if (rc == DR_OK && log.exists && log.is_ours) {
-        rc = sh_number(s->db, &left, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
-                       log.quoted, ROWS_EXACT_MAX);
+        rc = sql_shard_number(s->db, &left, err,
+                              "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", log.quoted,
+                              ROWS_EXACT_MAX);
         out->log_rows = (uint64_t)left;
     }
 out:
@@ -607,11 +631,12 @@ out:
 
 #define OPS                                                                                        \
     {                                                                                              \
-        .ensure = sh_ensure, .drop = sh_drop, .capture = sh_capture, .fence = sh_fence,            \
-        .hold = sh_hold, .copy = sh_copy, .follow = sh_follow, .digest = sh_digest,                \
-        .compare = sh_compare, .facts = sh_facts, .records = sh_records, .sql = sh_sql,            \
+        .ensure = sql_shard_ensure, .drop = sql_shard_drop, .capture = sql_shard_capture,          \
+        .fence = sql_shard_fence, .hold = sql_shard_hold, .copy = sql_shard_copy,                  \
+        .follow = sql_shard_follow, .digest = sql_shard_digest, .compare = sql_shard_compare,      \
+        .facts = sql_shard_facts, .records = sql_shard_records, .sql = sql_shard_sql,              \
         .arm_fence = shard_arm_fence, .layout = &shard_layout_ops,                                 \
     }
 
-const struct dr_shard_ops sh_ops_mariadb = OPS;
-const struct dr_shard_ops sh_ops_postgres = OPS;
+const struct dr_shard_ops sql_shard_ops_mariadb = OPS;
+const struct dr_shard_ops sql_shard_ops_postgres = OPS;

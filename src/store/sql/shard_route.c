@@ -42,15 +42,15 @@ static bool needs_key(const struct dr_shard_spread *x)
     return x->to->shard_count != x->from->shard_count;
 }
 
-static bool needs_router(const struct dr_shard_spread *x, const struct sh_move *m)
+static bool needs_router(const struct dr_shard_spread *x, const struct sql_shard_move *m)
 {
     return needs_key(x) && x->to->shard_count > 1 && x->to->route == NULL && !m->source->is_pg;
 }
 
 /* The first field of each line. */
-static const char *route_field(const struct dr_shard_spread *x, const struct sh_move *m)
+static const char *route_field(const struct dr_shard_spread *x, const struct sql_shard_move *m)
 {
-    const struct sh_column *key = m->table.key[0];
+    const struct sql_shard_column *key = m->table.key[0];
     if (!needs_key(x)) {
         return "0";
     }
@@ -60,7 +60,7 @@ static const char *route_field(const struct dr_shard_spread *x, const struct sh_
     if (x->to->route == NULL || m->source->is_pg) {
         return key->key_text;
     }
-    if (key->kind == SH_PLAIN) { /* without ZEROFILL's padding */
+    if (key->kind == SQL_SHARD_PLAIN) { /* without ZEROFILL's padding */
         return dr_arena_printf(m->arena, "%s + 0", key->quoted);
     }
     return strstr(key->definition, " CHARACTER SET ") == NULL
@@ -68,7 +68,7 @@ static const char *route_field(const struct dr_shard_spread *x, const struct sh_
                : dr_arena_printf(m->arena, "CONVERT(%s USING utf8mb4)", key->quoted);
 }
 
-const char *shard_route_filter(const struct dr_shard_spread *x, const struct sh_move *m)
+const char *shard_route_filter(const struct dr_shard_spread *x, const struct sql_shard_move *m)
 {
     if (!dr_shard_spread_merges(x)) {
         return "true";
@@ -96,9 +96,10 @@ static uint32_t shard_of(const struct dr_shard_layout *layout, const struct shar
 /* ---- MariaDB's hash ---- */
 
 /* Beside the source, unless that is the plain table, whose connection may hold LOCK TABLES. */
-static struct sh_move router_place(const struct dr_shard_spread *x, const struct sh_move *m)
+static struct sql_shard_move router_place(const struct dr_shard_spread *x,
+                                          const struct sql_shard_move *m)
 {
-    struct sh_move place = *m;
+    struct sql_shard_move place = *m;
     if (dr_plain_is_named(m->id)) {
         place.source = x->to->shard[0].place->impl;
         place.id = &x->to->shard[0].place->id;
@@ -106,17 +107,18 @@ static struct sh_move router_place(const struct dr_shard_spread *x, const struct
     return place;
 }
 
-enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct sh_move *m,
+enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                  struct dr_err *err)
 {
     if (!needs_router(x, m)) {
         return DR_OK;
     }
-    const struct sh_move router = router_place(x, m);
-    return sh_exec(router.source->db, NULL, err,
-                   "CREATE TABLE IF NOT EXISTS \"" SH_ROUTER "%s\" (n INT NOT NULL, k %s) "
-                   "ENGINE=MEMORY COMMENT='" SH_STAMP "%s' PARTITION BY KEY (k) PARTITIONS %u",
-                   router.id->name, m->table.key[0]->definition, m->id->owner, x->to->shard_count);
+    const struct sql_shard_move router = router_place(x, m);
+    return sql_shard_exec(
+        router.source->db, NULL, err,
+        "CREATE TABLE IF NOT EXISTS \"" SQL_SHARD_ROUTER "%s\" (n INT NOT NULL, k %s) "
+        "ENGINE=MEMORY COMMENT='" SQL_SHARD_STAMP "%s' PARTITION BY KEY (k) PARTITIONS %u",
+        router.id->name, m->table.key[0]->definition, m->id->owner, x->to->shard_count);
 }
 
 static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t count,
@@ -124,21 +126,21 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
 {
     struct shard_parcel *p = arg;
     (void)err;
-    if (count == 2 && (uint64_t)sa_int(&v[0]) < p->count) {
-        p->line[sa_int(&v[0])].shard = (uint32_t)sa_int(&v[1]);
+    if (count == 2 && (uint64_t)sql_store_int(&v[0]) < p->count) {
+        p->line[sql_store_int(&v[0])].shard = (uint32_t)sql_store_int(&v[1]);
     }
     return DR_OK;
 }
 
 /* Puts the keys from line *at on into the router, as many as fit. */
-static enum dr_code fill_router(const struct sh_move *m, const struct shard_parcel *p, size_t *at,
-                                struct dr_err *err)
+static enum dr_code fill_router(const struct sql_shard_move *m, const struct shard_parcel *p,
+                                size_t *at, struct dr_err *err)
 {
     struct dr_str values = {0};
     struct dr_str key = {0};
     const size_t upto = *at + ROUTED_KEYS_MAX < p->count ? *at + ROUTED_KEYS_MAX : p->count;
-    enum dr_code rc =
-        sh_exec(m->source->db, NULL, err, "DELETE FROM \"" SH_ROUTER "%s\"", m->id->name);
+    enum dr_code rc = sql_shard_exec(m->source->db, NULL, err,
+                                     "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"", m->id->name);
     for (; rc == DR_OK && *at < upto && values.len < STATEMENT_BYTES; (*at)++) {
         (void)shard_read_field(p->line[*at].at, &key);
         dr_str_addf(&values, "%s(%zu,", values.len > 0 ? "," : "", *at);
@@ -148,22 +150,22 @@ static enum dr_code fill_router(const struct sh_move *m, const struct shard_parc
         dr_str_addc(&values, ')');
     }
     if (rc == DR_OK) {
-        rc = values.is_short
-                 ? dr_fail_nomem(err)
-                 : sh_exec(m->source->db, NULL, err, "INSERT INTO \"" SH_ROUTER "%s\" VALUES %s",
-                           m->id->name, values.data);
+        rc = values.is_short ? dr_fail_nomem(err)
+                             : sql_shard_exec(m->source->db, NULL, err,
+                                              "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES %s",
+                                              m->id->name, values.data);
     }
     dr_str_fini(&values);
     dr_str_fini(&key);
     return rc;
 }
 
-static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sh_move *m,
+static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                struct shard_parcel *p, struct dr_err *err)
 {
     struct dr_str query = {0};
     for (uint32_t s = 0; s < x->to->shard_count; s++) {
-        dr_str_addf(&query, "%sSELECT n, %u FROM \"" SH_ROUTER "%s\" PARTITION (p%u)",
+        dr_str_addf(&query, "%sSELECT n, %u FROM \"" SQL_SHARD_ROUTER "%s\" PARTITION (p%u)",
                     s > 0 ? " UNION ALL " : "", s, m->id->name, s);
     }
     enum dr_code rc = query.is_short ? dr_fail_nomem(err) : DR_OK;
@@ -201,13 +203,13 @@ static enum dr_code split_lines(struct shard_parcel *p, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sh_move *m,
+static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 struct shard_parcel *p, struct dr_err *err)
 {
     struct dr_str key = {0};
     enum dr_code rc = DR_OK;
     if (needs_router(x, m)) {
-        const struct sh_move router = router_place(x, m);
+        const struct sql_shard_move router = router_place(x, m);
         return ask_router(x, &router, p, err);
     }
     for (size_t i = 0; rc == DR_OK && i < p->count; i++) {
@@ -235,7 +237,7 @@ static enum dr_code link_lines(struct shard_parcel *p, uint32_t shard_count, str
     return DR_OK;
 }
 
-enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sh_move *m,
+enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                const char *fields, const char *from, uint64_t bytes_max,
                                struct shard_parcel *out, struct dr_err *err)
 {
@@ -261,7 +263,7 @@ enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sh_
     return rc == DR_OK ? link_lines(out, x->to->shard_count, err) : rc;
 }
 
-enum dr_code shard_parcel_check(const struct dr_shard_spread *x, const struct sh_move *m,
+enum dr_code shard_parcel_check(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 const struct shard_parcel *p, struct dr_err *err)
 {
     struct dr_str key = {0};

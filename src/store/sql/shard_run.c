@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats and runs statements. store/connection/sqldb.h treats question marks as parameters, so a
- * user's text must go through sh_sql. */
+ * user's text must go through sql_shard_sql. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,8 +22,8 @@ static char *print_statement(const char *fmt, va_list ap)
     return text;
 }
 
-enum dr_code sh_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err, const char *fmt,
-                     ...)
+enum dr_code sql_shard_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err,
+                            const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -35,8 +35,8 @@ enum dr_code sh_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err
     return rc;
 }
 
-enum dr_code sh_exec_within(struct sa_store *s, uint32_t wait_ms, struct dr_err *err,
-                            const char *fmt, ...)
+enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct dr_err *err,
+                                   const char *fmt, ...)
 {
     char enter[192];
     const struct dr_sqldb_setting limit = {enter,
@@ -58,19 +58,19 @@ enum dr_code sh_exec_within(struct sa_store *s, uint32_t wait_ms, struct dr_err 
     enum dr_code rc =
         s->info->is_mysql
             ? dr_sqldb_run_with(s->db, &limit, sql, NULL, 0, NULL, NULL, NULL, err)
-            : sh_exec(s->db, NULL, err, "SET STATEMENT max_statement_time = %u.%03u FOR %s",
-                      ms / 1000, ms % 1000, sql);
+            : sql_shard_exec(s->db, NULL, err, "SET STATEMENT max_statement_time = %u.%03u FOR %s",
+                             ms / 1000, ms % 1000, sql);
     dr_free(sql);
     return rc;
 }
 
-uint32_t sh_lock_ms(const struct dr_shard_id *id)
+uint32_t sql_shard_lock_ms(const struct dr_shard_id *id)
 {
     return id->lock_ms == 0 ? DR_SHARD_FENCE_WAIT_MS : id->lock_ms;
 }
 
-enum dr_code sh_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,
-                     const char *fmt, ...)
+enum dr_code sql_shard_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,
+                            const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -97,16 +97,17 @@ static enum dr_code take_first(void *arg, const struct dr_value *v, uint32_t cou
         return DR_OK;
     }
     f->is_seen = true;
-    f->number = sa_int(&v[0]);
+    f->number = sql_store_int(&v[0]);
     if (f->a != NULL && v[0].type != DR_V_NULL) {
         f->text = v[0].type == DR_V_INT ? dr_arena_printf(f->a, "%lld", (long long)v[0].i)
-                                        : sa_copy(f->a, &v[0]);
+                                        : sql_store_copy(f->a, &v[0]);
         return f->text == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return DR_OK;
 }
 
-enum dr_code sh_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err, const char *fmt, ...)
+enum dr_code sql_shard_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err,
+                              const char *fmt, ...)
 {
     struct first f = {0};
     va_list ap;
@@ -120,8 +121,8 @@ enum dr_code sh_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err, co
     return rc;
 }
 
-enum dr_code sh_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct dr_err *err,
-                     const char *fmt, ...)
+enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct dr_err *err,
+                            const char *fmt, ...)
 {
     struct first f = {.a = a};
     va_list ap;
@@ -135,7 +136,8 @@ enum dr_code sh_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct
     return rc;
 }
 
-char *sh_place(const struct sa_store *s, struct dr_arena *a, const char *prefix, const char *name)
+char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char *prefix,
+                      const char *name)
 {
     char *out = NULL;
     struct dr_str text;
@@ -149,7 +151,7 @@ char *sh_place(const struct sa_store *s, struct dr_arena *a, const char *prefix,
     return out;
 }
 
-char *sh_literal(const struct sa_store *s, struct dr_arena *a, const char *text)
+char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const char *text)
 {
     char *out = NULL;
     struct dr_str to;
@@ -170,7 +172,7 @@ char *sh_literal(const struct sa_store *s, struct dr_arena *a, const char *text)
 }
 
 /* A question mark outside of quotes would be taken for a parameter (PostgreSQL only). */
-static void add_users_text(struct dr_str *to, const struct sa_store *s, const char *text)
+static void add_users_text(struct dr_str *to, const struct sql_store *s, const char *text)
 {
     char quote = '\0';
     for (; *text != '\0'; text++) {
@@ -197,9 +199,9 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t coun
     return json_array_append_new(arg, text) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code sh_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
+enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct dr_str sql;
     if (strcmp(statement, "BEGIN") == 0) {
         return dr_sqldb_begin(s->db, err);

@@ -3,9 +3,9 @@
 #include "store/sql/shard_private.h"
 
 struct view {
-    struct sa_store *s;
-    struct sh_table table;
-    struct sh_range range;
+    struct sql_store *s;
+    struct sql_shard_table table;
+    struct sql_shard_range range;
 };
 
 /* All tables are read with the columns of the first one. */
@@ -14,23 +14,23 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
 {
     *v = (struct view){.s = p->impl};
     if (span->shape == NULL) {
-        enum dr_code rc = sh_table_load(v->s, p->id.name, span->arena, &v->table, err);
+        enum dr_code rc = sql_shard_table_load(v->s, p->id.name, span->arena, &v->table, err);
         if (rc != DR_OK) {
             return rc;
         }
         span->shape = dr_arena_memdup(span->arena, &v->table, sizeof v->table);
     }
-    const char *quoted = sh_place(v->s, span->arena, "", p->id.name);
+    const char *quoted = sql_shard_place(v->s, span->arena, "", p->id.name);
     if (span->shape == NULL || quoted == NULL) {
         return dr_fail_nomem(err);
     }
-    v->table = *(const struct sh_table *)span->shape;
+    v->table = *(const struct sql_shard_table *)span->shape;
     v->table.quoted = quoted;
     enum dr_code rc =
-        sh_cursor_read(&span->after, &v->table, v->range.after, &v->range.has_after, err);
-    return rc == DR_OK
-               ? sh_cursor_read(&span->upto, &v->table, v->range.upto, &v->range.has_upto, err)
-               : rc;
+        sql_shard_cursor_read(&span->after, &v->table, v->range.after, &v->range.has_after, err);
+    return rc == DR_OK ? sql_shard_cursor_read(&span->upto, &v->table, v->range.upto,
+                                               &v->range.has_upto, err)
+                       : rc;
 }
 
 static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span *span,
@@ -42,7 +42,7 @@ static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span 
         rc = shard_narrow_range(v.s, &v.table, rows_max, &v.range, err);
     }
     return rc == DR_OK && v.range.has_upto
-               ? sh_cursor_write(&v.table, v.range.upto, &span->upto, err)
+               ? sql_shard_cursor_write(&v.table, v.range.upto, &span->upto, err)
                : rc;
 }
 
@@ -61,7 +61,7 @@ static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *s
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
     struct view v;
-    const char *log = sh_place(p->impl, span->arena, SH_LOG, p->id.name);
+    const char *log = sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, p->id.name);
     enum dr_code rc = log == NULL ? dr_fail_nomem(err) : open_view(p, span, &v, err);
     return rc == DR_OK
                ? shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err)

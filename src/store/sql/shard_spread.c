@@ -13,10 +13,10 @@ enum { ARENA_BYTES = 64 * 1024, BATCH_BYTES_MAX = 16 << 20, ENTRIES_MAX = 20000,
 
 struct batch {
     struct dr_shard_spread *x;
-    struct sh_move m;           /* its source alone */
+    struct sql_shard_move m;    /* its source alone */
     struct shard_entries taken; /* `log` is NULL for a copy */
-    struct sh_range range;
-    struct sa_store **node; /* each handle once; the source is last */
+    struct sql_shard_range range;
+    struct sql_store **node; /* each handle once; the source is last */
     uint32_t node_count;
     const char *lock; /* an expression for the lock's name */
     struct shard_parcel keys, rows;
@@ -30,13 +30,13 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
 {
     const struct dr_shard_layout *to = b->x->to;
     b->node = dr_arena_alloc(b->m.arena, ((size_t)to->shard_count * DR_SHARD_TARGETS_MAX + 1) *
-                                             sizeof(struct sa_store *));
+                                             sizeof(struct sql_store *));
     if (b->node == NULL) {
         return dr_fail_nomem(err);
     }
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            struct sa_store *node = to->shard[s].place[i].impl;
+            struct sql_store *node = to->shard[s].place[i].impl;
             uint32_t at = 0;
             while (at < b->node_count && b->node[at] != node) {
                 at++;
@@ -52,19 +52,19 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
 
 /* Also lets the transaction pass fences. The source has a lock of its own, because the database of
  * a front may be a node too. */
-static enum dr_code lock_node(const struct batch *b, struct sa_store *node, struct dr_err *err)
+static enum dr_code lock_node(const struct batch *b, struct sql_store *node, struct dr_err *err)
 {
     int64_t is_locked = 0;
     enum dr_code rc = dr_sqldb_begin(node->db, err);
     if (rc == DR_OK && node->is_pg) {
-        rc = sh_number(
+        rc = sql_shard_number(
             node->db, &is_locked, err,
             "SELECT 1 FROM pg_advisory_xact_lock(%s + %d), set_config('drover.pass', '%s', true)",
             b->lock, node == b->m.source, b->m.id->owner);
     } else if (rc == DR_OK) {
-        rc = sh_number(node->db, &is_locked, err,
-                       "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'", b->lock,
-                       node == b->m.source, LOCK_WAIT_S, b->m.id->owner);
+        rc = sql_shard_number(node->db, &is_locked, err,
+                              "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'", b->lock,
+                              node == b->m.source, LOCK_WAIT_S, b->m.id->owner);
     }
     return rc == DR_OK && is_locked != 1
                ? dr_fail(err, DR_BUSY, "another worker is copying the same rows")
@@ -74,11 +74,12 @@ static enum dr_code lock_node(const struct batch *b, struct sa_store *node, stru
 static void unlock_nodes(const struct batch *b)
 {
     for (uint32_t i = 0; i < b->node_count; i++) {
-        struct sa_store *node = b->node[i];
+        struct sql_store *node = b->node[i];
         dr_sqldb_rollback(node->db);
         if (!node->is_pg && dr_sqldb_is_alive(node->db) &&
-            sh_exec(node->db, NULL, NULL, "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL",
-                    b->lock, node == b->m.source) != DR_OK) {
+            sql_shard_exec(node->db, NULL, NULL,
+                           "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL", b->lock,
+                           node == b->m.source) != DR_OK) {
             continue; /* the connection is lost, and both with it */
         }
     }
@@ -88,21 +89,22 @@ static void unlock_nodes(const struct batch *b)
  * is so when every unique index includes the shard key. */
 static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
 {
-    struct sa_store *s = b->m.source;
-    const char *table = sh_literal(s, b->m.arena, s->is_pg ? b->m.table.quoted : b->m.id->name);
-    const char *key = sh_literal(s, b->m.arena, b->m.table.key[0]->name);
+    struct sql_store *s = b->m.source;
+    const char *table =
+        sql_shard_literal(s, b->m.arena, s->is_pg ? b->m.table.quoted : b->m.id->name);
+    const char *key = sql_shard_literal(s, b->m.arena, b->m.table.key[0]->name);
     int64_t is_loose = 0;
     enum dr_code rc = table == NULL || key == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && dr_shard_spread_merges(b->x)) {
-        rc =
-            sh_number(s->db, &is_loose, err,
-                      s->is_pg ? "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid "
-                                 "WHERE indrelid = %s::regclass AND attname = %s AND indisunique "
-                                 "AND attnum <> ALL ((indkey::int2[])[0:indnkeyatts - 1])"
-                               : "SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = "
-                                 "DATABASE() AND TABLE_NAME = %s AND NOT NON_UNIQUE GROUP BY "
-                                 "INDEX_NAME HAVING NOT MAX(COLUMN_NAME = %s AND SUB_PART IS NULL)",
-                      table, key);
+        rc = sql_shard_number(
+            s->db, &is_loose, err,
+            s->is_pg ? "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid "
+                       "WHERE indrelid = %s::regclass AND attname = %s AND indisunique "
+                       "AND attnum <> ALL ((indkey::int2[])[0:indnkeyatts - 1])"
+                     : "SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = "
+                       "DATABASE() AND TABLE_NAME = %s AND NOT NON_UNIQUE GROUP BY "
+                       "INDEX_NAME HAVING NOT MAX(COLUMN_NAME = %s AND SUB_PART IS NULL)",
+            table, key);
     }
     b->may_displace = is_loose == 0;
     return rc;
@@ -135,13 +137,13 @@ static enum dr_code read_parcel(struct batch *b, struct shard_parcel *p, const s
 
 static enum dr_code read_range(struct batch *b, uint64_t rows, struct dr_err *err)
 {
-    const struct sh_move *m = &b->m;
+    const struct sql_shard_move *m = &b->m;
     struct dr_str from = {0};
     b->range.has_upto = false;
     enum dr_code rc = shard_narrow_range(m->source, &m->table, rows, &b->range, err);
     dr_str_addf(&from, m->source->is_pg ? "ONLY %s" : "%s FORCE INDEX (PRIMARY)", m->table.quoted);
     if (rc == DR_OK) {
-        rc = sh_add_range(&from, m->source, &m->table, &b->range, err);
+        rc = sql_shard_add_range(&from, m->source, &m->table, &b->range, err);
     }
     if (rc == DR_OK && b->is_second_try) {
         rc = read_parcel(b, &b->keys, &from, rows, err);
@@ -177,23 +179,24 @@ static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err
 static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard_place *p,
                                     struct dr_err *err)
 {
-    const struct sa_store *to = p->impl;
+    const struct sql_store *to = p->impl;
     const char *filter = shard_route_filter(b->x, &b->m);
-    const char *place = sh_place(to, b->m.arena, "", p->id.name);
+    const char *place = sql_shard_place(to, b->m.arena, "", p->id.name);
     if (filter == NULL) {
         return dr_fail(
             err, DR_CONFLICT,
             "the shard was truncated, which cannot be repeated on shards that have other rows too");
     }
-    return place == NULL ? dr_fail_nomem(err)
-                         : sh_exec(to->db, NULL, err, "DELETE FROM %s WHERE %s", place, filter);
+    return place == NULL
+               ? dr_fail_nomem(err)
+               : sql_shard_exec(to->db, NULL, err, "DELETE FROM %s WHERE %s", place, filter);
 }
 
 static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr_shard_place *p,
                                 struct dr_err *err)
 {
-    struct sa_store *to = p->impl;
-    struct sh_move m = b->m;
+    struct sql_store *to = p->impl;
+    struct sql_shard_move m = b->m;
     const bool is_reached =
         b->x->from->shard_count != b->x->to->shard_count || shard == b->x->shard;
     enum dr_code rc = b->taken.is_truncated && is_reached ? repeat_truncate(b, p, err) : DR_OK;
@@ -207,7 +210,7 @@ static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr
     }
     /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
     if (rc == DR_OK && to->is_pg && is_reached && b->x->to->route != NULL && !b->range.has_upto) {
-        rc = sh_sync_numbers(&m, err);
+        rc = sql_shard_sync_numbers(&m, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "target %s", p->id.name);
@@ -277,7 +280,7 @@ static enum dr_code run_batch(struct batch *b, uint64_t items, struct dr_err *er
 static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, struct dr_err *err)
 {
     const struct dr_shard_place *source = x->from->shard[x->shard].place;
-    struct sa_store *s = source->impl;
+    struct sql_store *s = source->impl;
     *b = (struct batch){
         .x = x, .m = {.source = s, .id = &source->id, .arena = dr_arena_create(ARENA_BYTES)}};
     b->taken.m = &b->m;
@@ -308,19 +311,19 @@ enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, s
     budget.ms_max = UINT32_MAX; /* the worker's pace allows for the round trips to all nodes */
     enum dr_code rc = begin_batch(&b, x, err);
     if (rc == DR_OK) {
-        rc = sh_need(b.m.source, b.m.id, SH_SHARD, false, b.m.arena, &b.m.shard, err);
+        rc = sql_shard_need(b.m.source, b.m.id, SQL_SHARD, false, b.m.arena, &b.m.shard, err);
     }
     if (rc == DR_OK) {
-        rc = sh_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
+        rc = sql_shard_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
     }
     if (rc == DR_OK) {
-        rc = sh_cursor_read(cursor, &b.m.table, b.range.after, &b.range.has_after, err);
+        rc = sql_shard_cursor_read(cursor, &b.m.table, b.range.after, &b.range.has_after, err);
     }
     if (rc == DR_OK) {
-        rc = run_batch(&b, sh_plan_rows(b.m.source, b.m.id, &budget), err);
+        rc = run_batch(&b, sql_shard_plan_rows(b.m.source, b.m.id, &budget), err);
     }
     if (rc == DR_OK && b.range.has_upto) {
-        rc = sh_cursor_write(&b.m.table, b.range.upto, cursor, err);
+        rc = sql_shard_cursor_write(&b.m.table, b.range.upto, cursor, err);
     }
     if (rc == DR_OK) {
         shard_note_pace(b.m.source, &b.rows.piped, dr_mono_now() - begun);
@@ -339,11 +342,11 @@ enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
         x->budget->items_max < ENTRIES_MAX ? x->budget->items_max : ENTRIES_MAX;
     enum dr_code rc = begin_batch(&b, x, err);
     if (rc == DR_OK) {
-        b.taken.log = sh_place(b.m.source, b.m.arena, SH_LOG, b.m.id->name);
+        b.taken.log = sql_shard_place(b.m.source, b.m.arena, SQL_SHARD_LOG, b.m.id->name);
         rc = b.taken.log == NULL ? dr_fail_nomem(err) : shard_entries_left(&b.taken, &x->left, err);
     }
     if (rc == DR_OK && x->left > 0) {
-        rc = sh_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
+        rc = sql_shard_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
         if (rc == DR_OK) {
             rc = run_batch(&b, entries == 0 ? 1 : entries, err);
         }

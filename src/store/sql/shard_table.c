@@ -7,14 +7,15 @@
 
 enum { COLUMNS_MAX = 4096 };
 
-struct sh_column *sh_new_column(struct sh_table *t)
+struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t)
 {
     uint32_t n = t->column_count;
     if (n == COLUMNS_MAX) {
         return NULL;
     }
     if (n == 0 || (n & (n - 1)) == 0) {
-        struct sh_column *grown = dr_arena_alloc(t->arena, (n == 0 ? 1 : n * 2) * sizeof *grown);
+        struct sql_shard_column *grown =
+            dr_arena_alloc(t->arena, (n == 0 ? 1 : n * 2) * sizeof *grown);
         if (grown == NULL) {
             return NULL;
         }
@@ -23,7 +24,7 @@ struct sh_column *sh_new_column(struct sh_table *t)
         }
         t->column = grown;
     }
-    t->column[n] = (struct sh_column){.before = "", .behind = ""};
+    t->column[n] = (struct sql_shard_column){.before = "", .behind = ""};
     t->column_count++;
     return &t->column[n];
 }
@@ -36,15 +37,15 @@ static enum dr_code keep_text(struct dr_arena *a, struct dr_str *from, const cha
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code make_lists(struct sh_table *t, struct dr_err *err)
+static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
 {
     struct dr_str columns;
     struct dr_str select;
     dr_str_init(&columns);
     dr_str_init(&select);
     for (uint32_t i = 0; i < t->column_count; i++) {
-        const struct sh_column *c = &t->column[i];
-        if (c->key_at > 0 && c->key_at <= SH_KEYS_MAX) {
+        const struct sql_shard_column *c = &t->column[i];
+        if (c->key_at > 0 && c->key_at <= SQL_SHARD_KEYS_MAX) {
             t->key[c->key_at - 1] = c;
             t->key_count = c->key_at > t->key_count ? c->key_at : t->key_count;
         }
@@ -73,15 +74,15 @@ static enum dr_code make_lists(struct sh_table *t, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sh_table_load(struct sa_store *s, const char *table, struct dr_arena *a,
-                           struct sh_table *out, struct dr_err *err)
+enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
+                                  struct sql_shard_table *out, struct dr_err *err)
 {
-    *out = (struct sh_table){.arena = a, .quoted = sh_place(s, a, "", table)};
+    *out = (struct sql_shard_table){.arena = a, .quoted = sql_shard_place(s, a, "", table)};
     if (out->quoted == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc =
-        s->is_pg ? sh_load_postgres(s, table, out, err) : sh_load_mariadb(s, table, out, err);
+    enum dr_code rc = s->is_pg ? sql_shard_load_postgres(s, table, out, err)
+                               : sql_shard_load_mariadb(s, table, out, err);
     if (rc == DR_OK && out->column_count == 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
     }
@@ -90,14 +91,15 @@ enum dr_code sh_table_load(struct sa_store *s, const char *table, struct dr_aren
     }
     if (rc == DR_OK && out->key_count == 0) {
         rc = dr_fail(err, DR_REFUSED, "%s has no primary key of at most %d columns", out->quoted,
-                     SH_KEYS_MAX);
+                     SQL_SHARD_KEYS_MAX);
     }
     return rc;
 }
 
 /* ---- texts ---- */
 
-void sh_add_join(struct dr_str *to, const struct sh_table *t, const char *left, const char *right)
+void sql_shard_add_join(struct dr_str *to, const struct sql_shard_table *t, const char *left,
+                        const char *right)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(to, "%s%s.%s = %s.%s", i > 0 ? " AND " : "", left, t->key[i]->quoted, right,
@@ -105,14 +107,14 @@ void sh_add_join(struct dr_str *to, const struct sh_table *t, const char *left, 
     }
 }
 
-void sh_add_definitions(struct dr_str *to, const struct sh_table *t)
+void sql_shard_add_definitions(struct dr_str *to, const struct sql_shard_table *t)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(to, "%s%s %s", i > 0 ? ", " : "", t->key[i]->quoted, t->key[i]->definition);
     }
 }
 
-void sh_add_keys(struct dr_str *to, const struct sh_table *t, const char *prefix)
+void sql_shard_add_keys(struct dr_str *to, const struct sql_shard_table *t, const char *prefix)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(to, "%s%s%s", i > 0 ? ", " : "", prefix, t->key[i]->quoted);
@@ -120,13 +122,15 @@ void sh_add_keys(struct dr_str *to, const struct sh_table *t, const char *prefix
 }
 
 /* A cursor's text goes into a statement, so it is validated or escaped first. */
-enum dr_code shard_add_literal(struct dr_str *to, const struct sa_store *s,
-                               const struct sh_column *c, const char *text, struct dr_err *err)
+enum dr_code shard_add_literal(struct dr_str *to, const struct sql_store *s,
+                               const struct sql_shard_column *c, const char *text,
+                               struct dr_err *err)
 {
     static const char *const allowed[] = {
-        [SH_PLAIN] = "0123456789+-.eE", [SH_HEX] = "0123456789ABCDEF"};
-    if (c->kind != SH_QUOTED) {
-        if (text[strspn(text, allowed[c->kind])] != '\0' || (c->kind == SH_PLAIN && !*text)) {
+        [SQL_SHARD_PLAIN] = "0123456789+-.eE", [SQL_SHARD_HEX] = "0123456789ABCDEF"};
+    if (c->kind != SQL_SHARD_QUOTED) {
+        if (text[strspn(text, allowed[c->kind])] != '\0' ||
+            (c->kind == SQL_SHARD_PLAIN && !*text)) {
             return dr_fail(err, DR_CORRUPT, "the cursor holds no value of column %s", c->quoted);
         }
         dr_str_addf(to, "%s%s%s", c->before, text, c->behind);
@@ -145,8 +149,8 @@ enum dr_code shard_add_literal(struct dr_str *to, const struct sa_store *s,
 
 /* (a > x OR (a = x AND b > y)), because MariaDB does not use an index range for a row comparison.
  */
-static enum dr_code add_nested(struct dr_str *to, const struct sa_store *s,
-                               const struct sh_table *t, bool is_above, char *const *text,
+static enum dr_code add_nested(struct dr_str *to, const struct sql_store *s,
+                               const struct sql_shard_table *t, bool is_above, char *const *text,
                                struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -169,8 +173,9 @@ static enum dr_code add_nested(struct dr_str *to, const struct sa_store *s,
     return rc;
 }
 
-enum dr_code sh_add_bound(struct dr_str *to, const struct sa_store *s, const struct sh_table *t,
-                          bool is_above, char *const *text, struct dr_err *err)
+enum dr_code sql_shard_add_bound(struct dr_str *to, const struct sql_store *s,
+                                 const struct sql_shard_table *t, bool is_above, char *const *text,
+                                 struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (!s->is_pg) {

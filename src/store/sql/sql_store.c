@@ -11,12 +11,12 @@
 
 static void close_store(void *impl)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     if (s == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) {
-        sa_table_destroy(s->table[i]);
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
+        sql_store_table_destroy(s->table[i]);
     }
     for (uint32_t i = 0; i < s->replica_count; i++) {
         dr_sqldb_close(s->replica[i].db);
@@ -29,14 +29,14 @@ static void close_store(void *impl)
         dr_free(s->ignored_standby[i]);
     }
     dr_sql_loader_destroy(s->loader);
-    sa_forget_lists(s);
+    sql_store_forget_lists(s);
     dr_sqldb_close(s->db);
     dr_free(s->last_table);
     dr_free(s);
 }
 
 /* One "name=value" of the URL's query. */
-static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, struct dr_err *err)
+static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, struct dr_err *err)
 {
     struct {
         const char *name;
@@ -56,15 +56,15 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
         return dr_fail(err, DR_INPUT, "URL option %.*s needs a value", (int)name.len, name.at);
     }
     if (dr_url_part_is(name, "drover.replica")) {
-        return s->replica_count == SA_REPLICAS_MAX
+        return s->replica_count == SQL_STORE_REPLICAS_MAX
                    ? dr_fail(err, DR_INPUT, "drover.replica: more than %d replicas",
-                             SA_REPLICAS_MAX)
+                             SQL_STORE_REPLICAS_MAX)
                    : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
     }
     if (dr_url_part_is(name, "drover.ignoreStandby")) {
-        return s->ignored_count == SA_REPLICAS_MAX
+        return s->ignored_count == SQL_STORE_REPLICAS_MAX
                    ? dr_fail(err, DR_INPUT, "drover.ignoreStandby: more than %d names",
-                             SA_REPLICAS_MAX)
+                             SQL_STORE_REPLICAS_MAX)
                    : dr_url_decode(option, &s->ignored_standby[s->ignored_count++], err);
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
@@ -85,7 +85,7 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
                    (int)name.len, name.at);
 }
 
-static enum dr_code read_options(struct sa_store *s, const char *url, struct dr_err *err)
+static enum dr_code read_options(struct sql_store *s, const char *url, struct dr_err *err)
 {
     struct dr_url_part rest = dr_url_split(url, true).options;
     enum dr_code rc = DR_OK;
@@ -117,7 +117,7 @@ static enum dr_code check_version(const struct dr_sqldb_info *info, struct dr_er
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    struct sa_store *s = dr_calloc(1, sizeof *s);
+    struct sql_store *s = dr_calloc(1, sizeof *s);
     *impl_out = NULL;
     if (s == NULL) {
         return dr_fail_nomem(err);
@@ -142,12 +142,12 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
-    return sa_epoch_now(impl, collection, epoch_out, err);
+    return sql_store_epoch_now(impl, collection, epoch_out, err);
 }
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
 {
-    const struct sa_store *s = impl;
+    const struct sql_store *s = impl;
     return dr_sql_table_measure(s->db, size, err);
 }
 
@@ -156,34 +156,38 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
         .scheme = (name),                                                                          \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_COUNT,                                                                       \
-        .open = open_store, .close = close_store, .survey = sa_survey, .epoch = read_epoch,        \
-        .health = sa_health, .count = sa_count, .scan = sa_scan, .erase = sa_erase,                \
-        .take = sa_take, .probe = sa_probe, .restore = sa_restore, .run = sa_command,              \
-        .legacy = (legacy_form), .survey_spec = sa_survey_spec, .shard = (shard_ops),              \
-        .identify = sa_identify, .measure = measure, .check_undo = sa_check_undo,                  \
-        .legal = &sa_legal_ops, .partition = &sa_partition_ops,                                    \
+        .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
+        .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
+        .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \
+        .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
+        .survey_spec = sql_store_survey_spec, .shard = (shard_ops),                                \
+        .identify = sql_store_identify, .measure = measure, .check_undo = sql_store_check_undo,    \
+        .legal = &sql_store_legal_ops, .partition = &sql_store_partition_ops,                      \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &sh_ops_mariadb);
+    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_mariadb_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mariadb", DR_LEGACY_MARIADB, &sh_ops_mariadb);
+    static const struct dr_store_ops ops =
+        OPS("mariadb", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgres", DR_LEGACY_POSTGRES, &sh_ops_postgres);
+    static const struct dr_store_ops ops =
+        OPS("postgres", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgresql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgresql", DR_LEGACY_POSTGRES, &sh_ops_postgres);
+    static const struct dr_store_ops ops =
+        OPS("postgresql", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
     return &ops;
 }

@@ -10,7 +10,7 @@
 
 enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };
 
-void sa_warn(struct dr_str *warning, const char *text)
+void sql_store_warn(struct dr_str *warning, const char *text)
 {
     if (warning->len <= WARNING_BYTES_MAX) {
         dr_str_addf(warning, "%s%s", warning->len > 0 ? "; " : "", text);
@@ -19,7 +19,7 @@ void sa_warn(struct dr_str *warning, const char *text)
 
 /* ---- one table ---- */
 
-static enum dr_code copy_indexes(const struct sa_table *t, struct dr_arena *a,
+static enum dr_code copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
                                  struct dr_collection *out, struct dr_err *err)
 {
     struct dr_index *x = dr_arena_alloc(a, (t->index_count + 1) * sizeof *x);
@@ -45,21 +45,23 @@ static enum dr_code copy_indexes(const struct sa_table *t, struct dr_arena *a,
     return DR_OK;
 }
 
-static void warn_of_table(const struct sa_table *t, struct dr_str *warning)
+static void warn_of_table(const struct sql_store_table *t, struct dr_str *warning)
 {
     if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
-        sa_warn(warning, "has no usable key: its rows can only be deleted one at a time");
+        sql_store_warn(warning, "has no usable key: its rows can only be deleted one at a time");
     }
     if (t->described->is_versioned) {
-        sa_warn(warning, "keeps the history of its rows itself: what is deleted stays there");
+        sql_store_warn(warning,
+                       "keeps the history of its rows itself: what is deleted stays there");
     }
     if (t->described->may_hide_rows) {
-        sa_warn(warning, "has row level security: rows that are hidden from this user stay");
+        sql_store_warn(warning, "has row level security: rows that are hidden from this user stay");
     }
 }
 
-enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
-                         struct dr_collection *out, struct dr_str *warning, struct dr_err *err)
+enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
+                                struct dr_collection *out, struct dr_str *warning,
+                                struct dr_err *err)
 {
     struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
     out->name = dr_arena_strdup(a, t->shown);
@@ -88,7 +90,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
         rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
-        rc = sa_find_drop_refusal(s, t, a, &out->drop_refusal, err);
+        rc = sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err);
         const struct dr_store_command drop = {
             .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
         out->drop_text = dr_store_command_text(&drop, a);
@@ -109,32 +111,32 @@ static enum dr_code soften(enum dr_code rc, struct dr_str *warning, struct dr_er
     if (rc == DR_OK || rc == DR_NOMEM) {
         return rc;
     }
-    sa_warn(warning, err->msg);
+    sql_store_warn(warning, err->msg);
     dr_err_clear(err);
     return DR_OK;
 }
 
-static enum dr_code count_table(struct sa_store *s, struct sa_table *t,
+static enum dr_code count_table(struct sql_store *s, struct sql_store_table *t,
                                 const struct dr_filter *filter, uint64_t *out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     int64_t rows = 0;
-    sa_query_init(&q, s);
+    sql_store_query_init(&q, s);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->from);
     if (filter != NULL) {
         dr_str_add(&q.text, " WHERE ");
-        sa_add_filter(&q, t, filter);
+        sql_store_add_filter(&q, t, filter);
     }
-    enum dr_code rc = sa_query_number(s, &q, &rows, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
+    sql_store_query_fini(&q);
     *out = rows < 0 ? 0 : (uint64_t)rows;
     return rc;
 }
 
-static const char *missing_field(const struct sa_table *t, const struct dr_filter *f)
+static const char *missing_field(const struct sql_store_table *t, const struct dr_filter *f)
 {
     for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
-        if (sa_column_find(t, f->term[i].field) < 0) {
+        if (sql_store_column_find(t, f->term[i].field) < 0) {
             return f->term[i].field;
         }
     }
@@ -142,20 +144,20 @@ static const char *missing_field(const struct sa_table *t, const struct dr_filte
 }
 
 /* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other. */
-static enum dr_code check_time(struct sa_store *s, const struct sa_column *c,
+static enum dr_code check_time(struct sql_store *s, const struct sql_store_column *c,
                                const struct dr_value *v, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     int64_t valid = 0;
-    sa_query_init(&q, s);
+    sql_store_query_init(&q, s);
     bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
     dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
                 s->is_pg         ? c->type
                 : is_time_of_day ? "TIME(6)"
                                  : "DATETIME(6)");
-    sa_bind(&q, v);
-    enum dr_code rc = sa_query_number(s, &q, &valid, err);
-    sa_query_fini(&q);
+    sql_store_bind(&q, v);
+    enum dr_code rc = sql_store_query_number(s, &q, &valid, err);
+    sql_store_query_fini(&q);
     if (rc == DR_OK ? valid > 0 : dr_code_retry(rc) != DR_RETRY_NEVER) {
         return rc;
     }
@@ -166,22 +168,23 @@ static enum dr_code check_time(struct sa_store *s, const struct sa_column *c,
                    c->name, c->type, (int)v->len, (const char *)v->data);
 }
 
-static enum dr_code fit_filter(struct sa_store *s, const struct sa_table *t,
+static enum dr_code fit_filter(struct sql_store *s, const struct sql_store_table *t,
                                const struct dr_filter *f, struct dr_arena *a,
                                struct dr_collection *c, struct dr_err *err)
 {
     static const enum dr_field_class classes[] = {
-        [SA_INT] = DR_FIELD_NUMBER,   [SA_FLOAT] = DR_FIELD_NUMBER, [SA_DECIMAL] = DR_FIELD_NUMBER,
-        [SA_TEXT] = DR_FIELD_TEXT,    [SA_BLOB] = DR_FIELD_BLOB,    [SA_TIME] = DR_FIELD_LITERAL,
-        [SA_PLAIN] = DR_FIELD_LITERAL};
+        [SQL_STORE_INT] = DR_FIELD_NUMBER,     [SQL_STORE_FLOAT] = DR_FIELD_NUMBER,
+        [SQL_STORE_DECIMAL] = DR_FIELD_NUMBER, [SQL_STORE_TEXT] = DR_FIELD_TEXT,
+        [SQL_STORE_BLOB] = DR_FIELD_BLOB,      [SQL_STORE_TIME] = DR_FIELD_LITERAL,
+        [SQL_STORE_PLAIN] = DR_FIELD_LITERAL};
     struct dr_field_type type[DR_FILTER_TERMS_MAX];
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
-        const struct sa_column *column = &t->column[sa_column_find(t, term->field)];
+        const struct sql_store_column *column = &t->column[sql_store_column_find(t, term->field)];
         type[i] = (struct dr_field_type){classes[column->class], column->type};
         for (uint32_t k = 0; rc == DR_OK && k < term->value_count; k++) {
-            if (column->class == SA_TIME && term->value[k].type == DR_V_TEXT) {
+            if (column->class == SQL_STORE_TIME && term->value[k].type == DR_V_TEXT) {
                 rc = check_time(s, column, &term->value[k], err);
             }
         }
@@ -190,7 +193,7 @@ static enum dr_code fit_filter(struct sa_store *s, const struct sa_table *t,
     return rc == DR_OK ? dr_filter_fit(f, type, a, c, err) : rc;
 }
 
-static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
+static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
                                const struct dr_filter *filter, struct dr_collection *c,
                                struct dr_str *warning, struct dr_err *err)
 {
@@ -214,17 +217,17 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
         dr_str_addf(warning, "%shas no field \"%s\"", warning->len > 0 ? "; " : "", missing);
         c->rows_matched = 0;
     } else if (filter != NULL) {
-        rc = sa_filter_check(t, filter, err);
+        rc = sql_store_filter_check(t, filter, err);
         if (rc == DR_OK) {
             rc = count_table(s, t, c->filter, &c->rows_matched, err);
         }
         if (rc == DR_OK) {
-            rc = sa_survey_listing(s, t, a, c, err);
+            rc = sql_store_survey_listing(s, t, a, c, err);
         }
     }
     if (rc == DR_OK && c->rows_matched > 0) {
-        rc = sa_count_held(s, &(struct sa_walk){.table = t, .filter = c->filter}, &c->rows_held,
-                           err);
+        rc = sql_store_count_held(s, &(struct sql_store_walk){.table = t, .filter = c->filter},
+                                  &c->rows_held, err);
         c->rows_matched -= c->rows_held < c->rows_matched ? c->rows_held : c->rows_matched;
     }
     c->is_counted = rc == DR_OK;
@@ -251,7 +254,7 @@ static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t coun
     if (!DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room)) {
         return dr_fail_nomem(err);
     }
-    const char *name = sa_copy(l->arena, &v[0]);
+    const char *name = sql_store_copy(l->arena, &v[0]);
     l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);
     return l->name[l->count - 1] == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -261,12 +264,12 @@ static int order_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static enum dr_code list_tables(struct sa_store *s, const char *schema, struct list *l,
+static enum dr_code list_tables(struct sql_store *s, const char *schema, struct list *l,
                                 struct dr_err *err)
 {
     int64_t is_there = 0;
-    struct dr_value param = sa_text(schema);
-    enum dr_code rc = sa_ask_number(
+    struct dr_value param = sql_store_text(schema);
+    enum dr_code rc = sql_store_ask_number(
         s->db,
         s->is_pg ? "SELECT count(*) FROM pg_catalog.pg_namespace WHERE nspname = ?::text"
                  : "SELECT count(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
@@ -293,38 +296,38 @@ static enum dr_code list_tables(struct sa_store *s, const char *schema, struct l
 }
 
 /* Without a filter all rows go, whether they have children or not. */
-static enum dr_code survey_relatives(struct sa_store *s, struct sa_table *t,
+static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table *t,
                                      const struct dr_filter *filter, struct dr_collection *c,
                                      struct dr_str *warning, struct dr_err *err)
 {
-    struct sa_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
-                        .filter = c->filter != NULL ? c->filter : filter};
+    struct sql_store_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
+                               .filter = c->filter != NULL ? c->filter : filter};
     json_t *references = NULL;
-    sa_plan_references(&w);
-    enum dr_code rc = sa_survey_relatives(s, &w, c, err);
+    sql_store_plan_references(&w);
+    enum dr_code rc = sql_store_survey_relatives(s, &w, c, err);
     c->keeps_parents = c->keeps_parents && filter != NULL;
     if (rc == DR_OK && w.checks_references && c->rows_matched > 0) {
-        rc = sa_survey_references(s, &w, &references, warning, err);
+        rc = sql_store_survey_references(s, &w, &references, warning, err);
         c->rows_referenced = (uint64_t)json_integer_value(json_object_get(references, "rows"));
         json_decref(references);
     }
     return soften(rc, warning, err);
 }
 
-static enum dr_code survey_table(struct sa_store *s, const char *name,
+static enum dr_code survey_table(struct sql_store *s, const char *name,
                                  const struct dr_filter *filter, struct dr_survey *survey,
                                  struct dr_collection *c, struct dr_err *err)
 {
-    struct sa_table *t = NULL;
+    struct sql_store_table *t = NULL;
     struct dr_str warning;
     dr_str_init(&warning);
-    sa_table_forget(s, name);
-    enum dr_code rc = sa_table_get(s, name, &t, err);
+    sql_store_table_forget(s, name);
+    enum dr_code rc = sql_store_table_get(s, name, &t, err);
     if (rc == DR_OK) {
-        rc = sa_describe(s, t, survey->arena, c, &warning, err);
+        rc = sql_store_describe(s, t, survey->arena, c, &warning, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system && survey->only == NULL) {
-        rc = sa_create_text(s, t, survey->arena, &c->create_text, &warning, err);
+        rc = sql_store_create_text(s, t, survey->arena, &c->create_text, &warning, err);
     }
     if (rc == DR_OK && !t->is_view) {
         rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
@@ -332,7 +335,7 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     if (rc == DR_OK && !t->is_view && c->missing_field == NULL && c->filter_error == NULL) {
         rc = survey_relatives(s, t, filter, c, &warning, err);
     }
-    sa_add_blind(s, &warning);
+    sql_store_add_blind(s, &warning);
     if (rc == DR_OK && warning.len > 0) {
         c->warning = dr_arena_strdup(survey->arena, dr_str_text(&warning));
         rc = warning.is_short || c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -344,18 +347,18 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     return rc;
 }
 
-enum dr_code sa_survey(void *impl, const char *database, const struct dr_filter *filter,
-                       struct dr_survey *survey, struct dr_err *err)
+enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_filter *filter,
+                              struct dr_survey *survey, struct dr_err *err)
 {
-    struct sa_store *s = impl;
-    struct sa_vitals vitals;
+    struct sql_store *s = impl;
+    struct sql_store_vitals vitals;
     struct list l = {.arena = survey->arena, .schema = database};
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
     enum dr_code rc = survey->node == NULL ? dr_fail_nomem(err) : list_tables(s, database, &l, err);
     if (rc == DR_OK) {
-        rc = sa_read_vitals(s, &vitals, err);
+        rc = sql_store_read_vitals(s, &vitals, err);
     } /* finds the brakes that cannot be read */
     if (rc == DR_OK) {
         survey->collection =

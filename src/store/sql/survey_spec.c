@@ -25,26 +25,26 @@ static enum dr_code take_end(void *arg, const struct dr_value *v, uint32_t count
     struct end *e = arg;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sa_copy_value(e->arena, &v[i], &e->value[i], err);
+        rc = sql_store_copy_value(e->arena, &v[i], &e->value[i], err);
     }
     e->count = count;
     return rc;
 }
 
-static enum dr_code read_end(struct sa_store *s, const struct sa_walk *w, bool is_last,
+static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w, bool is_last,
                              struct end *out, struct dr_err *err)
 {
-    struct sa_query q;
-    sa_query_init(&q, s);
+    struct sql_store_query q;
+    sql_store_query_init(&q, s);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->table->column[w->ref[i]].quoted);
     }
-    sa_add_from(&q, w);
-    sa_add_order(&q, w, is_last);
+    sql_store_add_from(&q, w);
+    sql_store_add_order(&q, w, is_last);
     dr_str_add(&q.text, " LIMIT 1");
-    enum dr_code rc = sa_query_rows(s, &q, take_end, out, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_end, out, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
@@ -63,15 +63,15 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
         return DR_OK;
     }
     json_t *one = json_pack("{s:o, s:o, s:I}", "name", dr_value_to_json(&v[0]), "table",
-                            dr_value_to_json(&v[1]), "rows", (json_int_t)sa_int(&v[2]));
+                            dr_value_to_json(&v[1]), "rows", (json_int_t)sql_store_int(&v[2]));
     return json_array_append_new(p->list, one) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-static enum dr_code read_partitions(struct sa_store *s, const struct sa_table *t, json_t *list,
-                                    struct dr_err *err)
+static enum dr_code read_partitions(struct sql_store *s, const struct sql_store_table *t,
+                                    json_t *list, struct dr_err *err)
 {
     struct partitions p = {.list = list};
-    struct dr_value param[2] = {sa_text(t->schema), sa_text(t->name)};
+    struct dr_value param[2] = {sql_store_text(t->schema), sql_store_text(t->name)};
     return dr_sqldb_query(
         s->db,
         s->is_pg
@@ -90,11 +90,11 @@ static enum dr_code read_partitions(struct sa_store *s, const struct sa_table *t
 }
 
 /* Does a partition hold rows, and only rows that the condition selects? */
-static enum dr_code is_whole_partition(struct sa_store *s, const struct sa_walk *w,
+static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_store_walk *w,
                                        const json_t *partition, bool *out, struct dr_err *err)
 {
-    const struct sa_table *t = w->table;
-    struct sa_query q;
+    const struct sql_store_table *t = w->table;
+    struct sql_store_query q;
     int64_t has_row = 0;
     int64_t has_other = 0;
     struct dr_str from;
@@ -107,25 +107,26 @@ static enum dr_code is_whole_partition(struct sa_store *s, const struct sa_walk 
         dr_sql_quote_name(&from, json_string_value(json_object_get(partition, "name")));
         dr_str_addc(&from, ')');
     }
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
-    enum dr_code rc = from.is_short ? dr_fail_nomem(err) : sa_query_number(s, &q, &has_row, err);
-    sa_query_clear(&q);
+    enum dr_code rc =
+        from.is_short ? dr_fail_nomem(err) : sql_store_query_number(s, &q, &has_row, err);
+    sql_store_query_clear(&q);
     dr_str_addf(&q.text, "SELECT 1%s WHERE ", dr_str_text(&from));
     dr_sql_add_where(&q.text, w->spec.where);
     dr_str_add(&q.text, " IS NOT TRUE LIMIT 1");
     if (rc == DR_OK && has_row != 0) {
-        rc = sa_query_number(s, &q, &has_other, err);
+        rc = sql_store_query_number(s, &q, &has_other, err);
     }
     *out = has_row != 0 && has_other == 0;
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     dr_str_fini(&from);
     return rc;
 }
 
 /* ---- advice ---- */
 
-static enum dr_code add_partition_advice(struct sa_store *s, const struct sa_walk *w,
+static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_store_walk *w,
                                          const json_t *partitions, struct dr_str *advice,
                                          struct dr_err *err)
 {
@@ -153,30 +154,32 @@ static enum dr_code add_partition_advice(struct sa_store *s, const struct sa_wal
 
 /* ---- a table that refers to itself ---- */
 
-static void add_key_of(struct sa_query *q, const struct sa_table *t, const char *alias)
+static void add_key_of(struct sql_store_query *q, const struct sql_store_table *t,
+                       const char *alias)
 {
     for (uint32_t k = 0; k < t->key_count; k++) {
         dr_str_addf(&q->text, "%s%s.%s", k == 0 ? "" : ", ", alias, t->column[t->key[k]].quoted);
     }
 }
 
-static void add_selected_keys(struct sa_query *q, const struct sa_walk *w, bool *is_first)
+static void add_selected_keys(struct sql_store_query *q, const struct sql_store_walk *w,
+                              bool *is_first)
 {
     dr_str_add(&q->text, "SELECT ");
-    sa_add_key_columns(q, w->table);
+    sql_store_add_key_columns(q, w->table);
     dr_str_addf(&q->text, " FROM %s", w->table->from);
-    sa_add_selection(q, w, is_first);
+    sql_store_add_selection(q, w, is_first);
 }
 
-static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, json_t *references,
-                                struct dr_collection *c, struct dr_err *err)
+static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk *w,
+                                json_t *references, struct dr_collection *c, struct dr_err *err)
 {
-    const struct sa_table *t = w->table;
+    const struct sql_store_table *t = w->table;
     struct dr_sql_tree tree = {0};
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     const char *column = NULL;
-    sa_query_init_in(&q, s, w);
+    sql_store_query_init_in(&q, s, w);
     add_selected_keys(&q, w, &is_first);
     for (uint32_t i = 0; i < t->child_count; i++) {
         if (!t->child[i].is_self && t->child[i].is_readable) {
@@ -184,7 +187,7 @@ static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, jso
                         t->child[i].quoted, t->child[i].join);
         }
     }
-    enum dr_code rc = sa_query_rows(s, &q, dr_sql_tree_add_row, &tree, err);
+    enum dr_code rc = sql_store_query_rows(s, &q, dr_sql_tree_add_row, &tree, err);
     for (uint32_t i = 0; i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->described->child[i];
         if (!t->child[i].is_self || !t->child[i].is_readable) {
@@ -193,7 +196,7 @@ static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, jso
         column = k->child_column[k->columns.count - 1];
         tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
         is_first = true;
-        sa_query_clear(&q);
+        sql_store_query_clear(&q);
         dr_str_add(&q.text, "SELECT ");
         add_key_of(&q, t, "drover_child");
         dr_str_add(&q.text, ", ");
@@ -205,16 +208,16 @@ static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, jso
         add_selected_keys(&q, w, &is_first);
         dr_str_addc(&q.text, ')');
         if (rc == DR_OK) {
-            rc = sa_query_rows(s, &q, dr_sql_tree_add_link, &tree, err);
+            rc = sql_store_query_rows(s, &q, dr_sql_tree_add_link, &tree, err);
         }
     }
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     return dr_sql_tree_finish(&tree, rc, column, references, c, err);
 }
 
 /* ---- the JSON ---- */
 
-static json_t *list_names(const struct sa_walk *w)
+static json_t *list_names(const struct sql_store_walk *w)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < w->ref_count; i++) {
@@ -238,11 +241,11 @@ static json_t *list_values(const struct end *e)
     return list;
 }
 
-static json_t *list_cascades(const struct sa_table *t)
+static json_t *list_cascades(const struct sql_store_table *t)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->child_count; i++) {
-        const struct sa_child *child = &t->child[i];
+        const struct sql_store_child *child = &t->child[i];
         if (child->rule == NULL) {
             continue;
         }
@@ -255,7 +258,7 @@ static json_t *list_cascades(const struct sa_table *t)
     return list;
 }
 
-static json_t *version_text(const struct sa_store *s)
+static json_t *version_text(const struct sql_store *s)
 {
     uint32_t v = s->info->version;
     return s->is_pg ? json_sprintf("%" PRIu32 ".%" PRIu32, v / 10000, v % 10000)
@@ -264,9 +267,9 @@ static json_t *version_text(const struct sa_store *s)
 }
 
 struct facts {
-    struct sa_walk walk;
+    struct sql_store_walk walk;
     struct end first, last;
-    struct sa_explained explained;
+    struct sql_store_explained explained;
     json_t *partitions;
     json_t *whole_partitions; /* NULL unless they are to be dropped */
     struct dr_str advice;
@@ -278,11 +281,11 @@ struct facts {
     bool is_unique; /* the walk is ordered by a unique key alone */
 };
 
-static json_t *make_extra(const struct sa_store *s, const struct facts *f,
+static json_t *make_extra(const struct sql_store *s, const struct facts *f,
                           const struct dr_collection *c)
 {
-    const struct sa_table *t = f->walk.table;
-    const struct sa_index *x = f->walk.index;
+    const struct sql_store_table *t = f->walk.table;
+    const struct sql_store_index *x = f->walk.index;
     json_t *warnings = json_array();
     if (f->warning.len > 0 &&
         json_array_append_new(warnings, json_string(dr_str_text(&f->warning))) != 0) {
@@ -306,10 +309,10 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
 
 /* ---- gathering ---- */
 
-static enum dr_code read_ends(struct sa_store *s, struct facts *f, struct dr_err *err)
+static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    f->explained = (struct sa_explained){.plan = "full table scan", .estimate = -1};
+    f->explained = (struct sql_store_explained){.plan = "full table scan", .estimate = -1};
     if (f->walk.ref_count == 0) {
         return DR_OK;
     }
@@ -330,20 +333,20 @@ static enum dr_code read_ends(struct sa_store *s, struct facts *f, struct dr_err
 }
 
 /* Explains both forms of the statement: the first batch, and one that continues after a key. */
-static enum dr_code explain_both(struct sa_store *s, struct facts *f, struct dr_err *err)
+static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr_err *err)
 {
-    struct sa_explained first;
-    const struct sa_index *x = f->walk.index;
+    struct sql_store_explained first;
+    const struct sql_store_index *x = f->walk.index;
     f->is_unique = x != NULL && (x->is_strict || x->shown.name == f->walk.table->key_index);
     if (f->walk.is_listed) {
-        f->explained = (struct sa_explained){
+        f->explained = (struct sql_store_explained){
             .plan = "one query lists the keys", .uses_index = true, .estimate = -1};
         return DR_OK;
     }
-    enum dr_code rc = sa_explain(s, &f->walk, NULL, &first, err);
+    enum dr_code rc = sql_store_explain(s, &f->walk, NULL, &first, err);
     f->explained = first;
     if (rc == DR_OK && f->first.count > 0 && f->walk.ref_count > 0) {
-        rc = sa_explain(s, &f->walk, f->first.value, &f->explained, err);
+        rc = sql_store_explain(s, &f->walk, f->first.value, &f->explained, err);
         f->explained.estimate = first.estimate;
         f->explained.uses_index = f->explained.uses_index && first.uses_index;
     }
@@ -354,13 +357,13 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED u
                                 DR_UNUSED struct dr_err *err)
 {
     struct dr_collection *c = arg;
-    c->rows_total = (uint64_t)sa_int(&v[0]);
-    c->rows_matched = (uint64_t)sa_int(&v[1]);
+    c->rows_total = (uint64_t)sql_store_int(&v[0]);
+    c->rows_matched = (uint64_t)sql_store_int(&v[1]);
     return DR_OK;
 }
 
 /* Whether counting the matches has to read the whole table anyway. */
-static bool is_unindexed(const struct sa_walk *w)
+static bool is_unindexed(const struct sql_store_walk *w)
 {
     bool is_so = w->spec.where != NULL && !w->table->is_partitioned &&
                  !dr_sql_has_name(w->spec.where, "select");
@@ -371,36 +374,37 @@ static bool is_unindexed(const struct sa_walk *w)
     return is_so;
 }
 
-static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_collection *c,
+static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_collection *c,
                               struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = false;
     const char *from = f->walk.table->from;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    sa_query_init_in(&q, s, &f->walk);
+    sql_store_query_init_in(&q, s, &f->walk);
     if (is_unindexed(&f->walk)) {
         dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
-        sa_add_selection(&q, &f->walk, &is_first);
+        sql_store_add_selection(&q, &f->walk, &is_first);
         dr_str_addf(&q.text, " THEN 1 END) FROM %s", from);
     } else {
         dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM %s), count(*) FROM %s WHERE TRUE", from,
                     from);
-        sa_add_selection(&q, &f->walk, &is_first);
+        sql_store_add_selection(&q, &f->walk, &is_first);
     }
-    enum dr_code rc = sa_query_rows(s, &q, take_counts, c, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_counts, c, err);
+    sql_store_query_fini(&q);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
-        const struct sa_table *t = f->walk.table;
-        sa_warn(&f->warning, "the rows could not be counted in time; numbers are estimates. The "
-                             "final verification counts too, so raise read_timeout in the URL");
+        const struct sql_store_table *t = f->walk.table;
+        sql_store_warn(&f->warning,
+                       "the rows could not be counted in time; numbers are estimates. The "
+                       "final verification counts too, so raise read_timeout in the URL");
         dr_err_clear(err);
         c->rows_total = t->rows_estimate < 0 ? 0 : (uint64_t)t->rows_estimate;
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
         return DR_OK;
     }
     if (rc == DR_OK) {
-        rc = sa_count_held(s, &f->walk, &c->rows_held, err);
+        rc = sql_store_count_held(s, &f->walk, &c->rows_held, err);
     }
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = rc == DR_OK;
@@ -411,20 +415,21 @@ static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_col
 /* Of the indexes that narrow the expression, the one that reads the fewest rows; NULL: none does.
  * Estimates only rank them. After a large purge they still count the deleted rows, so they must not
  * rule an index out. */
-static enum dr_code find_serving(struct sa_store *s, const struct sa_walk *w, bool is_key_given,
-                                 const struct sa_index **out, struct dr_err *err)
+static enum dr_code find_serving(struct sql_store *s, const struct sql_store_walk *w,
+                                 bool is_key_given, const struct sql_store_index **out,
+                                 struct dr_err *err)
 {
     int64_t least = INT64_MAX;
     *out = NULL;
     for (uint32_t i = 0; i < w->table->index_count; i++) {
-        const struct sa_index *x = &w->table->index[i];
-        struct sa_explained tried;
+        const struct sql_store_index *x = &w->table->index[i];
+        struct sql_store_explained tried;
         if (x->shown.is_partial || !dr_sql_has_name(w->spec.where, x->shown.field[0]) ||
             (x != w->index &&
              (is_key_given || x->shown.field_count + w->table->key_count > DR_KEY_PARTS_MAX))) {
             continue;
         }
-        enum dr_code rc = sa_try_index(s, w, x, &tried, err);
+        enum dr_code rc = sql_store_try_index(s, w, x, &tried, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -437,8 +442,8 @@ static enum dr_code find_serving(struct sa_store *s, const struct sa_walk *w, bo
 }
 
 /* Leaves the table's key for another index. The key's end still keeps later rows out. */
-static enum dr_code change_index(struct sa_store *s, struct facts *f, const struct sa_index *x,
-                                 struct dr_err *err)
+static enum dr_code change_index(struct sql_store *s, struct facts *f,
+                                 const struct sql_store_index *x, struct dr_err *err)
 {
     if (json_object_set_new(f->moment, "last_row", list_values(&f->last)) != 0) {
         return dr_fail_nomem(err);
@@ -451,7 +456,7 @@ static enum dr_code change_index(struct sa_store *s, struct facts *f, const stru
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         f->walk.spec.key[i] = x->shown.field[i];
     }
-    enum dr_code rc = sa_walk_by_spec(&f->walk, err); /* as the steps will */
+    enum dr_code rc = sql_store_walk_by_spec(&f->walk, err); /* as the steps will */
     if (rc == DR_OK) {
         rc = read_ends(s, f, err);
     }
@@ -459,14 +464,14 @@ static enum dr_code change_index(struct sa_store *s, struct facts *f, const stru
 }
 
 /* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
-static enum dr_code try_listing(struct sa_store *s, struct facts *f, struct dr_err *err)
+static enum dr_code try_listing(struct sql_store *s, struct facts *f, struct dr_err *err)
 {
-    const struct sa_index *x = NULL;
-    enum dr_code rc = sa_find_listing(s, &f->walk, &x, err);
+    const struct sql_store_index *x = NULL;
+    enum dr_code rc = sql_store_find_listing(s, &f->walk, &x, err);
     if (rc != DR_OK || x == NULL) {
         return rc;
     }
-    sa_walk_listed(&f->walk, x);
+    sql_store_walk_listed(&f->walk, x);
     f->serves = true;
     f->is_unique = false;
     f->explained.uses_index = true;
@@ -478,7 +483,7 @@ static enum dr_code try_listing(struct sa_store *s, struct facts *f, struct dr_e
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
  * sort the whole table for every batch. Along the key it reads the table once. */
-static enum dr_code forbid_sorting(struct sa_store *s, struct facts *f, uint64_t rows_matched,
+static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_t rows_matched,
                                    struct dr_err *err)
 {
     bool is_sort_cheap = f->serves && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
@@ -494,16 +499,17 @@ static enum dr_code forbid_sorting(struct sa_store *s, struct facts *f, uint64_t
 }
 
 /* The table's key is the fastest way while many rows match; otherwise look for an index. */
-static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_arena *a,
+static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_arena *a,
                                 struct dr_collection *c, struct dr_err *err)
 {
-    struct sa_walk *w = &f->walk;
-    const struct sa_index *serving = NULL;
+    struct sql_store_walk *w = &f->walk;
+    const struct sql_store_index *serving = NULL;
     bool is_key_given = w->spec.key_count > 0 || w->spec.last.parts > 0;
-    enum dr_code rc = w->spec.written == NULL ? DR_OK : sa_fix_moment(s, w, a, &f->moment, err);
+    enum dr_code rc =
+        w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err);
     w->spec.listed_index = NULL; /* of an earlier plan */
     if (rc == DR_OK) {
-        rc = sa_walk_by_spec(w, err);
+        rc = sql_store_walk_by_spec(w, err);
     }
     if (rc == DR_OK) {
         rc = read_ends(s, f, err);
@@ -531,8 +537,9 @@ static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_a
         rc = forbid_sorting(s, f, c->rows_matched, err);
     }
     if (rc == DR_OK && !f->explained.uses_index && !f->serves) {
-        sa_warn(&f->warning, "the statement does not follow an index: each batch would read or "
-                             "sort the whole table");
+        sql_store_warn(&f->warning,
+                       "the statement does not follow an index: each batch would read or "
+                       "sort the whole table");
     }
     return rc;
 }
@@ -544,23 +551,23 @@ static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *er
     }
 }
 
-static void warn_of_brake(const struct sa_store *s, const struct sa_vitals *vitals,
+static void warn_of_brake(const struct sql_store *s, const struct sql_store_vitals *vitals,
                           struct dr_str *warning)
 {
     struct dr_health health;
-    sa_judge(vitals, s, &health);
+    sql_store_judge(vitals, s, &health);
     if (!health.is_ok) {
-        sa_warn(warning, "it will have to wait: ");
+        sql_store_warn(warning, "it will have to wait: ");
         dr_str_add(warning, health.reason);
     }
 }
 
-static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f,
+static enum dr_code gather(struct sql_store *s, const char *text, struct facts *f,
                            struct dr_survey *survey, struct dr_err *err)
 {
     struct dr_arena *a = survey->arena;
     struct dr_purge_spec spec;
-    struct sa_vitals vitals;
+    struct sql_store_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
     enum dr_code rc =
@@ -576,13 +583,13 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     r.collection = spec.collection;
     survey->collection = c;
     survey->collection_count = 1;
-    sa_table_forget(s, r.collection);
-    rc = sa_walk_plan(s, &r, a, &f->walk, err);
+    sql_store_table_forget(s, r.collection);
+    rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
     if (rc == DR_OK) {
-        rc = sa_read_vitals(s, &vitals, err);
+        rc = sql_store_read_vitals(s, &vitals, err);
     }
     if (rc == DR_OK) {
-        rc = sa_describe(s, f->walk.table, a, c, &f->warning, err);
+        rc = sql_store_describe(s, f->walk.table, a, c, &f->warning, err);
     }
     survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
     if (rc == DR_OK && survey->database == NULL) {
@@ -595,10 +602,10 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
         hint_at_quotes(rc, spec.written, err);
     }
     if (rc == DR_OK) {
-        rc = sa_survey_relatives(s, &f->walk, c, err);
+        rc = sql_store_survey_relatives(s, &f->walk, c, err);
     }
     if (rc == DR_OK && !f->walk.may_cascade) {
-        rc = sa_survey_references(s, &f->walk, &f->references, &f->warning, err);
+        rc = sql_store_survey_references(s, &f->walk, &f->references, &f->warning, err);
     }
     if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
         rc = survey_tree(s, &f->walk, f->references, c, err);
@@ -607,7 +614,7 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
         warn_of_brake(s, &vitals, &f->warning);
     }
     if (rc == DR_OK && f->walk.spec.drops_partitions && f->walk.spec.where != NULL) {
-        rc = sa_survey_partitions(s, &f->walk, &f->whole_partitions, err);
+        rc = sql_store_survey_partitions(s, &f->walk, &f->whole_partitions, err);
     } else if (rc == DR_OK && f->walk.table->is_partitioned) {
         rc = read_partitions(s, f->walk.table, f->partitions, err);
         if (rc == DR_OK && f->walk.spec.where != NULL) {
@@ -619,7 +626,7 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
                    "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");
     }
-    sa_add_blind(s, &f->warning);
+    sql_store_add_blind(s, &f->warning);
     if (rc == DR_OK && f->warning.len > 0) {
         c->warning = dr_arena_strdup(a, dr_str_text(&f->warning));
         rc = c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -627,7 +634,7 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     return rc;
 }
 
-static enum dr_code add_extra(const struct sa_store *s, const struct facts *f,
+static enum dr_code add_extra(const struct sql_store *s, const struct facts *f,
                               struct dr_survey *survey, struct dr_err *err)
 {
     json_t *extra = make_extra(s, f, &survey->collection[0]);
@@ -638,10 +645,10 @@ static enum dr_code add_extra(const struct sa_store *s, const struct facts *f,
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                   struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct facts f = {.partitions = json_array()};
     static const char *const main_node = "main";
     dr_str_init(&f.advice);

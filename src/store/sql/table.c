@@ -7,8 +7,8 @@
 
 /* ---- names ---- */
 
-enum dr_code sa_split_name(const char *collection, struct dr_arena *a, const char **schema,
-                           const char **table, struct dr_err *err)
+enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, const char **schema,
+                                  const char **table, struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
     if (dot == NULL || dot == collection || dot[1] == '\0') {
@@ -24,7 +24,7 @@ enum dr_code sa_split_name(const char *collection, struct dr_arena *a, const cha
     return DR_OK;
 }
 
-int sa_column_find(const struct sa_table *t, const char *name)
+int sql_store_column_find(const struct sql_store_table *t, const char *name)
 {
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (strcmp(t->column[i].name, name) == 0) {
@@ -36,14 +36,14 @@ int sa_column_find(const struct sa_table *t, const char *name)
 
 /* ---- epoch ---- */
 
-enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *out,
-                          struct dr_err *err)
+enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, uint64_t *out,
+                                 struct dr_err *err)
 {
     const char *schema = NULL;
     const char *name = NULL;
     struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : sa_split_name(collection, a, &schema, &name, err);
+        a == NULL ? dr_fail_nomem(err) : sql_store_split_name(collection, a, &schema, &name, err);
     if (rc == DR_OK) {
         rc = dr_sql_table_epoch(s->db, schema, name, out, err);
     }
@@ -53,26 +53,26 @@ enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *
 
 /* ---- keeping ---- */
 
-void sa_table_destroy(struct sa_table *t)
+void sql_store_table_destroy(struct sql_store_table *t)
 {
     if (t != NULL) {
         dr_arena_destroy(t->arena);
     }
 }
 
-void sa_table_forget(struct sa_store *s, const char *collection)
+void sql_store_table_forget(struct sql_store *s, const char *collection)
 {
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) {
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
         if (s->table[i] != NULL && strcmp(s->table[i]->shown, collection) == 0) {
-            sa_table_destroy(s->table[i]);
+            sql_store_table_destroy(s->table[i]);
             s->table[i] = NULL;
         }
     }
 }
 
 /* The epoch is read first, so that it is never newer than the description. */
-static enum dr_code load_table(struct sa_store *s, const char *collection, struct sa_table **out,
-                               struct dr_err *err)
+static enum dr_code load_table(struct sql_store *s, const char *collection,
+                               struct sql_store_table **out, struct dr_err *err)
 {
     const char *schema = NULL;
     const char *name = NULL;
@@ -81,7 +81,7 @@ static enum dr_code load_table(struct sa_store *s, const char *collection, struc
     struct dr_sql_legal legal = {0};
     struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : sa_split_name(collection, a, &schema, &name, err);
+        a == NULL ? dr_fail_nomem(err) : sql_store_split_name(collection, a, &schema, &name, err);
     if (rc == DR_OK) {
         rc = dr_sql_table_epoch(s->db, schema, name, &epoch, err);
     }
@@ -91,31 +91,31 @@ static enum dr_code load_table(struct sa_store *s, const char *collection, struc
     if (rc == DR_OK) {
         rc = dr_sql_legal_read(s->db, s->holds, described, described->arena, &legal, err);
     }
-    *out = rc == DR_OK ? sa_table_derive(s->db, described, epoch) : NULL;
+    *out = rc == DR_OK ? sql_store_table_derive(s->db, described, epoch) : NULL;
     if (*out == NULL) {
         dr_sql_table_destroy(described);
         rc = rc != DR_OK ? rc : dr_fail_nomem(err);
     }
-    for (struct sa_table *t = *out; t != NULL; t = t->by_enum) {
+    for (struct sql_store_table *t = *out; t != NULL; t = t->by_enum) {
         t->legal = legal;
     }
     dr_arena_destroy(a);
     return rc;
 }
 
-enum dr_code sa_table_get(struct sa_store *s, const char *collection, struct sa_table **out,
-                          struct dr_err *err)
+enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
+                                 struct sql_store_table **out, struct dr_err *err)
 {
-    struct sa_table *t = NULL;
+    struct sql_store_table *t = NULL;
     *out = NULL;
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) {
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
         t = s->table[i];
         if (t != NULL && strcmp(t->shown, collection) == 0) {
-            if (dr_mono_now() - t->loaded_at < SA_FACTS_MS) {
+            if (dr_mono_now() - t->loaded_at < SQL_STORE_FACTS_MS) {
                 *out = t;
                 return DR_OK;
             }
-            sa_table_destroy(t);
+            sql_store_table_destroy(t);
             s->table[i] = NULL;
         }
     }
@@ -124,14 +124,15 @@ enum dr_code sa_table_get(struct sa_store *s, const char *collection, struct sa_
         return rc;
     }
     t->loaded_at = dr_mono_now();
-    sa_table_destroy(s->table[s->table_next]);
+    sql_store_table_destroy(s->table[s->table_next]);
     s->table[s->table_next] = t;
-    s->table_next = (s->table_next + 1) % SA_TABLES_MAX;
+    s->table_next = (s->table_next + 1) % SQL_STORE_TABLES_MAX;
     *out = t;
     return DR_OK;
 }
 
-enum dr_code sa_table_usable(const struct sa_table *t, bool allow_no_key, struct dr_err *err)
+enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_no_key,
+                                    struct dr_err *err)
 {
     if (t->is_view) {
         return dr_fail(err, DR_UNSUPPORTED,

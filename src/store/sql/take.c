@@ -20,7 +20,7 @@ enum {
 };
 
 struct taking {
-    struct sa_change change;
+    struct sql_store_change change;
     struct dr_take *take;
     int64_t at;            /* everything up to this key is deleted */
     int64_t last;          /* the walk ends with this key */
@@ -29,23 +29,23 @@ struct taking {
     uint64_t rows;
 };
 
-static bool has_integer_key(const struct sa_table *t)
+static bool has_integer_key(const struct sql_store_table *t)
 {
-    const struct sa_column *key = &t->column[t->key[0]];
-    return t->key_count == 1 && key->class == SA_INT && !key->is_bool && !key->is_generated &&
-           strncmp(key->type, "year", 4) != 0;
+    const struct sql_store_column *key = &t->column[t->key[0]];
+    return t->key_count == 1 && key->class == SQL_STORE_INT && !key->is_bool &&
+           !key->is_generated && strncmp(key->type, "year", 4) != 0;
 }
 
 /* A subquery or a list of keys would be evaluated again for every window. */
-static bool is_plain(const struct sa_change *c)
+static bool is_plain(const struct sql_store_change *c)
 {
-    const struct sa_table *t = c->table;
+    const struct sql_store_table *t = c->table;
     const char *where = c->walk.spec.where;
-    return c->walk.is_by_key && has_integer_key(t) && sa_can_delete_first(c->store, t) &&
+    return c->walk.is_by_key && has_integer_key(t) && sql_store_can_delete_first(c->store, t) &&
            t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
            !t->described->has_hidden_cascade && t->child_count == 0 && !c->walk.spec.is_slice &&
            (where == NULL || !dr_sql_has_name(where, "select")) &&
-           (t->legal.held == NULL || !sa_has_subquery(&c->walk));
+           (t->legal.held == NULL || !sql_store_has_subquery(&c->walk));
 }
 
 static bool plan_windows(struct taking *x)
@@ -69,8 +69,8 @@ static bool plan_windows(struct taking *x)
     }
     x->rows_max = budget->items_max < INT32_MAX ? budget->items_max : INT32_MAX;
     if (budget->with_values) {
-        const struct sa_column *key = &x->change.table->column[x->change.table->key[0]];
-        if (!sa_is_archived_plainly(key)) {
+        const struct sql_store_column *key = &x->change.table->column[x->change.table->key[0]];
+        if (!sql_store_is_archived_plainly(key)) {
             return false;
         }
         x->key_position = key->archived_at;
@@ -85,7 +85,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED 
                              struct dr_err *err)
 {
     struct taking *x = arg;
-    struct sa_change *c = &x->change;
+    struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
     dr_str_clear(&c->key_text);
     dr_str_clear(&c->text);
@@ -108,47 +108,47 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED 
  * became of all. */
 static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err *err)
 {
-    struct sa_change *c = &x->change;
+    struct sql_store_change *c = &x->change;
     const char *key = c->table->column[c->table->key[0]].quoted;
     const char *param = c->store->is_pg ? "?::bigint" : "?";
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = false;
     uint64_t affected = 0;
     enum dr_code rc;
-    sa_query_init_in(&q, c->store, &c->walk);
-    sa_add_delete(c, &q);
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    sql_store_add_delete(c, &q);
     dr_str_addf(&q.text, " WHERE %s > %s AND %s <= %s", key, param, key, param);
-    sa_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    sql_store_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
     x->at += width;
-    sa_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
-    sa_add_selection(&q, &c->walk, &is_first);
-    sa_add_delete_order(&q, c->table, x->rows_max);
+    sql_store_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    sql_store_add_selection(&q, &c->walk, &is_first);
+    sql_store_add_delete_order(&q, c->table, x->rows_max);
     if (c->has_values || x->rows == 0) {
         dr_str_add(&q.text, " RETURNING ");
         if (c->has_values) {
-            sa_add_archived(&q, c->table);
+            sql_store_add_archived(&q, c->table);
         } else {
-            sa_add_read_key(&q, c->table);
+            sql_store_add_read_key(&q, c->table);
         }
-        rc = sa_query_rows(c->store, &q, keep_row, x, err);
+        rc = sql_store_query_rows(c->store, &q, keep_row, x, err);
     } else {
-        rc = sa_query_exec(c->store, &q, &affected, err);
+        rc = sql_store_query_exec(c->store, &q, &affected, err);
     }
     x->rows += affected;
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 /* Locks the definition and checks it first: after a change of engine a DELETE could not be undone.
  */
-static enum dr_code hold_definition(struct sa_change *c, struct dr_err *err)
+static enum dr_code hold_definition(struct sql_store_change *c, struct dr_err *err)
 {
-    struct sa_query q;
-    sa_query_init(&q, c->store);
+    struct sql_store_query q;
+    sql_store_query_init(&q, c->store);
     dr_str_addf(&q.text, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from);
-    enum dr_code rc = sa_query_exec(c->store, &q, NULL, err);
-    sa_query_fini(&q);
-    return rc == DR_OK ? sa_check_epoch(c, err) : rc;
+    enum dr_code rc = sql_store_query_exec(c->store, &q, NULL, err);
+    sql_store_query_fini(&q);
+    return rc == DR_OK ? sql_store_check_epoch(c, err) : rc;
 }
 
 /* DR_STOPPED when there was nothing to delete nearby. */
@@ -158,7 +158,7 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
     uint64_t keys = 0;
     bool is_pg = x->change.store->is_pg;
     enum dr_code rc =
-        is_pg ? sa_limit_lock_waits(x->change.store, err) : hold_definition(&x->change, err);
+        is_pg ? sql_store_limit_lock_waits(x->change.store, err) : hold_definition(&x->change, err);
     for (int i = 0; rc == DR_OK && i < WINDOWS_MAX && x->at < x->last; i++) {
         uint64_t width = x->rows_max - x->rows;
         if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
@@ -183,12 +183,12 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
     if (rc == DR_OK && x->rows == 0) {
         return DR_STOPPED;
     }
-    return rc == DR_OK && is_pg ? sa_check_epoch(&x->change, err) : rc;
+    return rc == DR_OK && is_pg ? sql_store_check_epoch(&x->change, err) : rc;
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)
 {
-    struct sa_change *c = &x->change;
+    struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
     dr_str_clear(&c->key_text);
     dr_values_encode(&(struct dr_value){.type = DR_V_INT, .i = x->at}, 1, &c->key_text);
@@ -200,7 +200,7 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
     enum dr_code rc = DR_OK;
     if (c->has_values) {
         c->table->row_bytes = batch->bytes / batch->count + 1;
-        rc = sa_set_schema(c->store, c->table, batch, err);
+        rc = sql_store_set_schema(c->store, c->table, batch, err);
     }
     x->take->count = x->rows;
     if (rc == DR_OK) {
@@ -211,15 +211,15 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
 
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
-    struct sa_change *c = &x->change;
+    struct sql_store_change *c = &x->change;
     enum dr_code rc = dr_sqldb_begin(c->store->db, err);
     if (rc != DR_OK) {
         return rc;
     }
-    sa_remember_table(c->store, c->range->collection);
+    sql_store_remember_table(c->store, c->range->collection);
     rc = delete_windows(x, err);
     if (rc == DR_OK) {
-        return sa_end_change(c, hand_over(x, err), "store.sql.erase.committed", err);
+        return sql_store_end_change(c, hand_over(x, err), "store.sql.erase.committed", err);
     }
     dr_sqldb_rollback(c->store->db);
     c->store->takes_skipped = BACK_OFF_BATCHES;
@@ -230,12 +230,13 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take, struct dr_err *err)
+enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
+                            struct dr_err *err)
 {
-    struct sa_store *s = impl;
+    struct sql_store *s = impl;
     struct taking x = {.change = {.store = s, .range = r, .has_values = take->budget->with_values},
                        .take = take};
-    struct sa_change *c = &x.change;
+    struct sql_store_change *c = &x.change;
     if (s->takes_skipped > 0) {
         s->takes_skipped--;
         return DR_OK;
@@ -247,16 +248,16 @@ enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
     dr_str_init(&c->key_text);
     c->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc =
-        c->arena == NULL ? dr_fail_nomem(err) : sa_walk_plan(s, r, c->arena, &c->walk, err);
+        c->arena == NULL ? dr_fail_nomem(err) : sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;
     /* With an archive it builds on what a scan has found out about the table. */
     bool is_ready = rc == DR_OK && (!c->has_values || c->table->row_bytes > 0);
     if (is_ready && c->has_values) {
-        rc = sa_select_restorable(s, &c->walk, err);
+        rc = sql_store_select_restorable(s, &c->walk, err);
     }
     if (is_ready && rc == DR_OK && plan_windows(&x)) {
         rc = take_batch(&x, err);
     }
-    sa_change_fini(c);
+    sql_store_change_fini(c);
     return rc;
 }

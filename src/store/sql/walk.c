@@ -21,7 +21,7 @@ enum {
     FETCH_ROWS_UNKNOWN = 1000
 };
 
-enum dr_code sa_find_node(const char *node, struct dr_err *err)
+enum dr_code sql_store_find_node(const char *node, struct dr_err *err)
 {
     return strcmp(node, "main") == 0 ? DR_OK
                                      : dr_fail(err, DR_NOT_FOUND,
@@ -33,7 +33,7 @@ enum dr_code sa_find_node(const char *node, struct dr_err *err)
 /* ---- planning ---- */
 
 /* Returns ref_count if the walk is not ordered by this column. */
-static uint32_t find_ref(const struct sa_walk *w, int column)
+static uint32_t find_ref(const struct sql_store_walk *w, int column)
 {
     uint32_t i = 0;
     while (i < w->ref_count && w->ref[i] != column) {
@@ -42,7 +42,7 @@ static uint32_t find_ref(const struct sa_walk *w, int column)
     return i;
 }
 
-static const struct sa_index *find_index(const struct sa_table *t, const char *name)
+static const struct sql_store_index *find_index(const struct sql_store_table *t, const char *name)
 {
     for (uint32_t i = 0; name != NULL && i < t->index_count; i++) {
         if (strcmp(t->index[i].shown.name, name) == 0) {
@@ -52,16 +52,16 @@ static const struct sa_index *find_index(const struct sa_table *t, const char *n
     return NULL;
 }
 
-void sa_walk_listed(struct sa_walk *w, const struct sa_index *x)
+void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x)
 {
     w->index = x;
     w->is_listed = true;
     w->is_by_key = false;
 }
 
-static void follow_index(struct sa_walk *w, const struct sa_index *x)
+static void follow_index(struct sql_store_walk *w, const struct sql_store_index *x)
 {
-    const struct sa_table *t = w->table;
+    const struct sql_store_table *t = w->table;
     w->index = x;
     w->ref_count = 0;
     /* Rows that are equal in the index follow the key, so that must have an order too. */
@@ -81,21 +81,21 @@ static void follow_index(struct sa_walk *w, const struct sa_index *x)
                    memcmp(w->ref, t->key, w->ref_count * sizeof w->ref[0]) == 0;
 }
 
-static enum dr_code plan_index(struct sa_walk *w, const char *name, struct dr_err *err)
+static enum dr_code plan_index(struct sql_store_walk *w, const char *name, struct dr_err *err)
 {
-    const struct sa_table *t = w->table;
-    const struct sa_index *x = find_index(t, name);
+    const struct sql_store_table *t = w->table;
+    const struct sql_store_index *x = find_index(t, name);
     if (x == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "table %s has no index \"%s\"", t->shown, name);
     }
     follow_index(w, x->shown.is_partial ? find_index(t, t->key_index) : x);
     if (x->shown.is_partial) {
-        sa_walk_listed(w, x);
+        sql_store_walk_listed(w, x);
     }
     return DR_OK;
 }
 
-static bool is_key_column(const struct sa_table *t, const char *name)
+static bool is_key_column(const struct sql_store_table *t, const char *name)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         if (strcmp(t->column[t->key[i]].name, name) == 0) {
@@ -106,7 +106,7 @@ static bool is_key_column(const struct sa_table *t, const char *name)
 }
 
 /* The key may continue with the primary key's columns, because a survey stores the whole order. */
-static bool begins_with(const struct sa_table *t, const struct sa_index *x,
+static bool begins_with(const struct sql_store_table *t, const struct sql_store_index *x,
                         const struct dr_purge_spec *spec)
 {
     bool is_good = x->shown.field_count > 0;
@@ -121,18 +121,18 @@ static bool begins_with(const struct sa_table *t, const struct sa_index *x,
 }
 
 /* Finds an index that begins with the request's key, preferring a strict and short one. */
-static enum dr_code follow_key(struct sa_walk *w, struct dr_err *err)
+static enum dr_code follow_key(struct sql_store_walk *w, struct dr_err *err)
 {
-    const struct sa_table *t = w->table;
-    const struct sa_index *best = NULL;
+    const struct sql_store_table *t = w->table;
+    const struct sql_store_index *best = NULL;
     for (uint32_t i = 0; i < w->spec.key_count; i++) {
-        if (sa_column_find(t, w->spec.key[i]) < 0) {
+        if (sql_store_column_find(t, w->spec.key[i]) < 0) {
             return dr_fail(err, DR_INPUT, "key: table %s has no column \"%s\"", t->shown,
                            w->spec.key[i]);
         }
     }
     for (uint32_t i = 0; i < t->index_count; i++) {
-        const struct sa_index *x = &t->index[i];
+        const struct sql_store_index *x = &t->index[i];
         if (!begins_with(t, x, &w->spec)) {
             continue;
         }
@@ -157,7 +157,7 @@ static enum dr_code follow_key(struct sa_walk *w, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code sa_walk_by_spec(struct sa_walk *w, struct dr_err *err)
+enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     w->index = NULL;
@@ -165,12 +165,12 @@ enum dr_code sa_walk_by_spec(struct sa_walk *w, struct dr_err *err)
         rc = w->spec.key_count > 0 ? follow_key(w, err) : plan_index(w, w->table->key_index, err);
     }
     if (w->spec.listed_index != NULL) {
-        sa_walk_listed(w, find_index(w->table, w->spec.listed_index));
+        sql_store_walk_listed(w, find_index(w->table, w->spec.listed_index));
     }
     return rc;
 }
 
-static enum dr_code check_last(const struct sa_walk *w, struct dr_err *err)
+static enum dr_code check_last(const struct sql_store_walk *w, struct dr_err *err)
 {
     if (w->spec.last.parts > w->ref_count) {
         return dr_fail(err, DR_INPUT,
@@ -186,11 +186,11 @@ static enum dr_code check_last(const struct sa_walk *w, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
-                          struct sa_walk *out, struct dr_err *err)
+enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, struct dr_arena *a,
+                                 struct sql_store_walk *out, struct dr_err *err)
 {
-    *out = (struct sa_walk){.filter = r->filter};
-    enum dr_code rc = sa_table_get(s, r->collection, &out->table, err);
+    *out = (struct sql_store_walk){.filter = r->filter};
+    enum dr_code rc = sql_store_table_get(s, r->collection, &out->table, err);
     if (rc == DR_OK) {
         rc = dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err);
     }
@@ -198,18 +198,18 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
         out->table = out->table->by_enum;
     }
     if (rc == DR_OK) {
-        rc = sa_table_usable(out->table, out->spec.allow_no_key, err);
+        rc = sql_store_table_usable(out->table, out->spec.allow_no_key, err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_legal_guard(&out->table->legal, err);
     }
     if (rc == DR_OK) {
-        rc = sa_filter_check(out->table, r->filter, err);
+        rc = sql_store_filter_check(out->table, r->filter, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    sa_plan_references(out);
+    sql_store_plan_references(out);
     switch (r->access) {
     case DR_BY_INDEX:
         rc = out->table->key_count == 0
@@ -218,7 +218,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
                  : plan_index(out, r->index, err);
         break;
     case DR_BY_SCAN:
-        rc = sa_walk_by_spec(out, err);
+        rc = sql_store_walk_by_spec(out, err);
         break;
     case DR_BY_SHARD_RANGE:
     case DR_BY_SHARD_HASHED:
@@ -230,33 +230,34 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     return rc == DR_OK ? check_last(out, err) : rc;
 }
 
-enum dr_code sa_walk_plan_current(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
-                                  struct sa_walk *out, struct dr_err *err)
+enum dr_code sql_store_walk_plan_current(struct sql_store *s, const struct dr_range *r,
+                                         struct dr_arena *a, struct sql_store_walk *out,
+                                         struct dr_err *err)
 {
-    enum dr_code rc = sa_walk_plan(s, r, a, out, err);
+    enum dr_code rc = sql_store_walk_plan(s, r, a, out, err);
     if (rc == DR_OK && out->table->epoch != r->epoch) {
         /* Either the plan or the cached description is out of date. */
-        sa_table_forget(s, r->collection);
-        rc = sa_walk_plan(s, r, a, out, err);
+        sql_store_table_forget(s, r->collection);
+        rc = sql_store_walk_plan(s, r, a, out, err);
     }
     return rc;
 }
 
 /* ---- conditions ---- */
 
-void sa_add_and(struct sa_query *q, bool *is_first)
+void sql_store_add_and(struct sql_store_query *q, bool *is_first)
 {
     dr_str_add(&q->text, *is_first ? " WHERE " : " AND ");
     *is_first = false;
 }
 
-static const struct sa_column *ref_column(const struct sa_walk *w, uint32_t part)
+static const struct sql_store_column *ref_column(const struct sql_store_walk *w, uint32_t part)
 {
     return &w->table->column[w->ref[part]];
 }
 
-static void add_less(struct sa_query *q, const struct sa_column *c, const struct dr_value *v,
-                     bool or_equal)
+static void add_less(struct sql_store_query *q, const struct sql_store_column *c,
+                     const struct dr_value *v, bool or_equal)
 {
     if (v->type == DR_V_NULL) {
         dr_str_addf(&q->text,
@@ -269,17 +270,17 @@ static void add_less(struct sa_query *q, const struct sa_column *c, const struct
     if (may_be_null) {
         dr_str_addf(&q->text, "(%s IS NULL OR ", c->quoted);
     }
-    sa_add_compare(q, c, or_equal ? "<=" : "<", v);
+    sql_store_add_compare(q, c, or_equal ? "<=" : "<", v);
     dr_str_add(&q->text, may_be_null ? ")" : "");
 }
 
 /* Up to the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
-static void add_last(struct sa_query *q, const struct sa_table *t, const int *column,
+static void add_last(struct sql_store_query *q, const struct sql_store_table *t, const int *column,
                      const struct dr_bound *last)
 {
     uint32_t open = 0;
     for (uint32_t i = 0; i < last->parts; i++) {
-        const struct sa_column *c = &t->column[column[i]];
+        const struct sql_store_column *c = &t->column[column[i]];
         add_less(q, c, &last->part[i], true);
         if (i + 1 == last->parts) {
             break;
@@ -287,7 +288,7 @@ static void add_last(struct sa_query *q, const struct sa_table *t, const int *co
         dr_str_add(&q->text, " AND (");
         add_less(q, c, &last->part[i], false);
         dr_str_add(&q->text, " OR (");
-        sa_add_equal(q, c, &last->part[i]);
+        sql_store_add_equal(q, c, &last->part[i]);
         dr_str_add(&q->text, " AND ");
         open++;
     }
@@ -296,59 +297,60 @@ static void add_last(struct sa_query *q, const struct sa_table *t, const int *co
     }
 }
 
-void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_first)
+void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
+                             bool *is_first)
 {
     if (w->spec.last.parts > 0) {
-        sa_add_and(q, is_first);
+        sql_store_add_and(q, is_first);
         add_last(q, w->table, w->ref, &w->spec.last);
     }
     if (w->spec.last_row.parts > 0 && w->spec.last_row.parts == w->table->key_count) {
-        sa_add_and(q, is_first);
+        sql_store_add_and(q, is_first);
         add_last(q, w->table, w->table->key, &w->spec.last_row);
     }
     if (w->filter != NULL) {
-        sa_add_and(q, is_first);
-        sa_add_filter(q, w->table, w->filter);
+        sql_store_add_and(q, is_first);
+        sql_store_add_filter(q, w->table, w->filter);
     }
     if (w->spec.where != NULL) {
-        sa_add_and(q, is_first);
+        sql_store_add_and(q, is_first);
         dr_sql_add_where(&q->text, w->spec.where);
     }
     if (w->restorable != NULL) {
-        sa_add_and(q, is_first);
+        sql_store_add_and(q, is_first);
         dr_str_add(&q->text, w->restorable);
     }
     dr_sql_legal_add(&w->table->legal, &q->text, is_first);
 }
 
-bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_value *at,
-                   uint32_t number, bool *is_first)
+bool sql_store_add_behind(struct sql_store_query *q, const struct sql_store_walk *w,
+                          const struct dr_value *at, uint32_t number, bool *is_first)
 {
     assert(number < w->ref_count);
     uint32_t equal = w->ref_count - 1 - number;
-    const struct sa_column *c = ref_column(w, equal);
+    const struct sql_store_column *c = ref_column(w, equal);
     if (at[equal].type == DR_V_NULL && q->is_pg) {
         return false; /* NULL sorts last */
     }
     for (uint32_t i = 0; i < equal; i++) {
-        sa_add_and(q, is_first);
-        sa_add_equal(q, ref_column(w, i), &at[i]);
+        sql_store_add_and(q, is_first);
+        sql_store_add_equal(q, ref_column(w, i), &at[i]);
     }
-    sa_add_and(q, is_first);
+    sql_store_add_and(q, is_first);
     if (at[equal].type == DR_V_NULL) {
         dr_str_addf(&q->text, "%s IS NOT NULL", c->quoted);
         return true;
     }
     bool may_be_null = q->is_pg && c->is_nullable;
     dr_str_add(&q->text, may_be_null ? "(" : "");
-    sa_add_compare(q, c, ">", &at[equal]);
+    sql_store_add_compare(q, c, ">", &at[equal]);
     if (may_be_null) {
         dr_str_addf(&q->text, " OR %s IS NULL)", c->quoted);
     }
     return true;
 }
 
-void sa_add_order(struct sa_query *q, const struct sa_walk *w, bool is_down)
+void sql_store_add_order(struct sql_store_query *q, const struct sql_store_walk *w, bool is_down)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q->text, "%s%s%s", i == 0 ? " ORDER BY " : ", ", ref_column(w, i)->quoted,
@@ -356,7 +358,7 @@ void sa_add_order(struct sa_query *q, const struct sa_walk *w, bool is_down)
     }
 }
 
-static void add_from(struct sa_query *q, const struct sa_table *t, const char *index)
+static void add_from(struct sql_store_query *q, const struct sql_store_table *t, const char *index)
 {
     dr_str_addf(&q->text, " FROM %s", t->from);
     if (!q->is_pg && index != NULL) {
@@ -367,40 +369,42 @@ static void add_from(struct sa_query *q, const struct sa_table *t, const char *i
     }
 }
 
-void sa_add_from(struct sa_query *q, const struct sa_walk *w)
+void sql_store_add_from(struct sql_store_query *q, const struct sql_store_walk *w)
 {
     add_from(q, w->table, w->index == NULL ? NULL : w->index->shown.name);
 }
 
-void sa_add_from_key(struct sa_query *q, const struct sa_table *t)
+void sql_store_add_from_key(struct sql_store_query *q, const struct sql_store_table *t)
 {
     add_from(q, t, t->key_index);
 }
 
-void sa_add_delete_order(struct sa_query *q, const struct sa_table *t, uint64_t rows)
+void sql_store_add_delete_order(struct sql_store_query *q, const struct sql_store_table *t,
+                                uint64_t rows)
 {
     if (!q->is_pg) {
         dr_str_add(&q->text, " ORDER BY ");
-        sa_add_key_columns(q, t);
+        sql_store_add_key_columns(q, t);
         dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
     }
 }
 
 /* ---- count ---- */
 
-enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
+enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
+                             struct dr_err *err)
 {
-    struct sa_store *s = impl;
-    struct sa_walk w;
-    struct sa_query q;
+    struct sql_store *s = impl;
+    struct sql_store_walk w;
+    struct sql_store_query q;
     bool is_first = true;
     int64_t rows = 0;
     *out = 0;
-    sa_query_init(&q, s);
+    sql_store_query_init(&q, s);
     struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
     if (rc == DR_OK) {
-        rc = sa_walk_plan(s, r, a, &w, err);
+        rc = sql_store_walk_plan(s, r, a, &w, err);
     }
     if (rc == DR_OK) {
         q.zone = w.spec.zone;
@@ -409,15 +413,15 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
          * walk reads. */
         add_from(&q, w.table,
                  q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
-        sa_add_selection(&q, &w, &is_first);
+        sql_store_add_selection(&q, &w, &is_first);
         if (w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
             !s->holds->is_inverted) { /* the parents of held rows are meant to stay */
-            sa_add_unreferenced(&q, &w, &is_first);
+            sql_store_add_unreferenced(&q, &w, &is_first);
         }
-        rc = sa_query_number(s, &q, &rows, err);
+        rc = sql_store_query_number(s, &q, &rows, err);
         *out = rows < 0 ? 0 : (uint64_t)rows;
     }
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     dr_arena_destroy(a);
     return rc;
 }
@@ -425,12 +429,12 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
 /* ---- scan ---- */
 
 struct scan {
-    struct sa_store *store;
+    struct sql_store *store;
     const struct dr_range *range;
     const struct dr_budget *budget;
     struct dr_batch *batch;
     struct dr_arena *arena;
-    struct sa_walk walk;
+    struct sql_store_walk walk;
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
     uint32_t at_count;
     uint32_t stored;                /* archived columns in the result, first */
@@ -448,8 +452,8 @@ struct scan {
 
 static uint32_t select_column(struct scan *c, int column)
 {
-    const struct sa_table *t = c->walk.table;
-    if (c->stored > 0 && sa_is_archived_plainly(&t->column[column])) {
+    const struct sql_store_table *t = c->walk.table;
+    if (c->stored > 0 && sql_store_is_archived_plainly(&t->column[column])) {
         return t->column[column].archived_at;
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
@@ -461,22 +465,22 @@ static uint32_t select_column(struct scan *c, int column)
     return c->stored + c->more_count++;
 }
 
-static void add_select(struct scan *c, struct sa_query *q)
+static void add_select(struct scan *c, struct sql_store_query *q)
 {
-    const struct sa_table *t = c->walk.table;
+    const struct sql_store_table *t = c->walk.table;
     dr_str_add(&q->text, "SELECT ");
     if (c->stored > 0) {
-        sa_add_archived(q, t);
+        sql_store_add_archived(q, t);
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
         dr_str_add(&q->text, c->stored + i == 0 ? "" : ", ");
-        sa_add_read(q, &t->column[c->more[i]]);
+        sql_store_add_read(q, &t->column[c->more[i]]);
     }
 }
 
 static void encode_row(struct scan *c, const struct dr_value *value)
 {
-    const struct sa_walk *w = &c->walk;
+    const struct sql_store_walk *w = &c->walk;
     struct dr_value part[2 * DR_KEY_PARTS_MAX];
     dr_str_clear(&c->key_text);
     dr_str_clear(&c->row_text);
@@ -539,7 +543,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 
 static uint64_t rows_to_fetch(const struct scan *c)
 {
-    const struct sa_table *t = c->walk.table;
+    const struct sql_store_table *t = c->walk.table;
     uint64_t rows = c->budget->items_max - c->batch->count;
     uint64_t most = FETCH_ROWS_MAX;
     if (c->budget->with_values) {
@@ -550,15 +554,15 @@ static uint64_t rows_to_fetch(const struct scan *c)
 }
 
 /* Completes and runs a query for the next rows. *is_over_out: it gave all that it selects. */
-static enum dr_code read_rows(struct scan *c, struct sa_query *q, bool is_first, bool *is_over_out,
-                              struct dr_err *err)
+static enum dr_code read_rows(struct scan *c, struct sql_store_query *q, bool is_first,
+                              bool *is_over_out, struct dr_err *err)
 {
     uint64_t rows = rows_to_fetch(c);
-    sa_add_unreferenced(q, &c->walk, &is_first);
-    sa_add_order(q, &c->walk, false);
+    sql_store_add_unreferenced(q, &c->walk, &is_first);
+    sql_store_add_order(q, &c->walk, false);
     dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
     c->rows = 0;
-    enum dr_code rc = sa_query_rows(c->store, q, take_row, c, err);
+    enum dr_code rc = sql_store_query_rows(c->store, q, take_row, c, err);
     if (rc == DR_STOPPED && c->is_full) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -574,17 +578,17 @@ static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, st
     enum dr_code rc = DR_OK;
     b->is_end = true;
     for (uint32_t i = 0; rc == DR_OK && b->is_end && i < ranges; i++) {
-        struct sa_query q;
+        struct sql_store_query q;
         bool is_first = true;
-        sa_query_init_in(&q, c->store, &c->walk);
+        sql_store_query_init_in(&q, c->store, &c->walk);
         q.must_not_sort = c->walk.spec.must_not_sort;
         add_select(c, &q);
-        sa_add_from(&q, &c->walk);
-        if (c->at_count == 0 || sa_add_behind(&q, &c->walk, c->at, i, &is_first)) {
-            sa_add_selection(&q, &c->walk, &is_first);
+        sql_store_add_from(&q, &c->walk);
+        if (c->at_count == 0 || sql_store_add_behind(&q, &c->walk, c->at, i, &is_first)) {
+            sql_store_add_selection(&q, &c->walk, &is_first);
             rc = read_rows(c, &q, is_first, &b->is_end, err);
         }
-        sa_query_fini(&q);
+        sql_store_query_fini(&q);
     }
     if (rc == DR_OK && b->count > 0) {
         b->after.len = (uint32_t)c->at_text.len;
@@ -598,29 +602,29 @@ static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, st
 static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
 {
     struct scan *c = arg;
-    const struct sa_walk *w = &c->walk;
-    struct sa_query q;
+    const struct sql_store_walk *w = &c->walk;
+    struct sql_store_query q;
     bool is_first = true;
-    sa_query_init_in(&q, c->store, w);
+    sql_store_query_init_in(&q, c->store, w);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q.text, i == 0 ? "SELECT " : ", ");
-        sa_add_read(&q, ref_column(w, i));
+        sql_store_add_read(&q, ref_column(w, i));
     }
-    sa_add_from(&q, w);
-    sa_add_selection(&q, w, &is_first);
+    sql_store_add_from(&q, w);
+    sql_store_add_selection(&q, w, &is_first);
     if (c->at_count > 0) {
-        sa_add_and(&q, &is_first);
+        sql_store_add_and(&q, &is_first);
         for (uint32_t i = 0; i < w->ref_count; i++) {
             dr_str_add(&q.text, i == 0 ? "(TRUE" : " OR TRUE");
-            bool is_possible = sa_add_behind(&q, w, c->at, i, &is_first);
+            bool is_possible = sql_store_add_behind(&q, w, c->at, i, &is_first);
             dr_str_add(&q.text, is_possible ? "" : " AND FALSE");
         }
         dr_str_addc(&q.text, ')');
     }
-    sa_add_order(&q, w, false);
+    sql_store_add_order(&q, w, false);
     dr_str_addf(&q.text, " LIMIT %d", DR_KEY_LIST_KEYS_MAX);
-    enum dr_code rc = sa_query_rows(c->store, &q, dr_key_list_add, list, err);
-    sa_query_fini(&q);
+    enum dr_code rc = sql_store_query_rows(c->store, &q, dr_key_list_add, list, err);
+    sql_store_query_fini(&q);
     return rc;
 }
 
@@ -628,9 +632,9 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
                                 bool *is_full_out, struct dr_err *err)
 {
     struct scan *c = arg;
-    const struct sa_walk *w = &c->walk;
-    const struct sa_table *t = w->table;
-    struct sa_query q;
+    const struct sql_store_walk *w = &c->walk;
+    const struct sql_store_table *t = w->table;
+    struct sql_store_query q;
     bool is_first = true;
     bool is_over = false;
     struct dr_value *key = dr_arena_alloc(c->arena, (size_t)count * t->key_count * sizeof *key);
@@ -644,24 +648,24 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
             key[i * t->key_count + k] = position[i * w->ref_count + find_ref(w, t->key[k])];
         }
     }
-    sa_query_init_in(&q, c->store, w);
+    sql_store_query_init_in(&q, c->store, w);
     add_select(c, &q);
-    sa_add_from_key(&q, t);
-    sa_add_and(&q, &is_first);
-    sa_add_keys(&q, t, key, pick, 0, count);
+    sql_store_add_from_key(&q, t);
+    sql_store_add_and(&q, &is_first);
+    sql_store_add_keys(&q, t, key, pick, 0, count);
     /* In this form no planner searches the other index again. */
     dr_str_add(&q.text, " AND (TRUE");
-    sa_add_selection(&q, w, &is_first);
+    sql_store_add_selection(&q, w, &is_first);
     dr_str_add(&q.text, ") IS TRUE");
     enum dr_code rc = read_rows(c, &q, is_first, &is_over, err);
     *is_full_out = !is_over;
-    sa_query_fini(&q);
+    sql_store_query_fini(&q);
     return rc;
 }
 
 static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
-    const struct sa_walk *w = &c->walk;
+    const struct sql_store_walk *w = &c->walk;
     if (from == NULL || from->len == 0 || w->table->key_count == 0) {
         return DR_OK;
     }
@@ -682,12 +686,12 @@ static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, 
 
 static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
-    struct sa_table *t = c->walk.table;
+    struct sql_store_table *t = c->walk.table;
     c->at_count = 0;
     c->more_count = 0;
     bool has_rows = c->budget->with_values || t->key_count == 0;
     enum dr_code rc =
-        c->budget->with_values ? sa_select_restorable(c->store, &c->walk, err) : DR_OK;
+        c->budget->with_values ? sql_store_select_restorable(c->store, &c->walk, err) : DR_OK;
     c->stored = has_rows ? t->archived_count : 0;
     for (uint32_t i = 0; i < t->key_count; i++) {
         c->key_at[i] = select_column(c, t->key[i]);
@@ -702,15 +706,15 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
  * finds that out faster. */
 static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_err *err)
 {
-    struct sa_query q;
+    struct sql_store_query q;
     bool is_first = true;
     int64_t found = 0;
-    sa_query_init_in(&q, c->store, &c->walk);
+    sql_store_query_init_in(&q, c->store, &c->walk);
     dr_str_add(&q.text, "SELECT count(*)");
-    sa_add_from(&q, &c->walk);
-    sa_add_selection(&q, &c->walk, &is_first);
-    enum dr_code rc = sa_query_number(c->store, &q, &found, err);
-    sa_query_fini(&q);
+    sql_store_add_from(&q, &c->walk);
+    sql_store_add_selection(&q, &c->walk, &is_first);
+    enum dr_code rc = sql_store_query_number(c->store, &q, &found, err);
+    sql_store_query_fini(&q);
     *is_empty_out = found == 0;
     return rc;
 }
@@ -718,7 +722,7 @@ static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_er
 static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     bool is_end = false;
-    enum dr_code rc = sa_walk_plan_current(c->store, c->range, c->arena, &c->walk, err);
+    enum dr_code rc = sql_store_walk_plan_current(c->store, c->range, c->arena, &c->walk, err);
     if (rc == DR_OK) {
         rc = prepare_scan(c, from, err);
     }
@@ -734,7 +738,7 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (is_end) {
         b->is_end = true;
     } else if (c->walk.table->key_count == 0) {
-        rc = sa_keyless_scan(c->store, c->range, &c->walk, c->budget, from, b, err);
+        rc = sql_store_keyless_scan(c->store, c->range, &c->walk, c->budget, from, b, err);
     } else if (c->walk.is_listed) {
         rc = dr_key_list_scan(&c->store->keys, &listed, c->range, c->budget, from, b, err);
     } else {
@@ -749,11 +753,13 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (c->batch->count > 0 && c->budget->with_values) {
         c->walk.table->row_bytes = c->batch->bytes / c->batch->count + 1;
     }
-    return c->budget->with_values ? sa_set_schema(c->store, c->walk.table, c->batch, err) : DR_OK;
+    return c->budget->with_values ? sql_store_set_schema(c->store, c->walk.table, c->batch, err)
+                                  : DR_OK;
 }
 
-enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
-                     const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
+                            const struct dr_cursor *from, struct dr_batch *batch,
+                            struct dr_err *err)
 {
     struct scan c = {.store = impl, .range = r, .budget = budget, .batch = batch};
     dr_str_init(&c.key_text);
@@ -761,14 +767,14 @@ enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budge
     dr_str_init(&c.row_text);
     c.started = dr_mono_now();
     c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = c.arena == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
+    enum dr_code rc = c.arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
     for (int i = 0; rc == DR_OK && i < 2; i++) {
         rc = scan_once(&c, from, err);
         if (rc != DR_NOT_FOUND || i > 0) {
             break;
         }
         /* The table was altered: reload its description and try again. */
-        sa_table_forget(impl, r->collection);
+        sql_store_table_forget(impl, r->collection);
         dr_batch_reset(batch);
         dr_err_clear(err);
         rc = DR_OK;

@@ -13,15 +13,15 @@ enum { SETTING_BYTES = 320, TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
 
 /* ---- MariaDB: TIMESTAMP columns go by their seconds since 1970 ---- */
 
-bool sa_is_shifted(const struct sa_query *q, const struct sa_column *c)
+bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_store_column *c)
 {
     return q->zone != NULL && !q->is_pg && strncmp(c->type, "timestamp", 9) == 0;
 }
 
-void sa_add_read(struct sa_query *q, const struct sa_column *c)
+void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c)
 {
     q->returns_columns = true;
-    if (!sa_is_shifted(q, c)) {
+    if (!sql_store_is_shifted(q, c)) {
         dr_str_add(&q->text, c->quoted);
         return;
     }
@@ -33,8 +33,8 @@ void sa_add_read(struct sa_query *q, const struct sa_column *c)
 }
 
 /* A bound in local time, which an index can serve. Near a change of the clock it is widened. */
-static void add_local_bound(struct sa_query *q, const struct sa_column *c, int64_t seconds,
-                            const char *fraction, bool is_lower)
+static void add_local_bound(struct sql_store_query *q, const struct sql_store_column *c,
+                            int64_t seconds, const char *fraction, bool is_lower)
 {
     if (seconds <= CLOCK_CHANGE_S_MAX || seconds >= INT32_MAX - CLOCK_CHANGE_S_MAX) {
         return; /* FROM_UNIXTIME would be NULL */
@@ -47,8 +47,8 @@ static void add_local_bound(struct sa_query *q, const struct sa_column *c, int64
                 CLOCK_CHANGE_S_MAX);
 }
 
-void sa_add_shifted_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
-                            const struct dr_value *v)
+void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_store_column *c,
+                                   const char *sign, const struct dr_value *v)
 {
     char text[TIME_BYTES] = "";
     struct tm tm = {0};
@@ -58,7 +58,7 @@ void sa_add_shifted_compare(struct sa_query *q, const struct sa_column *c, const
     const char *rest = strptime(text, "%Y-%m-%d %H:%M:%S", &tm);
     if (rest == NULL) { /* the zero date */
         dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
-        sa_add_value(q, c, v);
+        sql_store_add_value(q, c, v);
         return;
     }
     int64_t seconds = timegm(&tm);
@@ -88,8 +88,9 @@ static void add_printed_in_utc(struct dr_str *out, const char *sql)
                 is_select ? "SELECT * FROM (" : "", sql, is_select ? ") drover_utc" : "");
 }
 
-enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
-                            dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_query *q,
+                                   uint64_t *affected, dr_sqldb_row_fn row, void *arg,
+                                   struct dr_err *err)
 {
     char enter[SETTING_BYTES];
     struct dr_str sql;
