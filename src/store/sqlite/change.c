@@ -14,15 +14,15 @@
 enum { CHANGE_BLOCK_BYTES = 16 * 1024, RUN_ROWS_MIN = 4 };
 
 struct change {
-    struct sq_store *store;
-    struct sq_node *node;
+    struct sqlite_store *store;
+    struct sqlite_node *node;
     const struct dr_range *range;
     const struct dr_batch *batch;
     struct dr_tally *tally;
-    const struct sq_table *table;
+    const struct sqlite_open_table *table;
     struct dr_arena *arena;     /* for the whole call */
     struct dr_arena *row_arena; /* reset for each row */
-    struct sq_walk walk;        /* only planned when an item has no value */
+    struct sqlite_walk walk;    /* only planned when an item has no value */
     struct dr_value *id;
     struct dr_value *value;
     struct dr_value *row;
@@ -38,8 +38,9 @@ static enum dr_code init_change(struct change *c, void *impl, const struct dr_ra
     dr_str_init(&c->text);
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
     c->row_arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    return c->arena == NULL || c->row_arena == NULL ? dr_fail_nomem(err)
-                                                    : sq_node_find(impl, r->node, &c->node, err);
+    return c->arena == NULL || c->row_arena == NULL
+               ? dr_fail_nomem(err)
+               : sqlite_node_find(impl, r->node, &c->node, err);
 }
 
 static void fini_change(struct change *c)
@@ -54,14 +55,14 @@ static void fini_change(struct change *c)
 static enum dr_code load_change(struct change *c, struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sq_table_name(c->store, c->range->collection, &name, err);
+    enum dr_code rc = sqlite_table_name(c->store, c->range->collection, &name, err);
     if (rc == DR_OK) {
-        rc = sq_table_usable(c->node, name, &c->table, err);
+        rc = sqlite_table_usable(c->node, name, &c->table, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    const struct sq_table *t = c->table;
+    const struct sqlite_open_table *t = c->table;
     c->id = dr_arena_alloc(c->arena, t->id_count * sizeof *c->id);
     c->value = dr_arena_alloc(c->arena, t->column_count * sizeof *c->value);
     c->row = dr_arena_alloc(c->arena, (t->column_count + 2) * sizeof *c->row);
@@ -85,7 +86,7 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
     }
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
-    return is_needed ? sq_walk_plan(c->store, c->node, c->table, &r, c->arena, &c->walk, err)
+    return is_needed ? sqlite_walk_plan(c->store, c->node, c->table, &r, c->arena, &c->walk, err)
                      : DR_OK;
 }
 
@@ -99,7 +100,7 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
     if (c->text.len == item->value_len) {
         return memcmp(c->text.data, item->value, item->value_len) == 0;
     }
-    if (!sq_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
+    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
         c->table->schema_text == NULL || /* A masked batch has further members. */
         strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
         dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
@@ -119,21 +120,21 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     bool is_found = false;
     dr_arena_reset(c->row_arena);
     enum dr_code rc =
-        sq_row_fetch(c->node, c->table, c->id, c->row_arena, c->value, &is_found, err);
+        sqlite_row_fetch(c->node, c->table, c->id, c->row_arena, c->value, &is_found, err);
     if (rc != DR_OK || !is_found) {
         *state_out = ROW_ABSENT;
         return rc;
     }
     if (item->value == NULL) {
-        bool is_selected = sq_row_selected(&c->walk, c->range, c->value);
+        bool is_selected = sqlite_row_selected(&c->walk, c->range, c->value);
         if (is_selected && (c->walk.where != NULL || c->table->legal.held != NULL)) {
-            rc = sq_where_matches(c->node, &c->walk, c->id, &is_selected, err);
+            rc = sqlite_where_matches(c->node, &c->walk, c->id, &is_selected, err);
         }
         *state_out = is_selected ? ROW_SAME : ROW_CHANGED;
         return rc;
     }
     dr_str_clear(&c->text);
-    sq_row_encode(c->table, c->id, c->value, c->row, &c->text);
+    sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
     if (c->text.is_short) {
         return dr_fail_nomem(err);
     }
@@ -147,7 +148,7 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < c->table->id_count; i++) {
-        rc = sq_bind(c->node, st, (int)i + 1, &c->id[i], err);
+        rc = sqlite_bind(c->node, st, (int)i + 1, &c->id[i], err);
     }
     bool is_row = false;
     if (rc == DR_OK) {
@@ -170,14 +171,14 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
 
 static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct dr_err *err)
 {
-    struct sq_query q;
-    sq_query_init(&q);
+    struct sqlite_query q;
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->quoted);
     for (uint32_t i = 0; i < c->table->id_count; i++) {
         dr_str_addf(&q.text, "%s%s = ?", i == 0 ? " WHERE " : " AND ", c->table->id[i].sql);
     }
-    enum dr_code rc = sq_query_start(c->node, &q, out, err);
-    sq_query_fini(&q);
+    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -186,10 +187,10 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
 {
     enum { VALUES_MAX = 10000 };
     struct dr_purge_spec spec;
-    enum dr_code rc = sq_spec_parse(c->range->spec, c->arena, &spec, err);
-    struct sq_walk w = {.table = c->table, .where = spec.where};
+    enum dr_code rc = sqlite_spec_parse(c->range->spec, c->arena, &spec, err);
+    struct sqlite_walk w = {.table = c->table, .where = spec.where};
     if (rc == DR_OK) {
-        rc = sq_plan_references(&w, c->range->filter != NULL, c->arena, err);
+        rc = sqlite_plan_references(&w, c->range->filter != NULL, c->arena, err);
     }
     if (rc != DR_OK || w.references.none == NULL) {
         return rc;
@@ -202,9 +203,9 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
     }
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         uint64_t at = i % each;
-        rc = sq_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err);
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err);
         if (rc == DR_OK && (at + 1 == each || i + 1 == c->batch->count)) {
-            rc = sq_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err);
+            rc = sqlite_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err);
         }
     }
     return rc;
@@ -225,7 +226,7 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const struct dr_item *item = &c->batch->item[i];
         enum row_state state = ROW_ABSENT;
-        rc = sq_key_decode(c->table, item, c->id, err);
+        rc = sqlite_key_decode(c->table, item, c->id, err);
         if (rc == DR_OK) {
             rc = look_at_row(c, item, &state, err);
         }
@@ -249,8 +250,9 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
             break;
         }
     }
-    sq_done(st);
-    return rc == DR_OK && is_mask ? sq_mask_rows(c->store, c->node, c->range, c->batch, err) : rc;
+    sqlite_done(st);
+    return rc == DR_OK && is_mask ? sqlite_mask_rows(c->store, c->node, c->range, c->batch, err)
+                                  : rc;
 }
 
 static int order_rowids(const void *a, const void *b)
@@ -274,7 +276,7 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
         return dr_fail_nomem(err);
     }
     for (uint64_t i = 0; i < count; i++) {
-        enum dr_code rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
+        enum dr_code rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -293,12 +295,12 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
 static enum dr_code prepare_between(struct change *c, const char *head, const char *tail,
                                     sqlite3_stmt **out, struct dr_err *err)
 {
-    struct sq_query q;
-    sq_query_init(&q);
+    struct sqlite_query q;
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "%s %s WHERE %s BETWEEN ? AND ?%s", head, c->table->quoted,
                 c->table->rowid, tail);
-    enum dr_code rc = sq_query_start(c->node, &q, out, err);
-    sq_query_fini(&q);
+    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -320,7 +322,7 @@ static enum dr_code is_whole_interval(struct change *c, int64_t first, int64_t l
     if (rc == DR_OK && is_row) {
         *out = (uint64_t)sqlite3_column_int64(st, 0) == c->batch->count;
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -380,8 +382,8 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
             i++;
         }
     }
-    sq_done(one);
-    sq_done(run);
+    sqlite_done(one);
+    sqlite_done(run);
     return rc;
 }
 
@@ -389,7 +391,7 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
 {
     if (c->range->mask != NULL) {
         c->tally->erased = c->batch->count;
-        return sq_mask_rows(c->store, c->node, c->range, c->batch, err);
+        return sqlite_mask_rows(c->store, c->node, c->range, c->batch, err);
     }
     if (dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
         return erase_carefully(c, err); /* a trigger may change the rows that follow */
@@ -401,20 +403,20 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
     enum dr_code rc = prepare_delete(c, &st, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const uint64_t erased = c->tally->erased;
-        rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
         if (rc == DR_OK) {
             rc = delete_one(c, st, err);
         }
         c->batch->item[i].has_stayed = c->tally->erased == erased;
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
 static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
 {
     uint64_t epoch = 0;
-    enum dr_code rc = sq_epoch(c->store, c->range->collection, &epoch, err);
+    enum dr_code rc = sqlite_epoch(c->store, c->range->collection, &epoch, err);
     if (rc == DR_OK && epoch != c->range->epoch) {
         return dr_fail(err, DR_STALE,
                        "%s: its layout has epoch %" PRIu64 " now, the plan was made for %" PRIu64
@@ -439,7 +441,7 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
         rc = refuse_triggers(c, err);
     }
     if (rc == DR_OK) {
-        rc = sq_node_mark(c->node, c->table->name, &mark, err);
+        rc = sqlite_node_mark(c->node, c->table->name, &mark, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -464,7 +466,7 @@ static enum dr_code end_change(struct change *c, enum dr_code rc, DR_UNUSED cons
                                struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = sq_commit(c->node, err);
+        rc = sqlite_commit(c->node, err);
         if (rc == DR_OK && dr_fault_pass(committed, err) != DR_OK) {
             rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost",
                          c->node->name);
@@ -478,8 +480,8 @@ static enum dr_code end_change(struct change *c, enum dr_code rc, DR_UNUSED cons
     return rc;
 }
 
-enum dr_code sq_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err)
 {
     struct change c;
     *tally = (struct dr_tally){0};
@@ -488,7 +490,7 @@ enum dr_code sq_erase(void *impl, const struct dr_range *r, const struct dr_batc
     if (rc != DR_OK || tally->changed == batch->count) {
         goto out;
     }
-    rc = sq_begin_write(c.node, err);
+    rc = sqlite_begin_write(c.node, err);
     if (rc == DR_OK) {
         rc = run_erase(&c, err);
         rc = end_change(&c, rc, "store.sqlite.erase.committed", err);
@@ -498,8 +500,8 @@ out:
     return rc;
 }
 
-enum dr_code sq_delete_for_rehearsal(struct sq_store *s, const struct dr_range *r,
-                                     const struct dr_batch *batch, struct dr_err *err)
+enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,
+                                         const struct dr_batch *batch, struct dr_err *err)
 {
     struct change c;
     struct dr_tally unused = {0};
@@ -527,7 +529,7 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
     }
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
-        rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
         if (rc == DR_OK) {
             rc = look_at_row(c, &c->batch->item[i], &state, err);
         }
@@ -541,19 +543,20 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sq_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                      struct dr_tally *tally, struct dr_err *err)
+enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err)
 {
     struct change c;
     *tally = (struct dr_tally){0};
     enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
     if (rc == DR_OK) {
-        rc = sq_begin_read(c.node, err);
+        rc = sqlite_begin_read(c.node, err);
     }
     if (rc == DR_OK) {
         bool has_values = batch->count > 0 && batch->item[0].value != NULL;
-        rc = has_values ? sq_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
-        sq_end_read(c.node);
+        rc =
+            has_values ? sqlite_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
+        sqlite_end_read(c.node);
     }
     fini_change(&c);
     return rc;

@@ -8,7 +8,7 @@
 #include "store/sqlite/sqlite_private.h"
 
 /* Runs and frees a text of sqlite3_mprintf, whose %w escapes a name. */
-static enum dr_code run_text(struct sq_node *n, char *text, struct dr_err *err)
+static enum dr_code run_text(struct sqlite_node *n, char *text, struct dr_err *err)
 {
     enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_sql_exec(&n->sql, text, err);
     sqlite3_free(text);
@@ -16,14 +16,14 @@ static enum dr_code run_text(struct sq_node *n, char *text, struct dr_err *err)
 }
 
 /* DR_CONFLICT if the name belongs to another type of object, or to another table than `on`. */
-static enum dr_code look_up(struct sq_node *n, const char *type, const char *name, const char *on,
-                            bool *is_there_out, struct dr_err *err)
+static enum dr_code look_up(struct sqlite_node *n, const char *type, const char *name,
+                            const char *on, bool *is_there_out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sq_prepare(n,
-                                 "SELECT type, tbl_name FROM sqlite_master "
-                                 "WHERE name = ? COLLATE NOCASE AND type <> 'trigger'",
-                                 &st, err);
+    enum dr_code rc = sqlite_prepare(n,
+                                     "SELECT type, tbl_name FROM sqlite_master "
+                                     "WHERE name = ? COLLATE NOCASE AND type <> 'trigger'",
+                                     &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
         rc = dr_sql_step(&n->sql, st, is_there_out, err);
@@ -37,11 +37,11 @@ static enum dr_code look_up(struct sq_node *n, const char *type, const char *nam
                          dr_sql_text(st, 1));
         }
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
-static enum dr_code check_empty(struct sq_node *n, const char *table, struct dr_err *err)
+static enum dr_code check_empty(struct sqlite_node *n, const char *table, struct dr_err *err)
 {
     int64_t has_row = 0;
     char *text = sqlite3_mprintf("SELECT EXISTS(SELECT 1 FROM \"%w\")", table);
@@ -55,8 +55,8 @@ static enum dr_code check_empty(struct sq_node *n, const char *table, struct dr_
                : rc;
 }
 
-static enum dr_code rename_table(struct sq_node *n, const struct dr_store_command *c, bool has_old,
-                                 struct dr_err *err)
+static enum dr_code rename_table(struct sqlite_node *n, const struct dr_store_command *c,
+                                 bool has_old, struct dr_err *err)
 {
     bool has_new = false;
     enum dr_code rc = look_up(n, "table", c->to, NULL, &has_new, err);
@@ -81,7 +81,7 @@ static bool is_about_index(const struct dr_store_command *c)
     return c->action == DR_DO_CREATE_INDEX || c->action == DR_DO_DROP_INDEX;
 }
 
-static enum dr_code check_allowed(const struct sq_store *s, const struct dr_store_command *c,
+static enum dr_code check_allowed(const struct sqlite_store *s, const struct dr_store_command *c,
                                   struct dr_err *err)
 {
     bool is_whole =
@@ -105,7 +105,8 @@ static enum dr_code check_allowed(const struct sq_store *s, const struct dr_stor
     return DR_OK;
 }
 
-static enum dr_code run_one(struct sq_node *n, const struct dr_store_command *c, struct dr_err *err)
+static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command *c,
+                            struct dr_err *err)
 {
     bool is_there = false;
     bool is_create = c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_CREATE_INDEX;
@@ -134,13 +135,13 @@ static enum dr_code run_one(struct sq_node *n, const struct dr_store_command *c,
     return rc != DR_OK ? rc : run_text(n, sqlite3_mprintf("DROP %s \"%w\"", type, name), err);
 }
 
-enum dr_code sq_command(void *impl, const char *node, const struct dr_store_command *first,
-                        struct dr_err *err)
+enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_command *first,
+                            struct dr_err *err)
 {
-    struct sq_node *n = NULL;
-    enum dr_code rc = sq_node_find(impl, node, &n, err);
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = sqlite_node_find(impl, node, &n, err);
     if (rc == DR_OK) {
-        rc = sq_begin_write(n, err);
+        rc = sqlite_begin_write(n, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -158,20 +159,20 @@ enum dr_code sq_command(void *impl, const char *node, const struct dr_store_comm
         dr_wrap(err, "node %s", n->name);
         return rc;
     }
-    rc = sq_commit(n, err);
+    rc = sqlite_commit(n, err);
     if (rc == DR_OK && dr_fault_pass("store.sqlite.command.committed", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
     }
     return rc;
 }
 
-enum dr_code sq_can_run(void *impl, const char *node, const struct dr_store_command *c, bool is_now,
-                        struct dr_err *err)
+enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,
+                            bool is_now, struct dr_err *err)
 {
-    struct sq_node *n = NULL;
+    struct sqlite_node *n = NULL;
     enum dr_code rc = check_allowed(impl, c, err);
     if (rc == DR_OK && is_now) {
-        rc = sq_node_find(impl, node, &n, err);
+        rc = sqlite_node_find(impl, node, &n, err);
     }
     /* A missing node says nothing about the table, which may well be there. */
     return rc == DR_NOT_FOUND ? dr_fail(err, DR_UNREACHABLE, "there is no node \"%.64s\" now", node)

@@ -6,7 +6,7 @@
 
 enum { CACHED_SQL_BYTES_MAX = 8192 };
 
-static struct dr_sqldb_info describe_node(const struct sq_node *n)
+static struct dr_sqldb_info describe_node(const struct sqlite_node *n)
 {
     return (struct dr_sqldb_info){.dialect = DR_SQL_SQLITE,
                                   .version = (uint32_t)sqlite3_libversion_number(),
@@ -18,10 +18,10 @@ static struct dr_sqldb_info describe_node(const struct sq_node *n)
 static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
-    struct sq_node *n = sq_node_create("main", path);
-    enum dr_code rc = n == NULL ? dr_fail_nomem(err) : sq_node_connect(n, err);
+    struct sqlite_node *n = sqlite_node_create("main", path);
+    enum dr_code rc = n == NULL ? dr_fail_nomem(err) : sqlite_node_connect(n, err);
     if (rc != DR_OK) {
-        sq_node_destroy(n);
+        sqlite_node_destroy(n);
         return rc;
     }
     *info = describe_node(n);
@@ -31,7 +31,7 @@ static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_inf
 
 static void close_node(void *impl)
 {
-    sq_node_destroy(impl);
+    sqlite_node_destroy(impl);
 }
 
 static enum dr_refusal_kind refusal_of(int code)
@@ -60,7 +60,7 @@ static enum dr_refusal_kind refusal_of(int code)
 }
 
 /* Notes why a step failed. A taken key is DR_EXISTS, as on the servers. */
-static enum dr_code note_refusal(struct sq_node *n, enum dr_code rc, struct dr_err *err)
+static enum dr_code note_refusal(struct sqlite_node *n, enum dr_code rc, struct dr_err *err)
 {
     static const char before[] = "constraint failed: ";
     const char *name = strstr(sqlite3_errmsg(n->sql.db), before);
@@ -76,8 +76,8 @@ static enum dr_code note_refusal(struct sq_node *n, enum dr_code rc, struct dr_e
     return DR_EXISTS;
 }
 
-static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row, void *arg,
-                              struct dr_err *err)
+static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row,
+                              void *arg, struct dr_err *err)
 {
     struct dr_value *value = NULL;
     enum dr_code rc = DR_OK;
@@ -96,7 +96,7 @@ static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_
             return dr_fail_nomem(err);
         }
         for (int i = 0; rc == DR_OK && i < count; i++) {
-            rc = sq_column_value(n, st, i, &value[i], err);
+            rc = sqlite_column_value(n, st, i, &value[i], err);
         }
         if (rc == DR_OK && row != NULL) {
             rc = row(arg, value, (uint32_t)count, err);
@@ -106,23 +106,23 @@ static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_
     return rc;
 }
 
-static enum dr_code run_statement(struct sq_node *n, const char *sql, const struct dr_value *param,
-                                  uint32_t param_count, dr_sqldb_row_fn row, void *arg,
-                                  struct dr_err *err)
+static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
+                                  const struct dr_value *param, uint32_t param_count,
+                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
     enum dr_code rc =
-        is_cached ? sq_prepare(n, sql, &st, err) : dr_sql_prepare(&n->sql, sql, &st, err);
+        is_cached ? sqlite_prepare(n, sql, &st, err) : dr_sql_prepare(&n->sql, sql, &st, err);
     for (uint32_t i = 0; rc == DR_OK && i < param_count; i++) {
-        rc = sq_bind(n, st, (int)i + 1, &param[i], err);
+        rc = sqlite_bind(n, st, (int)i + 1, &param[i], err);
     }
     if (rc == DR_OK) {
         n->writes += !sqlite3_stmt_readonly(st);
         rc = read_rows(n, st, row, arg, err);
     }
     if (is_cached) {
-        sq_done(st);
+        sqlite_done(st);
     } else {
         (void)sqlite3_finalize(st);
     }
@@ -133,17 +133,17 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
                                 uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                                 void *arg, struct dr_err *err)
 {
-    struct sq_node *n = impl;
+    struct sqlite_node *n = impl;
     *affected = 0;
-    enum dr_code rc = sq_node_connect(n, err);
+    enum dr_code rc = sqlite_node_connect(n, err);
     if (rc != DR_OK) {
         return rc;
     }
     if (strcmp(sql, "START TRANSACTION") == 0) {
-        return sq_begin_write(n, err);
+        return sqlite_begin_write(n, err);
     }
     if (strcmp(sql, "COMMIT") == 0) {
-        return sq_commit(n, err);
+        return sqlite_commit(n, err);
     }
     if (strcmp(sql, "ROLLBACK") == 0) {
         dr_sql_rollback(&n->sql);
@@ -161,12 +161,12 @@ static bool is_node_alive(DR_UNUSED void *impl)
 
 static struct dr_sqldb_refusal *last_refusal(void *impl)
 {
-    return &((struct sq_node *)impl)->refusal;
+    return &((struct sqlite_node *)impl)->refusal;
 }
 
 static void set_triggers(void *impl, bool is_on)
 {
-    const struct sq_node *n = impl;
+    const struct sqlite_node *n = impl;
     (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_ENABLE_TRIGGER, (int)is_on, NULL);
 }
 
@@ -183,10 +183,10 @@ const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
     return &driver;
 }
 
-enum dr_code sq_node_wrap(struct sq_node *n, struct dr_sqldb **out, struct dr_err *err)
+enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = sq_node_connect(n, err);
+    enum dr_code rc = sqlite_node_connect(n, err);
     if (rc != DR_OK) {
         return rc;
     }

@@ -8,47 +8,47 @@ enum { SAMPLE_ROWS = 100, ALL_ROWS = -1 };
 
 struct column_facts {
     unsigned classes; /* a bit for each dr_field_class that is stored */
-    enum sq_affinity affinity;
+    enum sqlite_affinity affinity;
 };
 
-static enum dr_code read_classes(struct sq_node *n, const struct sq_table *t,
-                                 const struct sq_column *c, int rows, unsigned *classes,
+static enum dr_code read_classes(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                 const struct sqlite_column *c, int rows, unsigned *classes,
                                  struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(
         &q.text,
         "SELECT sum(DISTINCT 1 << CASE type WHEN 'text' THEN %d WHEN 'blob' THEN %d ELSE %d END) "
         "FROM (SELECT typeof(%s) AS type FROM %s WHERE %s IS NOT NULL LIMIT %d)",
         DR_FIELD_TEXT, DR_FIELD_BLOB, DR_FIELD_NUMBER, c->quoted, t->quoted, c->quoted, rows);
-    enum dr_code rc = sq_query_start(n, &q, &st, err);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         *classes |= (unsigned)sqlite3_column_int(st, 0);
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
 /* Nodes that cannot be read are skipped here; the survey warns of them when it counts. */
-static enum dr_code read_column(struct sq_store *s, const struct dr_survey *survey,
+static enum dr_code read_column(struct sqlite_store *s, const struct dr_survey *survey,
                                 const char *table, const char *field, int rows,
                                 struct column_facts *facts, struct dr_err *err)
 {
     for (uint32_t i = 0; i < survey->node_count; i++) {
-        struct sq_node *n = NULL;
-        const struct sq_table *t = NULL;
-        enum dr_code rc = sq_node_find(s, survey->node[i], &n, err);
+        struct sqlite_node *n = NULL;
+        const struct sqlite_open_table *t = NULL;
+        enum dr_code rc = sqlite_node_find(s, survey->node[i], &n, err);
         if (rc == DR_OK) {
-            rc = sq_table_usable(n, table, &t, err);
+            rc = sqlite_table_usable(n, table, &t, err);
         }
-        int at = rc == DR_OK ? sq_column_find(t, field) : -1;
+        int at = rc == DR_OK ? sqlite_column_find(t, field) : -1;
         if (at >= 0) {
             facts->affinity = t->column[at].affinity;
             rc = read_classes(n, t, &t->column[at], rows, &facts->classes, err);
@@ -63,8 +63,8 @@ static enum dr_code read_column(struct sq_store *s, const struct dr_survey *surv
 
 static struct dr_field_type type_of(const struct column_facts *facts)
 {
-    bool is_integer = facts->affinity == SQ_AFF_INTEGER;
-    bool is_real = facts->affinity == SQ_AFF_REAL;
+    bool is_integer = facts->affinity == SQLITE_AFF_INTEGER;
+    bool is_real = facts->affinity == SQLITE_AFF_REAL;
     const char *number = is_integer ? "INTEGER" : is_real ? "REAL" : "NUMERIC";
     switch (facts->classes) {
     case 1U << DR_FIELD_NUMBER:
@@ -79,8 +79,9 @@ static struct dr_field_type type_of(const struct column_facts *facts)
     }
 }
 
-enum dr_code sq_filter_fit(struct sq_store *s, const struct dr_survey *survey, const char *table,
-                           const struct dr_filter *f, struct dr_collection *c, struct dr_err *err)
+enum dr_code sqlite_filter_fit(struct sqlite_store *s, const struct dr_survey *survey,
+                               const char *table, const struct dr_filter *f,
+                               struct dr_collection *c, struct dr_err *err)
 {
     struct dr_field_type type[DR_FILTER_TERMS_MAX];
     for (uint32_t i = 0; i < f->term_count; i++) {

@@ -85,7 +85,7 @@ static const char *name_before(const struct dr_fit_place *place, const char *tod
     return today;
 }
 
-static enum dr_code list_names(struct search *s, const struct sq_table *t,
+static enum dr_code list_names(struct search *s, const struct sqlite_open_table *t,
                                const struct dr_fit_place *place, struct dr_arena *a,
                                struct dr_err *err)
 {
@@ -105,7 +105,7 @@ static enum dr_code list_names(struct search *s, const struct sq_table *t,
     }
     for (size_t i = 0; i < json_array_size(drops) && s->dropped_count < DROPPED_MAX; i++) {
         const char *name = column_part(json_string_value(json_array_get(drops, i)));
-        if (dr_fit_drops(place, name) && sq_column_find(t, name) < 0) {
+        if (dr_fit_drops(place, name) && sqlite_column_find(t, name) < 0) {
             s->dropped[s->dropped_count++] = name;
         }
     }
@@ -128,7 +128,7 @@ static enum dr_code make_shape(struct dr_sql_batch *b, const struct search *s, s
 }
 
 /* Leaves the shape without columns if no names fit. `count` values follow the hash. */
-static enum dr_code find_shape(struct dr_sql_batch *b, const struct sq_table *t,
+static enum dr_code find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t,
                                const struct dr_fit_place *place, int64_t hash, uint32_t count,
                                struct dr_err *err)
 {
@@ -172,7 +172,7 @@ static enum dr_code keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value
 }
 
 /* One statement read the rows of a frame, so they all have the same hash. */
-static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sq_table *t,
+static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open_table *t,
                                 const struct dr_fit_place *place, struct dr_err *err)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, (VALUES_MAX + 1) * sizeof *v);
@@ -211,17 +211,18 @@ static enum dr_code reject_all(struct dr_sql_batch *b, struct dr_err *err)
     return dr_restore_differ(b->range->restore, &missing, err);
 }
 
-enum dr_code sq_decode_format_1(struct sq_node *n, struct dr_sql_batch *b, struct dr_err *err)
+enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *b,
+                                    struct dr_err *err)
 {
     const struct dr_restore *restore = b->range->restore;
     const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
                                        b->shape.table};
     const char *renamed = dr_fit_table_name(&place);
-    const struct sq_table *t = NULL;
+    const struct sqlite_open_table *t = NULL;
     if (renamed != NULL && strncmp(renamed, "main.", strlen("main.")) == 0) {
         renamed += strlen("main.");
     }
-    enum dr_code rc = sq_table_get(n, renamed != NULL ? renamed : b->shape.table, &t, err);
+    enum dr_code rc = sqlite_table_get(n, renamed != NULL ? renamed : b->shape.table, &t, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return reject_all(b, err);
@@ -231,6 +232,6 @@ enum dr_code sq_decode_format_1(struct sq_node *n, struct dr_sql_batch *b, struc
     }
     const uint32_t count = b->shape.column_count;
     return rc == DR_OK && count > 0 && b->shape.column[count - 1].is_rowid
-               ? sq_guess_twins(n, t, b, err)
+               ? sqlite_guess_twins(n, t, b, err)
                : rc;
 }

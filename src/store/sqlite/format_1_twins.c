@@ -17,13 +17,13 @@ struct copies {
     uint32_t in_batch;
 };
 
-struct sq_old_twins {
+struct sqlite_old_twins {
     uint64_t range; /* whose frames were seen */
     size_t used, room;
     struct copies slot[];
 };
 
-static struct copies *find_slot(struct sq_old_twins *t, uint64_t hash)
+static struct copies *find_slot(struct sqlite_old_twins *t, uint64_t hash)
 {
     size_t at = (size_t)hash & (t->room - 1);
     while (t->slot[at].hash != 0 && t->slot[at].hash != hash) {
@@ -32,13 +32,13 @@ static struct copies *find_slot(struct sq_old_twins *t, uint64_t hash)
     return &t->slot[at];
 }
 
-static enum dr_code make_room(struct sq_node *n, const struct dr_range *r, size_t more,
+static enum dr_code make_room(struct sqlite_node *n, const struct dr_range *r, size_t more,
                               struct dr_err *err)
 {
     const char *spec = r->spec == NULL ? "" : r->spec;
     const uint64_t range =
         XXH3_64bits_withSeed(spec, strlen(spec), XXH3_64bits(r->collection, strlen(r->collection)));
-    struct sq_old_twins *old = n->old_twins;
+    struct sqlite_old_twins *old = n->old_twins;
     const bool is_kept = old != NULL && old->range == range && 2 * (old->used + more) <= SLOTS_MAX;
     size_t room = SLOTS_MIN;
     while (room < 2 * (more + (is_kept ? old->used : 0))) {
@@ -47,7 +47,7 @@ static enum dr_code make_room(struct sq_node *n, const struct dr_range *r, size_
     if (is_kept && room <= old->room) {
         return DR_OK;
     }
-    struct sq_old_twins *t = dr_calloc(1, sizeof *t + room * sizeof t->slot[0]);
+    struct sqlite_old_twins *t = dr_calloc(1, sizeof *t + room * sizeof t->slot[0]);
     if (t == NULL) {
         return dr_fail_nomem(err);
     }
@@ -70,7 +70,7 @@ static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
 }
 
 /* Sets of[i] to the copies of row i, and counts the rows that no earlier call has had. */
-static enum dr_code count_copies(struct sq_old_twins *t, const struct dr_sql_batch *b,
+static enum dr_code count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
                                  struct copies **of, struct dr_err *err)
 {
     struct dr_str text = {0};
@@ -110,15 +110,15 @@ static enum dr_code count_copies(struct sq_old_twins *t, const struct dr_sql_bat
 }
 
 /* Whether each rowid of the batch is a gap below a later row. VACUUM leaves no gaps. */
-static enum dr_code are_gaps(struct sq_node *n, const struct sq_table *t,
+static enum dr_code are_gaps(struct sqlite_node *n, const struct sqlite_open_table *t,
                              const struct dr_sql_batch *b, bool *out, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "SELECT min(%s) > ?1 FROM %s WHERE %s >= ?1", t->rowid, t->quoted,
                 t->rowid);
-    enum dr_code rc = sq_query_start(n, &q, &st, err);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     *out = true;
     for (uint64_t i = 0; rc == DR_OK && *out && i < b->batch->count; i++) {
         bool is_row = false;
@@ -129,13 +129,13 @@ static enum dr_code are_gaps(struct sq_node *n, const struct sq_table *t,
             (void)sqlite3_reset(st);
         }
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
-enum dr_code sq_guess_twins(struct sq_node *n, const struct sq_table *t, struct dr_sql_batch *b,
-                            struct dr_err *err)
+enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                struct dr_sql_batch *b, struct dr_err *err)
 {
     bool has_gaps = false;
     struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));

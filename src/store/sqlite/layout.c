@@ -20,7 +20,7 @@ struct listed {
 };
 
 struct surveyor {
-    struct sq_store *store;
+    struct sqlite_store *store;
     const char *only; /* of a plain file only this table; NULL: all */
     struct dr_survey *survey;
     const struct dr_filter *filter;
@@ -35,7 +35,7 @@ struct surveyor {
 };
 
 /* Start a query of the layout whose parameters are texts. */
-static enum dr_code ask_layout(struct sq_store *s, const char *text, const char *first,
+static enum dr_code ask_layout(struct sqlite_store *s, const char *text, const char *first,
                                const char *second, sqlite3_stmt **out, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_prepare(&s->layout, text, out, err);
@@ -48,8 +48,8 @@ static enum dr_code ask_layout(struct sq_store *s, const char *text, const char 
     return rc;
 }
 
-enum dr_code sq_hash_column(struct sq_store *s, const char *collection, struct dr_arena *a,
-                            const char **out, struct dr_err *err)
+enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, struct dr_arena *a,
+                                const char **out, struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
     sqlite3_stmt *st = NULL;
@@ -130,7 +130,8 @@ static bool begins(const char *text, const char *prefix)
 
 /* ---- facts of one collection, from its primary node ---- */
 
-static enum dr_code copy_indexes(struct surveyor *v, const struct sq_table *t, struct dr_err *err)
+static enum dr_code copy_indexes(struct surveyor *v, const struct sqlite_open_table *t,
+                                 struct dr_err *err)
 {
     struct dr_index *x = dr_arena_alloc(v->arena, (t->index_count + 1) * sizeof *x);
     if (x == NULL) {
@@ -139,7 +140,7 @@ static enum dr_code copy_indexes(struct surveyor *v, const struct sq_table *t, s
     uint32_t count = t->index_count + (t->rowid_column >= 0);
     for (uint32_t i = 0; i < count; i++) {
         x[i] = i < t->index_count ? t->index[i]
-                                  : (struct dr_index){.name = SQ_ROWID_INDEX,
+                                  : (struct dr_index){.name = SQLITE_ROWID_INDEX,
                                                       .field_count = 1,
                                                       .field = {t->column[t->rowid_column].name},
                                                       .is_unique = true};
@@ -159,13 +160,13 @@ static enum dr_code copy_indexes(struct surveyor *v, const struct sq_table *t, s
 }
 
 /* The commands that make the table and its indexes again. */
-static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, struct dr_err *err)
+static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     struct dr_str text;
     dr_str_init(&text);
-    enum dr_code rc = sq_prepare(
+    enum dr_code rc = sqlite_prepare(
         n,
         "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
         "AND type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type = 'index', name",
@@ -182,7 +183,7 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
                                                 .statement = dr_sql_text(st, 0)};
         dr_store_command_encode(&create, &text);
     }
-    sq_done(st);
+    sqlite_done(st);
     if (rc == DR_OK) {
         const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
         v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
@@ -198,19 +199,19 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
 
 /* A table that refers only to itself can be erased whole, and so can one whose rows have no
  * children. A survey of one table is for an expression, whose walk counts for itself. */
-static enum dr_code survey_children(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
-                                    struct dr_err *err)
+static enum dr_code survey_children(struct surveyor *v, struct sqlite_node *n,
+                                    const struct sqlite_open_table *t, struct dr_err *err)
 {
     struct dr_collection *c = v->at;
-    struct sq_walk w = {.table = t};
+    struct sqlite_walk w = {.table = t};
     uint64_t rows = 0;
-    enum dr_code rc = sq_plan_references(&w, true, v->arena, err);
+    enum dr_code rc = sqlite_plan_references(&w, true, v->arena, err);
     c->has_reference = c->has_reference || w.references.tables != NULL;
     bool is_wanted = v->survey->only == NULL
                          ? v->only == NULL
                          : strcmp(v->survey->only, strchr(c->name, '.') + 1) == 0;
     if (rc == DR_OK && is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
-        rc = sq_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
+        rc = sqlite_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
     }
     c->rows_referenced += rows;
     c->keeps_parents = v->filter != NULL || (rc == DR_OK && c->rows_referenced == 0);
@@ -243,14 +244,14 @@ static bool begins_with_keys(const struct dr_index *x, const char *const *key, u
 }
 
 /* Without an order to follow, every batch of a chunk reads and sorts the whole table. */
-static enum dr_code warn_of_sorting(struct surveyor *v, const struct sq_table *t,
+static enum dr_code warn_of_sorting(struct surveyor *v, const struct sqlite_open_table *t,
                                     struct dr_err *err)
 {
     const char *const *key = v->at->key;
     uint32_t count = v->at->key_count;
     const char *hashed[1] = {NULL};
     if (v->at->sharding == DR_SHARDED_HASHED) {
-        enum dr_code rc = sq_hash_column(v->store, v->at->name, v->arena, &hashed[0], err);
+        enum dr_code rc = sqlite_hash_column(v->store, v->at->name, v->arena, &hashed[0], err);
         if (rc != DR_OK) {
             return soften(v, rc, err);
         }
@@ -259,7 +260,7 @@ static enum dr_code warn_of_sorting(struct surveyor *v, const struct sq_table *t
     }
     bool is_walkable = count <= t->id_count;
     for (uint32_t i = 0; is_walkable && i < count; i++) {
-        is_walkable = t->id[i].column == sq_column_find(t, key[i]) && t->id[i].is_binary;
+        is_walkable = t->id[i].column == sqlite_column_find(t, key[i]) && t->id[i].is_binary;
     }
     for (uint32_t i = 0; !is_walkable && i < t->index_count; i++) {
         is_walkable = begins_with_keys(&t->index[i], key, count);
@@ -270,8 +271,8 @@ static enum dr_code warn_of_sorting(struct surveyor *v, const struct sq_table *t
     return DR_OK;
 }
 
-static enum dr_code describe_table(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
-                                   struct dr_err *err)
+static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
+                                   const struct sqlite_open_table *t, struct dr_err *err)
 {
     bool is_of_virtual = t->described->is_system && !begins(v->table, "sqlite_");
     enum dr_code rc = dr_sql_obstacles(t->described, v->arena, &v->at->obstacles, err);
@@ -298,10 +299,10 @@ static enum dr_code describe_table(struct surveyor *v, struct sq_node *n, const 
 
 /* ---- counting ---- */
 
-static const char *missing_field(const struct sq_table *t, const struct dr_filter *f)
+static const char *missing_field(const struct sqlite_open_table *t, const struct dr_filter *f)
 {
     for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
-        if (sq_column_find(t, f->term[i].field) < 0) {
+        if (sqlite_column_find(t, f->term[i].field) < 0) {
             return f->term[i].field;
         }
     }
@@ -338,7 +339,7 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
         }
         struct dr_range r;
         make_range(v, &chunk[i], v->at->filter, &r);
-        enum dr_code rc = is_matchable ? sq_count(v->store, &r, &chunk[i].rows, err) : DR_OK;
+        enum dr_code rc = is_matchable ? sqlite_count(v->store, &r, &chunk[i].rows, err) : DR_OK;
         chunk[i].is_rows_known = rc == DR_OK;
         *is_known_out = *is_known_out && rc == DR_OK;
         *sum_out += chunk[i].rows;
@@ -351,8 +352,8 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
 }
 
 /* Counts one node's rows: all, matching, and inside its chunks. */
-static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
-                               struct dr_err *err)
+static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
+                               const struct sqlite_open_table *t, struct dr_err *err)
 {
     uint64_t total = 0;
     uint64_t matched = 0;
@@ -364,20 +365,21 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
     if (t->is_view || t->is_virtual) {
         return DR_OK;
     }
-    enum dr_code rc = sq_count_table(n, t, NULL, &total, err);
+    enum dr_code rc = sqlite_count_table(n, t, NULL, &total, err);
     matched = total;
     if (rc == DR_OK && v->filter != NULL) {
-        rc = missing != NULL ? DR_OK : sq_filter_check(t, v->filter, v->at->name, err);
+        rc = missing != NULL ? DR_OK : sqlite_filter_check(t, v->filter, v->at->name, err);
         matched = 0;
         if (rc == DR_OK && missing == NULL) {
-            rc = sq_count_table(n, t, v->at->filter, &matched, err);
+            rc = sqlite_count_table(n, t, v->at->filter, &matched, err);
         }
         if (rc == DR_OK && missing == NULL && v->store->is_plain) {
-            rc = sq_survey_listing(n, t, v->survey->arena, v->at, err);
+            rc = sqlite_survey_listing(n, t, v->survey->arena, v->at, err);
         }
     }
     if (rc == DR_OK && matched > 0) {
-        rc = sq_count_held(n, &(struct sq_walk){.table = t}, v->at->filter, &v->at->rows_held, err);
+        rc = sqlite_count_held(n, &(struct sqlite_walk){.table = t}, v->at->filter,
+                               &v->at->rows_held, err);
         matched -= v->at->rows_held < matched ? v->at->rows_held : matched;
     }
     if (t->legal.refusal != NULL &&
@@ -413,12 +415,12 @@ static bool has_chunk_on(const struct dr_collection *c, const char *node)
 /* Surveys one node's part of the collection. Only a failure of the primary is fatal. */
 static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_err *err)
 {
-    struct sq_node *n = NULL;
-    const struct sq_table *t = NULL;
+    struct sqlite_node *n = NULL;
+    const struct sqlite_open_table *t = NULL;
     bool is_primary = strcmp(name, v->primary) == 0;
-    enum dr_code rc = sq_node_find(v->store, name, &n, err);
+    enum dr_code rc = sqlite_node_find(v->store, name, &n, err);
     if (rc == DR_OK) {
-        rc = sq_table_get(n, v->table, &t, err);
+        rc = sqlite_table_get(n, v->table, &t, err);
     }
     if (rc == DR_NOT_FOUND && n != NULL && !is_primary && !has_chunk_on(v->at, name)) {
         dr_err_clear(err);
@@ -449,7 +451,7 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     dr_str_clear(&v->warning);
     v->at->is_counted = true;
     if (v->filter != NULL) {
-        rc = sq_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err);
+        rc = sqlite_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err);
     }
     if (rc == DR_OK) { /* the primary first: it describes the table */
         rc = survey_node(v, v->primary, err);
@@ -489,14 +491,14 @@ static enum dr_code set_one_chunk(struct surveyor *v, struct dr_err *err)
 /* ---- plain files ---- */
 
 /* Adds an empty collection for each table and view. */
-static enum dr_code list_tables(struct surveyor *v, struct sq_node *n, struct dr_err *err)
+static enum dr_code list_tables(struct surveyor *v, struct sqlite_node *n, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc = sq_prepare(n,
-                                 "SELECT name, type FROM sqlite_master WHERE type IN ('table', "
-                                 "'view') ORDER BY name",
-                                 &st, err);
+    enum dr_code rc = sqlite_prepare(n,
+                                     "SELECT name, type FROM sqlite_master WHERE type IN ('table', "
+                                     "'view') ORDER BY name",
+                                     &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
         if (v->only != NULL && sqlite3_stricmp(v->only, dr_sql_text(st, 0)) != 0) {
             continue;
@@ -513,13 +515,13 @@ static enum dr_code list_tables(struct surveyor *v, struct sq_node *n, struct dr
             rc = set_one_chunk(v, err);
         }
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
 static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
 {
-    struct sq_node *n = NULL;
+    struct sqlite_node *n = NULL;
     if (strcmp(v->survey->database, "main") != 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: there is no database \"%s\"; a plain file has only \"main\"",
@@ -529,7 +531,7 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->survey->node = dr_arena_memdup(v->arena, &v->primary, sizeof v->primary);
     v->survey->node_count = 1;
     enum dr_code rc =
-        v->survey->node == NULL ? dr_fail_nomem(err) : sq_node_find(v->store, "main", &n, err);
+        v->survey->node == NULL ? dr_fail_nomem(err) : sqlite_node_find(v->store, "main", &n, err);
     return rc == DR_OK ? list_tables(v, n, err) : rc;
 }
 
@@ -537,7 +539,7 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
 {
-    struct sq_store *s = v->store;
+    struct sqlite_store *s = v->store;
     int64_t count = 0;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
@@ -600,7 +602,7 @@ static int order_chunks(const void *a, const void *b)
 
 static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_err *err)
 {
-    struct sq_store *s = v->store;
+    struct sqlite_store *s = v->store;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     struct dr_chunk *chunk = NULL;
@@ -710,7 +712,7 @@ static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
 {
-    struct sq_store *s = v->store;
+    struct sqlite_store *s = v->store;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     enum dr_code rc = read_nodes(v, err);
@@ -758,16 +760,16 @@ static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sq_survey(void *impl, const char *database, const struct dr_filter *filter,
-                       struct dr_survey *survey, struct dr_err *err)
+enum dr_code sqlite_survey(void *impl, const char *database, const struct dr_filter *filter,
+                           struct dr_survey *survey, struct dr_err *err)
 {
     struct surveyor v = {.store = impl, .survey = survey, .filter = filter, .arena = survey->arena};
     survey->database = database;
     return run_survey(&v, err);
 }
 
-enum dr_code sq_survey_one(struct sq_store *s, const char *table, struct dr_survey *survey,
-                           struct dr_err *err)
+enum dr_code sqlite_survey_one(struct sqlite_store *s, const char *table, struct dr_survey *survey,
+                               struct dr_err *err)
 {
     struct surveyor v = {.store = s, .survey = survey, .arena = survey->arena, .only = table};
     survey->database = "main";

@@ -95,7 +95,7 @@ static void hash_values(sqlite3_context *context, int count, sqlite3_value **arg
     sqlite3_result_int64(context, (int64_t)(hash >> 1));
 }
 
-enum dr_code sq_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
+enum dr_code sqlite_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
     int rc =
@@ -110,7 +110,7 @@ enum dr_code sq_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
     return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code sq_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
+enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
 {
     const char *where = json_string_value(json_object_get(job, "where"));
     const char *named = json_string_value(json_object_get(job, "where_timezone"));

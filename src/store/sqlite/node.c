@@ -12,14 +12,14 @@
 #include "store/sqlite/sqlite_private.h"
 
 /* Writable when the file allows it: a plan can be made for a file that may only be read. */
-enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err)
+enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err *err)
 {
     if (access(path, F_OK) != 0) { /* also keeps ":memory:" and "" from making a new database */
         return dr_fail(err, DR_UNREACHABLE, "%s: there is no such file; check the path", path);
     }
-    enum dr_code rc = dr_sql_open(sql, path, 0, SQ_BUSY_MS, err);
+    enum dr_code rc = dr_sql_open(sql, path, 0, SQLITE_BUSY_MS, err);
     if (rc == DR_READONLY) {
-        rc = dr_sql_open(sql, path, DR_SQL_READONLY, SQ_BUSY_MS, err);
+        rc = dr_sql_open(sql, path, DR_SQL_READONLY, SQLITE_BUSY_MS, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -28,7 +28,7 @@ enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err
     (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     rc = dr_sql_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
     if (rc == DR_OK) {
-        rc = sq_add_zone_functions(sql, err);
+        rc = sqlite_add_zone_functions(sql, err);
     }
     int64_t is_utf8 = 0;
     if (rc == DR_OK) {
@@ -45,41 +45,41 @@ enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err
     return rc;
 }
 
-struct sq_node *sq_node_create(const char *name, const char *path)
+struct sqlite_node *sqlite_node_create(const char *name, const char *path)
 {
-    struct sq_node *n = dr_calloc(1, sizeof *n);
+    struct sqlite_node *n = dr_calloc(1, sizeof *n);
     if (n == NULL) {
         return NULL;
     }
     n->name = dr_strdup(name);
     n->path = dr_strdup(path);
     if (n->name == NULL || n->path == NULL) {
-        sq_node_destroy(n);
+        sqlite_node_destroy(n);
         return NULL;
     }
     return n;
 }
 
-static void disconnect(struct sq_node *n)
+static void disconnect(struct sqlite_node *n)
 {
-    sq_twins_forget(n);
+    sqlite_twins_forget(n);
     dr_sql_loader_destroy(n->loader);
     dr_sqldb_close(n->db);
     n->loader = NULL;
     n->db = NULL;
-    for (int i = 0; i < SQ_STATEMENTS_MAX; i++) {
+    for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
         (void)sqlite3_finalize(n->statement[i].st);
         dr_free(n->statement[i].text);
-        n->statement[i] = (struct sq_statement){0};
+        n->statement[i] = (struct sqlite_statement){0};
     }
-    for (int i = 0; i < SQ_TABLES_MAX; i++) {
-        sq_table_destroy(n->table[i]);
+    for (int i = 0; i < SQLITE_TABLES_MAX; i++) {
+        sqlite_table_destroy(n->table[i]);
         n->table[i] = NULL;
     }
     dr_sql_close(&n->sql);
 }
 
-void sq_node_destroy(struct sq_node *n)
+void sqlite_node_destroy(struct sqlite_node *n)
 {
     if (n != NULL) {
         disconnect(n);
@@ -91,13 +91,13 @@ void sq_node_destroy(struct sq_node *n)
     }
 }
 
-enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err)
 {
     assert(n != NULL);
     if (n->sql.db != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = sq_connect(&n->sql, n->path, err);
+    enum dr_code rc = sqlite_connect(&n->sql, n->path, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", n->name);
         return rc;
@@ -108,9 +108,9 @@ enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code sq_node_open_loader(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err)
 {
-    enum dr_code rc = n->db == NULL ? sq_node_wrap(n, &n->db, err) : DR_OK;
+    enum dr_code rc = n->db == NULL ? sqlite_node_wrap(n, &n->db, err) : DR_OK;
     if (rc == DR_OK && n->loader == NULL) {
         n->loader = dr_sql_loader_create(n->db);
         rc = n->loader == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -118,14 +118,14 @@ enum dr_code sq_node_open_loader(struct sq_node *n, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sq_node_follow_path(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err)
 {
     int has_moved = 0;
     (void)sqlite3_file_control(n->sql.db, "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
     if (has_moved) {
         disconnect(n);
     }
-    return sq_node_connect(n, err);
+    return sqlite_node_connect(n, err);
 }
 
 /* ---- finding nodes ---- */
@@ -140,7 +140,7 @@ static char *join_path(const char *layout_path, const char *path)
 }
 
 /* Reads the path of the node's file from the layout. */
-static enum dr_code read_shard_path(struct sq_store *s, const char *name, char **out,
+static enum dr_code read_shard_path(struct sqlite_store *s, const char *name, char **out,
                                     struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -163,7 +163,7 @@ static enum dr_code read_shard_path(struct sq_store *s, const char *name, char *
     return rc;
 }
 
-static struct sq_node *find_known(struct sq_store *s, const char *name)
+static struct sqlite_node *find_known(struct sqlite_store *s, const char *name)
 {
     for (uint32_t i = 0; i < s->node_count; i++) {
         if (strcmp(s->node[i]->name, name) == 0) {
@@ -173,15 +173,16 @@ static struct sq_node *find_known(struct sq_store *s, const char *name)
     return NULL;
 }
 
-static enum dr_code add_node(struct sq_store *s, const char *name, const char *path,
-                             struct sq_node **out, struct dr_err *err)
+static enum dr_code add_node(struct sqlite_store *s, const char *name, const char *path,
+                             struct sqlite_node **out, struct dr_err *err)
 {
-    struct sq_node **grown = dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sq_node *));
+    struct sqlite_node **grown =
+        dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
     if (grown == NULL) {
         return dr_fail_nomem(err);
     }
     s->node = grown;
-    *out = sq_node_create(name, path);
+    *out = sqlite_node_create(name, path);
     if (*out == NULL) {
         return dr_fail_nomem(err);
     }
@@ -189,10 +190,10 @@ static enum dr_code add_node(struct sq_store *s, const char *name, const char *p
     return DR_OK;
 }
 
-enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node **out,
-                          struct dr_err *err)
+enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
+                              struct dr_err *err)
 {
-    struct sq_node *n = find_known(s, name);
+    struct sqlite_node *n = find_known(s, name);
     char *path = NULL;
     *out = NULL;
     if (s->is_plain) {
@@ -201,7 +202,7 @@ enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node *
                            s->path, name);
         }
         *out = n;
-        return sq_node_connect(n, err);
+        return sqlite_node_connect(n, err);
     }
     enum dr_code rc = read_shard_path(s, name, &path, err);
     if (rc != DR_OK) {
@@ -217,7 +218,7 @@ enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node *
         path = NULL;
     }
     if (rc == DR_OK) {
-        rc = sq_node_connect(n, err);
+        rc = sqlite_node_connect(n, err);
     }
     if (rc == DR_OK) {
         *out = n;
@@ -226,8 +227,8 @@ enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node *
     return rc;
 }
 
-enum dr_code sq_table_name(const struct sq_store *s, const char *collection, const char **out,
-                           struct dr_err *err)
+enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collection,
+                               const char **out, struct dr_err *err)
 {
     *out = collection;
     if (!s->is_plain) {
@@ -244,12 +245,13 @@ enum dr_code sq_table_name(const struct sq_store *s, const char *collection, con
 
 /* ---- statements ---- */
 
-enum dr_code sq_prepare(struct sq_node *n, const char *text, sqlite3_stmt **out, struct dr_err *err)
+enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stmt **out,
+                            struct dr_err *err)
 {
-    struct sq_statement *oldest = &n->statement[0];
+    struct sqlite_statement *oldest = &n->statement[0];
     *out = NULL;
-    for (int i = 0; i < SQ_STATEMENTS_MAX; i++) {
-        struct sq_statement *s = &n->statement[i];
+    for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
+        struct sqlite_statement *s = &n->statement[i];
         if (s->text != NULL && strcmp(s->text, text) == 0) {
             s->used_at = ++n->clock;
             *out = s->st;
@@ -269,12 +271,12 @@ enum dr_code sq_prepare(struct sq_node *n, const char *text, sqlite3_stmt **out,
     }
     (void)sqlite3_finalize(oldest->st);
     dr_free(oldest->text);
-    *oldest = (struct sq_statement){.text = copy, .st = st, .used_at = ++n->clock};
+    *oldest = (struct sqlite_statement){.text = copy, .st = st, .used_at = ++n->clock};
     *out = st;
     return DR_OK;
 }
 
-void sq_done(sqlite3_stmt *st)
+void sqlite_done(sqlite3_stmt *st)
 {
     if (st != NULL) {
         (void)sqlite3_reset(st);
@@ -284,24 +286,24 @@ void sq_done(sqlite3_stmt *st)
 
 /* ---- transactions ---- */
 
-static enum dr_code run(struct sq_node *n, const char *text, struct dr_err *err)
+static enum dr_code run(struct sqlite_node *n, const char *text, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sq_prepare(n, text, &st, err);
+    enum dr_code rc = sqlite_prepare(n, text, &st, err);
     return rc == DR_OK ? dr_sql_run(&n->sql, st, err) : rc;
 }
 
-enum dr_code sq_begin_read(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_begin_read(struct sqlite_node *n, struct dr_err *err)
 {
     return run(n, "BEGIN", err);
 }
 
-void sq_end_read(struct sq_node *n)
+void sqlite_end_read(struct sqlite_node *n)
 {
     dr_sql_rollback(&n->sql);
 }
 
-enum dr_code sq_begin_write(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_begin_write(struct sqlite_node *n, struct dr_err *err)
 {
     enum dr_code rc = run(n, "BEGIN IMMEDIATE", err);
     if (rc != DR_OK) {
@@ -310,7 +312,7 @@ enum dr_code sq_begin_write(struct sq_node *n, struct dr_err *err)
     return rc;
 }
 
-enum dr_code sq_commit(struct sq_node *n, struct dr_err *err)
+enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err)
 {
     enum dr_code rc = run(n, "COMMIT", err);
     if (rc == DR_OK) {
@@ -328,16 +330,17 @@ enum dr_code sq_commit(struct sq_node *n, struct dr_err *err)
                    n->name, n->path, sqlite3_errstr(primary));
 }
 
-static enum dr_code query_int(struct sq_node *n, const char *text, int64_t *out, struct dr_err *err)
+static enum dr_code query_int(struct sqlite_node *n, const char *text, int64_t *out,
+                              struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc = sq_prepare(n, text, &st, err);
+    enum dr_code rc = sqlite_prepare(n, text, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -347,7 +350,8 @@ static uint64_t hash_name(const char *name)
     return dr_fnv1a(DR_FNV_START, name, strlen(name));
 }
 
-enum dr_code sq_node_mark(struct sq_node *n, const char *table, uint64_t *out, struct dr_err *err)
+enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t *out,
+                              struct dr_err *err)
 {
     int64_t version = 0;
     enum dr_code rc = query_int(n, "PRAGMA data_version", &version, err);
@@ -367,24 +371,25 @@ enum dr_code sq_node_mark(struct sq_node *n, const char *table, uint64_t *out, s
 /* ---- epoch ---- */
 
 /* Always 1: schema_version would change with every index made for a walk. */
-static enum dr_code read_plain_epoch(struct sq_store *s, const char *collection, uint64_t *out,
+static enum dr_code read_plain_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
                                      struct dr_err *err)
 {
-    struct sq_node *n = NULL;
-    const struct sq_table *t = NULL;
+    struct sqlite_node *n = NULL;
+    const struct sqlite_open_table *t = NULL;
     const char *name = NULL;
-    enum dr_code rc = sq_node_find(s, "main", &n, err);
+    enum dr_code rc = sqlite_node_find(s, "main", &n, err);
     if (rc == DR_OK) {
-        rc = sq_table_name(s, collection, &name, err);
+        rc = sqlite_table_name(s, collection, &name, err);
     }
     if (rc == DR_OK) {
-        rc = sq_table_get(n, name, &t, err);
+        rc = sqlite_table_get(n, name, &t, err);
     }
     *out = rc == DR_OK ? 1 : 0;
     return rc;
 }
 
-enum dr_code sq_epoch(struct sq_store *s, const char *collection, uint64_t *out, struct dr_err *err)
+enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
+                          struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
     sqlite3_stmt *st = NULL;

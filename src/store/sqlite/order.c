@@ -6,14 +6,14 @@
 
 #include "store/sqlite/sqlite_private.h"
 
-static enum dr_code add_key(struct sq_walk *w, const char *field, struct dr_err *err)
+static enum dr_code add_key(struct sqlite_walk *w, const char *field, struct dr_err *err)
 {
-    int column = sq_column_find(w->table, field);
+    int column = sqlite_column_find(w->table, field);
     if (column < 0) {
         return dr_fail(err, DR_INPUT, "table %s has no column \"%s\"", w->table->name, field);
     }
     assert(w->ref != NULL);
-    w->ref[w->ref_count++] = (struct sq_ref){
+    w->ref[w->ref_count++] = (struct sqlite_ref){
         .sql = w->table->column[column].quoted,
         .affinity = w->table->column[column].affinity,
         .is_binary = true,
@@ -22,7 +22,7 @@ static enum dr_code add_key(struct sq_walk *w, const char *field, struct dr_err 
     return DR_OK;
 }
 
-static bool has_ref(const struct sq_walk *w, const struct sq_ref *r)
+static bool has_ref(const struct sqlite_walk *w, const struct sqlite_ref *r)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
         if (r->column >= 0 && w->ref[i].column == r->column &&
@@ -34,9 +34,9 @@ static bool has_ref(const struct sq_walk *w, const struct sq_ref *r)
 }
 
 /* Are the keys the beginning of the table's own order? */
-static bool is_own_order(const struct sq_walk *w)
+static bool is_own_order(const struct sqlite_walk *w)
 {
-    const struct sq_table *t = w->table;
+    const struct sqlite_open_table *t = w->table;
     for (uint32_t i = 0; i < w->key_count; i++) {
         if (i >= t->id_count || t->id[i].column != w->ref[i].column ||
             t->id[i].is_binary != w->ref[i].is_binary) {
@@ -46,20 +46,20 @@ static bool is_own_order(const struct sq_walk *w)
     return true;
 }
 
-static bool begins_with_keys(const struct dr_index *x, const struct sq_walk *w)
+static bool begins_with_keys(const struct dr_index *x, const struct sqlite_walk *w)
 {
     if (x->is_partial || x->field_count < w->key_count) {
         return false;
     }
     for (uint32_t i = 0; i < w->key_count; i++) {
-        if (sq_column_find(w->table, x->field[i]) != w->ref[i].column) {
+        if (sqlite_column_find(w->table, x->field[i]) != w->ref[i].column) {
             return false;
         }
     }
     return true;
 }
 
-static const struct dr_index *find_index(const struct sq_walk *w, const char *name)
+static const struct dr_index *find_index(const struct sqlite_walk *w, const char *name)
 {
     const struct dr_index *best = NULL;
     for (uint32_t i = 0; i < w->table->index_count; i++) {
@@ -74,7 +74,7 @@ static const struct dr_index *find_index(const struct sq_walk *w, const char *na
 }
 
 /* Order by all fields of the index, so that its order and ours are the same; or else list. */
-static enum dr_code use_index(struct sq_walk *w, const struct dr_index *x, bool is_listed,
+static enum dr_code use_index(struct sqlite_walk *w, const struct dr_index *x, bool is_listed,
                               struct dr_arena *a, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -83,13 +83,13 @@ static enum dr_code use_index(struct sq_walk *w, const struct dr_index *x, bool 
     }
     w->is_listed = is_listed;
     w->is_own_tree = false;
-    w->index = sq_quote(a, x->name);
+    w->index = sqlite_quote(a, x->name);
     w->index_name = dr_arena_strdup(a, x->name);
     return rc == DR_OK && (w->index == NULL || w->index_name == NULL) ? dr_fail_nomem(err) : rc;
 }
 
-static enum dr_code plan_hashed(struct sq_store *s, const struct dr_range *r, struct dr_arena *a,
-                                struct sq_walk *w, struct dr_err *err)
+static enum dr_code plan_hashed(struct sqlite_store *s, const struct dr_range *r,
+                                struct dr_arena *a, struct sqlite_walk *w, struct dr_err *err)
 {
     const char *column = NULL;
     if (r->key_count != 1) {
@@ -98,18 +98,18 @@ static enum dr_code plan_hashed(struct sq_store *s, const struct dr_range *r, st
                        "supported",
                        r->collection, r->key_count);
     }
-    w->hashed_column = sq_column_find(w->table, r->key[0]);
+    w->hashed_column = sqlite_column_find(w->table, r->key[0]);
     if (w->hashed_column < 0) {
         return dr_fail(err, DR_INPUT, "table %s has no column \"%s\"", w->table->name, r->key[0]);
     }
-    enum dr_code rc = sq_hash_column(s, r->collection, a, &column, err);
+    enum dr_code rc = sqlite_hash_column(s, r->collection, a, &column, err);
     return rc == DR_OK ? add_key(w, column, err) : rc;
 }
 
-static enum dr_code plan_index(const struct sq_node *n, const struct dr_range *r,
-                               struct dr_arena *a, struct sq_walk *w, struct dr_err *err)
+static enum dr_code plan_index(const struct sqlite_node *n, const struct dr_range *r,
+                               struct dr_arena *a, struct sqlite_walk *w, struct dr_err *err)
 {
-    if (strcmp(r->index, SQ_ROWID_INDEX) == 0) {
+    if (strcmp(r->index, SQLITE_ROWID_INDEX) == 0) {
         w->is_own_tree = true;
         return DR_OK;
     }
@@ -121,8 +121,8 @@ static enum dr_code plan_index(const struct sq_node *n, const struct dr_range *r
     return use_index(w, x, x->is_partial, a, err);
 }
 
-static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, struct dr_arena *a,
-                              struct sq_walk *w, struct dr_err *err)
+static enum dr_code plan_keys(struct sqlite_store *s, const struct dr_range *r, struct dr_arena *a,
+                              struct sqlite_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (r->access == DR_BY_SHARD_HASHED) {
@@ -139,7 +139,7 @@ static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, stru
 }
 
 /* Whether an index that cannot be walked begins with the walk's first column. */
-static bool has_other_order(const struct sq_walk *w)
+static bool has_other_order(const struct sqlite_walk *w)
 {
     const struct dr_sql_table *t = w->table->described;
     bool is_so = false;
@@ -150,12 +150,12 @@ static bool has_other_order(const struct sq_walk *w)
 }
 
 /* Plans a walk for an expression: by the request's key, or in the table's own order. */
-static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, struct sq_walk *w,
+static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, struct sqlite_walk *w,
                               struct dr_err *err)
 {
     struct dr_purge_spec spec;
-    enum dr_code rc = sq_spec_parse(r->spec, a, &spec, err);
-    bool is_rowid = rc == DR_OK && sq_is_rowid(w->table, &spec);
+    enum dr_code rc = sqlite_spec_parse(r->spec, a, &spec, err);
+    bool is_rowid = rc == DR_OK && sqlite_is_rowid(w->table, &spec);
     for (uint32_t i = 0; rc == DR_OK && !is_rowid && i < spec.key_count; i++) {
         rc = add_key(w, spec.key[i], err);
     }
@@ -187,12 +187,12 @@ static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, stru
     return x == NULL ? DR_OK : use_index(w, x, spec.listed_index != NULL, a, err);
 }
 
-enum dr_code sq_walk_plan(struct sq_store *s, struct sq_node *n, const struct sq_table *t,
-                          const struct dr_range *r, struct dr_arena *a, struct sq_walk *out,
-                          struct dr_err *err)
+enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
+                              const struct sqlite_open_table *t, const struct dr_range *r,
+                              struct dr_arena *a, struct sqlite_walk *out, struct dr_err *err)
 {
-    enum dr_code rc = sq_filter_check(t, r->filter, r->collection, err);
-    *out = (struct sq_walk){.table = t, .hashed_column = -1};
+    enum dr_code rc = sqlite_filter_check(t, r->filter, r->collection, err);
+    *out = (struct sqlite_walk){.table = t, .hashed_column = -1};
     out->ref = dr_arena_alloc(a, (DR_KEY_PARTS_MAX + t->id_count) * sizeof *out->ref);
     if (rc == DR_OK && out->ref == NULL) {
         rc = dr_fail_nomem(err);
@@ -229,19 +229,19 @@ enum dr_code sq_walk_plan(struct sq_store *s, struct sq_node *n, const struct sq
 }
 
 struct row_view {
-    const struct sq_table *table;
+    const struct sqlite_open_table *table;
     const struct dr_value *value;
 };
 
 static const struct dr_value *find_field(void *arg, const char *field)
 {
     const struct row_view *row = arg;
-    int column = sq_column_find(row->table, field);
+    int column = sqlite_column_find(row->table, field);
     return column < 0 ? NULL : &row->value[column];
 }
 
-bool sq_row_selected(const struct sq_walk *w, const struct dr_range *r,
-                     const struct dr_value *value)
+bool sqlite_row_selected(const struct sqlite_walk *w, const struct dr_range *r,
+                         const struct dr_value *value)
 {
     struct row_view row = {.table = w->table, .value = value};
     struct dr_bound at = {0};

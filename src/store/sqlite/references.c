@@ -26,7 +26,7 @@ static void add_columns(struct dr_str *sql, const char *alias, const char *const
 
 /* The test for rows without such a child. Where no index serves, an IN list is built once for each
  * statement. A row that refers only to itself has none. */
-static void add_no_child(struct dr_str *sql, const struct sq_table *t,
+static void add_no_child(struct dr_str *sql, const struct sqlite_open_table *t,
                          const struct dr_sql_foreign_key *k)
 {
     uint32_t count = k->columns.count;
@@ -56,11 +56,11 @@ static void add_no_child(struct dr_str *sql, const struct sq_table *t,
     dr_str_add(sql, k->is_indexed ? ")" : ")) IS NOT TRUE");
 }
 
-enum dr_code sq_plan_references(struct sq_walk *w, bool has_filter, struct dr_arena *a,
-                                struct dr_err *err)
+enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a,
+                                    struct dr_err *err)
 {
     const struct dr_sql_table *t = w->table->described;
-    struct sq_references *r = &w->references;
+    struct sqlite_references *r = &w->references;
     struct dr_str test = {0};
     bool is_good = true;
     const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
@@ -81,10 +81,10 @@ enum dr_code sq_plan_references(struct sq_walk *w, bool has_filter, struct dr_ar
     return is_good ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code sq_count_referenced(struct sq_node *n, const struct sq_walk *w,
-                                 const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                     const struct dr_filter *f, uint64_t *out, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     bool is_first = false;
@@ -92,26 +92,26 @@ enum dr_code sq_count_referenced(struct sq_node *n, const struct sq_walk *w,
     if (w->references.none_elsewhere == NULL) {
         return DR_OK;
     }
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,
                 w->references.none_elsewhere);
-    sq_add_filter(&q, w->table, f, &is_first);
-    sq_add_where(&q, w, &is_first);
-    enum dr_code rc = sq_query_start(n, &q, &st, err);
+    sqlite_add_filter(&q, w->table, f, &is_first);
+    sqlite_add_where(&q, w, &is_first);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
     *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
-enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, json_t **out,
-                                  struct dr_err *err)
+enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      json_t **out, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = sq_count_referenced(n, w, NULL, &rows, err);
+    enum dr_code rc = sqlite_count_referenced(n, w, NULL, &rows, err);
     if (rc == DR_OK) {
         *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows",
                          (json_int_t)rows, "is_tree", w->references.is_tree);
@@ -120,22 +120,22 @@ enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, js
     return rc;
 }
 
-enum dr_code sq_find_unreferenced(struct sq_node *n, const struct sq_walk *w,
-                                  const struct dr_value *id, uint64_t count, bool *is_free_out,
-                                  struct dr_err *err)
+enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      const struct dr_value *id, uint64_t count, bool *is_free_out,
+                                      struct dr_err *err)
 {
-    const struct sq_table *t = w->table;
-    struct sq_query q;
+    const struct sqlite_open_table *t = w->table;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_add(&q.text, "SELECT drover_batch.column1 FROM (VALUES ");
     for (uint64_t i = 0; i < count; i++) {
         is_free_out[i] = false;
         dr_str_addf(&q.text, "%s(%llu", i == 0 ? "" : ", ", (unsigned long long)i);
         for (uint32_t k = 0; k < t->id_count; k++) {
             dr_str_add(&q.text, ", ");
-            sq_query_bind(&q, &id[i * t->id_count + k]);
+            sqlite_query_bind(&q, &id[i * t->id_count + k]);
         }
         dr_str_addc(&q.text, ')');
     }
@@ -143,11 +143,11 @@ enum dr_code sq_find_unreferenced(struct sq_node *n, const struct sq_walk *w,
     for (uint32_t k = 0; k < t->id_count; k++) {
         dr_str_addf(&q.text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
     }
-    enum dr_code rc = sq_query_start(n, &q, &st, err);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
         is_free_out[sqlite3_column_int64(st, 0)] = true;
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }

@@ -8,21 +8,21 @@
 enum { BLOCK_BYTES = 64 * 1024, REHEARSAL_BUSY_MS = 100, REHEARSAL_SCAN_MS = 5000 };
 
 /* Inside a transaction. Call fini_batch also after a failure. */
-static enum dr_code init_batch(struct dr_sql_batch *b, struct sq_store *s, struct sq_node *n,
-                               const struct dr_range *r, const struct dr_batch *batch,
-                               struct dr_err *err)
+static enum dr_code init_batch(struct dr_sql_batch *b, struct sqlite_store *s,
+                               struct sqlite_node *n, const struct dr_range *r,
+                               const struct dr_batch *batch, struct dr_err *err)
 {
     const char *name = NULL;
     *b = (struct dr_sql_batch){.range = r, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
-    enum dr_code rc = b->arena == NULL ? dr_fail_nomem(err) : sq_node_open_loader(n, err);
+    enum dr_code rc = b->arena == NULL ? dr_fail_nomem(err) : sqlite_node_open_loader(n, err);
     b->loader = n->loader;
     if (rc == DR_OK) {
-        rc = sq_table_name(s, r->collection, &name, err);
+        rc = sqlite_table_name(s, r->collection, &name, err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_batch_decode(b, "main", name, err);
     }
-    return rc == DR_OK && batch->schema == NULL ? sq_decode_format_1(n, b, err) : rc;
+    return rc == DR_OK && batch->schema == NULL ? sqlite_decode_format_1(n, b, err) : rc;
 }
 
 static void fini_batch(struct dr_sql_batch *b)
@@ -31,8 +31,8 @@ static void fini_batch(struct dr_sql_batch *b)
     dr_arena_destroy(b->arena);
 }
 
-static enum dr_code write_rows(struct sq_node *n, struct dr_sql_batch *b, struct dr_tally *tally,
-                               struct dr_err *err)
+static enum dr_code write_rows(struct sqlite_node *n, struct dr_sql_batch *b,
+                               struct dr_tally *tally, struct dr_err *err)
 {
     enum dr_code rc = dr_fault_pass("store.sqlite.restore.begun", err);
     if (rc == DR_OK) {
@@ -42,7 +42,7 @@ static enum dr_code write_rows(struct sq_node *n, struct dr_sql_batch *b, struct
         rc = dr_fault_pass("store.sqlite.restore.inserted", err);
     }
     if (rc == DR_OK) {
-        rc = sq_commit(n, err);
+        rc = sqlite_commit(n, err);
     }
     if (rc == DR_OK && dr_fault_pass("store.sqlite.restore.committed", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
@@ -50,22 +50,22 @@ static enum dr_code write_rows(struct sq_node *n, struct dr_sql_batch *b, struct
     return rc;
 }
 
-enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err)
+enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                            struct dr_tally *tally, struct dr_err *err)
 {
-    struct sq_node *n = NULL;
+    struct sqlite_node *n = NULL;
     struct dr_sql_batch b;
     const enum dr_restore_mode mode = r->restore == NULL ? DR_RESTORE_WRITE : r->restore->mode;
     *tally = (struct dr_tally){0};
-    enum dr_code rc = sq_node_find(impl, r->node, &n, err);
+    enum dr_code rc = sqlite_node_find(impl, r->node, &n, err);
     if (rc == DR_OK) {
-        rc = mode == DR_RESTORE_COMPARE ? sq_begin_read(n, err) : sq_begin_write(n, err);
+        rc = mode == DR_RESTORE_COMPARE ? sqlite_begin_read(n, err) : sqlite_begin_write(n, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     n->writes++;
-    sq_twins_forget(n);
+    sqlite_twins_forget(n);
     rc = init_batch(&b, impl, n, r, batch, err);
     if (rc == DR_OK) {
         rc = mode == DR_RESTORE_WRITE ? write_rows(n, &b, tally, err)
@@ -79,8 +79,9 @@ enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_ba
     return rc;
 }
 
-enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
-                           const struct dr_batch *batch, struct dr_tally *tally, struct dr_err *err)
+enum dr_code sqlite_probe_rows(struct sqlite_store *s, struct sqlite_node *n,
+                               const struct dr_range *r, const struct dr_batch *batch,
+                               struct dr_tally *tally, struct dr_err *err)
 {
     struct dr_sql_batch b;
     enum dr_code rc = init_batch(&b, s, n, r, batch, err);
@@ -91,8 +92,9 @@ enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct d
     return rc;
 }
 
-enum dr_code sq_mask_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
-                          const struct dr_batch *batch, struct dr_err *err)
+enum dr_code sqlite_mask_rows(struct sqlite_store *s, struct sqlite_node *n,
+                              const struct dr_range *r, const struct dr_batch *batch,
+                              struct dr_err *err)
 {
     struct dr_sql_batch b;
     enum dr_code rc = init_batch(&b, s, n, r, batch, err);
@@ -105,7 +107,7 @@ enum dr_code sq_mask_rows(struct sq_store *s, struct sq_node *n, const struct dr
 
 /* ---- the plan's rehearsal ---- */
 
-static enum dr_code read_some(struct sq_store *s, struct dr_range *r, struct dr_batch *batch,
+static enum dr_code read_some(struct sqlite_store *s, struct dr_range *r, struct dr_batch *batch,
                               struct dr_err *err)
 {
     const struct dr_budget budget = {.items_max = DR_REHEARSED_ROWS,
@@ -113,26 +115,26 @@ static enum dr_code read_some(struct sq_store *s, struct dr_range *r, struct dr_
                                      .ms_max = REHEARSAL_SCAN_MS,
                                      .with_values = true,
                                      .is_check = true};
-    enum dr_code rc = sq_scan(s, r, &budget, NULL, batch, err);
+    enum dr_code rc = sqlite_scan(s, r, &budget, NULL, batch, err);
     if (rc == DR_NOT_FOUND && r->access == DR_BY_INDEX) { /* the plan has yet to create it */
         dr_err_clear(err);
         r->access = DR_BY_SCAN;
-        rc = sq_scan(s, r, &budget, NULL, batch, err);
+        rc = sqlite_scan(s, r, &budget, NULL, batch, err);
     }
     return rc;
 }
 
-static enum dr_code is_large_and_keyless(struct sq_store *s, struct sq_node *n,
+static enum dr_code is_large_and_keyless(struct sqlite_store *s, struct sqlite_node *n,
                                          const struct dr_range *r, bool *out, struct dr_err *err)
 {
-    const struct sq_table *t = NULL;
+    const struct sqlite_open_table *t = NULL;
     const char *name = NULL;
     int64_t is_large = 0;
-    enum dr_code rc = sq_table_name(s, r->collection, &name, err);
+    enum dr_code rc = sqlite_table_name(s, r->collection, &name, err);
     if (rc == DR_OK) {
-        rc = sq_table_get(n, name, &t, err);
+        rc = sqlite_table_get(n, name, &t, err);
     }
-    if (rc == DR_OK && sq_has_hidden_rowid(t) && t->declared_key_count == 0) {
+    if (rc == DR_OK && sqlite_has_hidden_rowid(t) && t->declared_key_count == 0) {
         char *sql = dr_asprintf("SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                 DR_REHEARSED_KEYLESS_ROWS_MAX);
         rc = sql == NULL ? dr_fail_nomem(err) : dr_sql_int(&n->sql, sql, 0, &is_large, err);
@@ -142,16 +144,16 @@ static enum dr_code is_large_and_keyless(struct sq_store *s, struct sq_node *n,
     return rc;
 }
 
-static enum dr_code rehearse(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
-                             const struct dr_batch *batch, struct dr_undo_check *check,
-                             struct dr_err *err)
+static enum dr_code rehearse(struct sqlite_store *s, struct sqlite_node *n,
+                             const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_undo_check *check, struct dr_err *err)
 {
     struct dr_sql_batch b = {0};
     (void)sqlite3_busy_timeout(n->sql.db, REHEARSAL_BUSY_MS);
-    enum dr_code rc = sq_begin_write(n, err);
-    (void)sqlite3_busy_timeout(n->sql.db, SQ_BUSY_MS);
+    enum dr_code rc = sqlite_begin_write(n, err);
+    (void)sqlite3_busy_timeout(n->sql.db, SQLITE_BUSY_MS);
     if (rc == DR_OK) {
-        rc = sq_delete_for_rehearsal(s, r, batch, err);
+        rc = sqlite_delete_for_rehearsal(s, r, batch, err);
     }
     const bool is_misfit = rc == DR_REFUSED && r->mask != NULL;
     if (rc != DR_OK && rc != DR_NOMEM && !is_misfit) { /* the run will wait for it, or report it */
@@ -169,12 +171,12 @@ static enum dr_code rehearse(struct sq_store *s, struct sq_node *n, const struct
     return rc;
 }
 
-enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
-                           struct dr_err *err)
+enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
+                               struct dr_undo_check *check, struct dr_err *err)
 {
     struct dr_range r = *range;
     struct dr_batch *batch = NULL;
-    struct sq_node *n = NULL;
+    struct sqlite_node *n = NULL;
     bool is_too_large = false;
     if (check->is_erased || !check->may_rehearse) {
         return DR_OK;
@@ -184,7 +186,7 @@ enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_u
         rc = read_some(impl, &r, batch, err);
     }
     if (rc == DR_OK) {
-        rc = sq_node_find(impl, r.node, &n, err);
+        rc = sqlite_node_find(impl, r.node, &n, err);
     }
     if (rc == DR_OK) {
         rc = is_large_and_keyless(impl, n, &r, &is_too_large, err);

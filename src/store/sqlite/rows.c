@@ -8,20 +8,20 @@
 
 /* ---- queries ---- */
 
-void sq_query_init(struct sq_query *q)
+void sqlite_query_init(struct sqlite_query *q)
 {
-    *q = (struct sq_query){0};
+    *q = (struct sqlite_query){0};
     dr_str_init(&q->text);
 }
 
-void sq_query_fini(struct sq_query *q)
+void sqlite_query_fini(struct sqlite_query *q)
 {
     dr_str_fini(&q->text);
     dr_free(q->bind);
-    *q = (struct sq_query){0};
+    *q = (struct sqlite_query){0};
 }
 
-void sq_query_bind(struct sq_query *q, const struct dr_value *v)
+void sqlite_query_bind(struct sqlite_query *q, const struct dr_value *v)
 {
     if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
         q->is_short = true;
@@ -31,8 +31,8 @@ void sq_query_bind(struct sq_query *q, const struct dr_value *v)
     dr_str_addc(&q->text, '?');
 }
 
-enum dr_code sq_bind(struct sq_node *n, sqlite3_stmt *st, int at, const struct dr_value *v,
-                     struct dr_err *err)
+enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const struct dr_value *v,
+                         struct dr_err *err)
 {
     /* A NULL pointer would bind NULL instead of an empty text or blob. */
     const void *data = v->data == NULL ? "" : v->data;
@@ -61,22 +61,22 @@ enum dr_code sq_bind(struct sq_node *n, sqlite3_stmt *st, int at, const struct d
     return rc == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, rc, "binding a value", err);
 }
 
-enum dr_code sq_query_start(struct sq_node *n, const struct sq_query *q, sqlite3_stmt **out,
-                            struct dr_err *err)
+enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query *q,
+                                sqlite3_stmt **out, struct dr_err *err)
 {
     *out = NULL;
     if (q->is_short || q->text.is_short) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = sq_prepare(n, dr_str_text(&q->text), out, err);
+    enum dr_code rc = sqlite_prepare(n, dr_str_text(&q->text), out, err);
     for (uint32_t i = 0; rc == DR_OK && i < q->bind_count; i++) {
-        rc = sq_bind(n, *out, (int)i + 1, &q->bind[i], err);
+        rc = sqlite_bind(n, *out, (int)i + 1, &q->bind[i], err);
     }
     return rc;
 }
 
-enum dr_code sq_column_value(struct sq_node *n, sqlite3_stmt *st, int at, struct dr_value *out,
-                             struct dr_err *err)
+enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
+                                 struct dr_value *out, struct dr_err *err)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
     switch (sqlite3_column_type(st, at)) {
@@ -111,8 +111,8 @@ enum dr_code sq_column_value(struct sq_node *n, sqlite3_stmt *st, int at, struct
 
 /* ---- identities ---- */
 
-enum dr_code sq_key_decode(const struct sq_table *t, const struct dr_item *item,
-                           struct dr_value *id, struct dr_err *err)
+enum dr_code sqlite_key_decode(const struct sqlite_open_table *t, const struct dr_item *item,
+                               struct dr_value *id, struct dr_err *err)
 {
     uint32_t count = 0;
     enum dr_code rc = dr_values_decode(item->key, item->key_len, id, t->id_count, &count, err);
@@ -130,13 +130,14 @@ enum dr_code sq_key_decode(const struct sq_table *t, const struct dr_item *item,
                              t->name);
 }
 
-void sq_add_identity_where(const struct sq_table *t, struct sq_query *q, const struct dr_value *id)
+void sqlite_add_identity_where(const struct sqlite_open_table *t, struct sqlite_query *q,
+                               const struct dr_value *id)
 {
     for (uint32_t i = 0; i < t->id_count; i++) {
         dr_str_add(&q->text, i == 0 ? " WHERE " : " AND ");
         dr_str_add(&q->text, t->id[i].sql);
         dr_str_add(&q->text, " = ");
-        sq_query_bind(q, &id[i]);
+        sqlite_query_bind(q, &id[i]);
     }
 }
 
@@ -153,53 +154,53 @@ static enum dr_code copy_value(struct dr_value *v, struct dr_arena *a, struct dr
 
 /* Columns [from, upto) of the row: SQLite limits the columns of one result to as many as a table
  * can have, so that a wide row with its rowid would not fit. */
-static enum dr_code fetch_slice(struct sq_node *n, const struct sq_table *t,
+static enum dr_code fetch_slice(struct sqlite_node *n, const struct sqlite_open_table *t,
                                 const struct dr_value *id, uint32_t from, uint32_t upto,
                                 struct dr_arena *a, struct dr_value *value, bool *found_out,
                                 struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = from; i < upto; i++) {
         dr_str_add(&q.text, i == from ? "" : ", ");
         dr_str_add(&q.text, t->column[i].quoted);
     }
     dr_str_addf(&q.text, " FROM %s", t->quoted);
-    sq_add_identity_where(t, &q, id);
-    enum dr_code rc = sq_query_start(n, &q, &st, err);
+    sqlite_add_identity_where(t, &q, id);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, found_out, err);
     }
     for (uint32_t i = from; rc == DR_OK && *found_out && i < upto; i++) {
-        rc = sq_column_value(n, st, (int)(i - from), &value[i], err);
+        rc = sqlite_column_value(n, st, (int)(i - from), &value[i], err);
         if (rc == DR_OK) {
             rc = copy_value(&value[i], a, err);
         }
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
-enum dr_code sq_row_fetch(struct sq_node *n, const struct sq_table *t, const struct dr_value *id,
-                          struct dr_arena *a, struct dr_value *value, bool *found_out,
-                          struct dr_err *err)
+enum dr_code sqlite_row_fetch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                              const struct dr_value *id, struct dr_arena *a, struct dr_value *value,
+                              bool *found_out, struct dr_err *err)
 {
     *found_out = true;
     enum dr_code rc = DR_OK;
     for (uint32_t from = 0; rc == DR_OK && *found_out && from < t->column_count;) {
-        uint32_t upto =
-            t->column_count - from > SQ_SLICE_COLUMNS ? from + SQ_SLICE_COLUMNS : t->column_count;
+        uint32_t upto = t->column_count - from > SQLITE_SLICE_COLUMNS ? from + SQLITE_SLICE_COLUMNS
+                                                                      : t->column_count;
         rc = fetch_slice(n, t, id, from, upto, a, value, found_out, err);
         from = upto;
     }
     return rc;
 }
 
-void sq_row_encode(const struct sq_table *t, const struct dr_value *id,
-                   const struct dr_value *value, struct dr_value *scratch, struct dr_str *out)
+void sqlite_row_encode(const struct sqlite_open_table *t, const struct dr_value *id,
+                       const struct dr_value *value, struct dr_value *scratch, struct dr_str *out)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -207,7 +208,7 @@ void sq_row_encode(const struct sq_table *t, const struct dr_value *id,
             scratch[count++] = value[i];
         }
     }
-    if (sq_has_hidden_rowid(t)) {
+    if (sqlite_has_hidden_rowid(t)) {
         scratch[count++] = id[0];
     }
     dr_values_encode(scratch, count, out);

@@ -28,17 +28,17 @@ static enum dr_code count_named(struct sqs *x, const char *type, const char *lik
     bool is_row = false;
     *out = 0;
     enum dr_code rc = like == NULL ? dr_fail_nomem(err)
-                                   : sq_prepare(x->n,
-                                                "SELECT count(*) FROM sqlite_master WHERE type "
-                                                "GLOB ? AND name = ? COLLATE NOCASE",
-                                                &st, err);
+                                   : sqlite_prepare(x->n,
+                                                    "SELECT count(*) FROM sqlite_master WHERE type "
+                                                    "GLOB ? AND name = ? COLLATE NOCASE",
+                                                    &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, type, -1, SQLITE_STATIC);
         (void)sqlite3_bind_text(st, 2, like, -1, SQLITE_STATIC);
         rc = dr_sql_step(&x->n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -51,14 +51,15 @@ static enum dr_code has_named(struct sqs *x, const char *type, const char *name,
     return rc;
 }
 
-static enum dr_code read_record(struct sqs *x, const char *role, struct sqs_record *out,
+static enum dr_code read_record(struct sqs *x, const char *role, struct sqlite_shard_record *out,
                                 struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sq_prepare(x->n,
-                                 "SELECT owner, operation, columns, extra FROM drover_shards WHERE "
-                                 "name = ? AND role = ?",
-                                 &st, err);
+    enum dr_code rc =
+        sqlite_prepare(x->n,
+                       "SELECT owner, operation, columns, extra FROM drover_shards WHERE "
+                       "name = ? AND role = ?",
+                       &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
         (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
@@ -74,7 +75,7 @@ static enum dr_code read_record(struct sqs *x, const char *role, struct sqs_reco
         rc = is_short ? dr_fail_nomem(err) : DR_OK;
         out->is_ours = rc == DR_OK && strcmp(out->owner, x->id->owner) == 0;
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -93,8 +94,8 @@ static enum dr_code has_triggers(struct sqs *x, const char *prefix, bool *out, s
 
 static enum dr_code look(struct sqs *x, struct dr_err *err)
 {
-    x->log = dr_arena_printf(x->a, SQS_LOG "%s", x->id->name);
-    x->held = dr_arena_printf(x->a, SQS_HELD "%s", x->id->name);
+    x->log = dr_arena_printf(x->a, SQLITE_SHARD_LOG "%s", x->id->name);
+    x->held = dr_arena_printf(x->a, SQLITE_SHARD_HELD "%s", x->id->name);
     enum dr_code rc = x->log == NULL || x->held == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
         rc = has_named(x, "table", "drover_shards", &x->has_tables, err);
@@ -118,10 +119,10 @@ static enum dr_code look(struct sqs *x, struct dr_err *err)
         }
     }
     if (rc == DR_OK) {
-        rc = has_triggers(x, SQS_FENCE, &x->is_fenced, err);
+        rc = has_triggers(x, SQLITE_SHARD_FENCE, &x->is_fenced, err);
     }
     if (rc == DR_OK) {
-        rc = has_triggers(x, SQS_LOG, &x->is_captured, err);
+        rc = has_triggers(x, SQLITE_SHARD_LOG, &x->is_captured, err);
     }
     x->is_captured = x->is_captured && x->has_log;
     return rc;
@@ -132,13 +133,13 @@ static enum dr_code look(struct sqs *x, struct dr_err *err)
 static enum dr_code start(void *impl, const struct dr_shard_id *id, struct sqs *x,
                           struct dr_err *err)
 {
-    struct sq_store *s = impl;
+    struct sqlite_store *s = impl;
     *x = (struct sqs){.id = id};
     if (!s->is_plain) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a layout file; shards live in plain files only",
                        s->path);
     }
-    enum dr_code rc = sq_node_find(s, "main", &x->n, err);
+    enum dr_code rc = sqlite_node_find(s, "main", &x->n, err);
     x->a = rc == DR_OK ? dr_arena_create(SHARD_BLOCK_BYTES) : NULL;
     return rc == DR_OK && x->a == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -153,12 +154,12 @@ static enum dr_code give_up(struct sqs *x, enum dr_code rc)
     return rc;
 }
 
-enum dr_code sqs_begin_read(void *impl, const struct dr_shard_id *id, struct sqs *x,
-                            struct dr_err *err)
+enum dr_code sqlite_shard_begin_read(void *impl, const struct dr_shard_id *id, struct sqs *x,
+                                     struct dr_err *err)
 {
     enum dr_code rc = start(impl, id, x, err);
     if (rc == DR_OK) {
-        rc = sq_begin_read(x->n, err);
+        rc = sqlite_begin_read(x->n, err);
     }
     if (rc == DR_OK) {
         rc = look(x, err);
@@ -166,12 +167,12 @@ enum dr_code sqs_begin_read(void *impl, const struct dr_shard_id *id, struct sqs
     return rc == DR_OK ? DR_OK : give_up(x, rc);
 }
 
-enum dr_code sqs_begin_write(void *impl, const struct dr_shard_id *id, bool with_records,
-                             struct sqs *x, struct dr_err *err)
+enum dr_code sqlite_shard_begin_write(void *impl, const struct dr_shard_id *id, bool with_records,
+                                      struct sqs *x, struct dr_err *err)
 {
     enum dr_code rc = start(impl, id, x, err);
     if (rc == DR_OK) {
-        rc = sq_begin_write(x->n, err);
+        rc = sqlite_begin_write(x->n, err);
     }
     if (rc == DR_OK) {
         assert(x->n != NULL);
@@ -187,10 +188,10 @@ enum dr_code sqs_begin_write(void *impl, const struct dr_shard_id *id, bool with
     return rc == DR_OK ? DR_OK : give_up(x, rc);
 }
 
-enum dr_code sqs_end(struct sqs *x, enum dr_code rc, struct dr_err *err)
+enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = sq_commit(x->n, err);
+        rc = sqlite_commit(x->n, err);
         if (rc == DR_OK && dr_fault_pass("store.sqlite.shard.committed", err) != DR_OK) {
             rc = dr_fail(err, DR_UNKNOWN, "%s: the answer to the commit was lost", x->n->path);
         }
@@ -198,7 +199,7 @@ enum dr_code sqs_end(struct sqs *x, enum dr_code rc, struct dr_err *err)
     return give_up(x, rc);
 }
 
-enum dr_code sqs_run(struct sqs *x, const char *text, struct dr_err *err)
+enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err)
 {
     return text == NULL ? dr_fail_nomem(err) : dr_sql_exec(&x->n->sql, text, err);
 }
@@ -210,7 +211,7 @@ static enum dr_code refuse_foreign(const struct sqs *x, struct dr_err *err)
                    x->n->path, x->id->name);
 }
 
-enum dr_code sqs_thing(struct sqs *x, const char **name_out, struct dr_err *err)
+enum dr_code sqlite_shard_thing(struct sqs *x, const char **name_out, struct dr_err *err)
 {
     *name_out = NULL;
     if (x->has_table) {
@@ -226,12 +227,12 @@ enum dr_code sqs_thing(struct sqs *x, const char **name_out, struct dr_err *err)
 
 /* ---- records ---- */
 
-enum dr_code sqs_add_record(struct sqs *x, const char *role, const char *columns, const char *extra,
-                            struct dr_err *err)
+enum dr_code sqlite_shard_add_record(struct sqs *x, const char *role, const char *columns,
+                                     const char *extra, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     enum dr_code rc =
-        sq_prepare(x->n, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)", &st, err);
+        sqlite_prepare(x->n, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)", &st, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -251,7 +252,7 @@ static enum dr_code change_records(struct sqs *x, const char *text, const char *
     if (!x->has_tables) {
         return DR_OK;
     }
-    enum dr_code rc = sq_prepare(x->n, text, &st, err);
+    enum dr_code rc = sqlite_prepare(x->n, text, &st, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -260,7 +261,7 @@ static enum dr_code change_records(struct sqs *x, const char *text, const char *
     return dr_sql_run(&x->n->sql, st, err);
 }
 
-enum dr_code sqs_drop_record(struct sqs *x, const char *role, struct dr_err *err)
+enum dr_code sqlite_shard_drop_record(struct sqs *x, const char *role, struct dr_err *err)
 {
     return change_records(x, "DELETE FROM drover_shards WHERE name = ? AND role = ?", role, err);
 }
@@ -268,7 +269,8 @@ enum dr_code sqs_drop_record(struct sqs *x, const char *role, struct dr_err *err
 /* ---- making ---- */
 
 /* One statement and nothing behind it: it comes from a user and must not bring others. */
-static enum dr_code run_one(struct sq_node *n, const char *text, json_t *texts, struct dr_err *err)
+static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *texts,
+                            struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     const char *tail = NULL;
@@ -297,10 +299,10 @@ static enum dr_code run_one(struct sq_node *n, const char *text, json_t *texts, 
     return code;
 }
 
-enum dr_code sqs_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
+enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
 {
-    struct sq_node *n = NULL;
-    enum dr_code rc = sq_node_find(impl, "main", &n, err);
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = sqlite_node_find(impl, "main", &n, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -309,9 +311,10 @@ enum dr_code sqs_sql(void *impl, const char *statement, json_t *texts, struct dr
         return DR_OK;
     }
     if (strcmp(statement, "BEGIN") == 0) {
-        return sq_begin_write(n, err);
+        return sqlite_begin_write(n, err);
     }
-    return strcmp(statement, "COMMIT") == 0 ? sq_commit(n, err) : run_one(n, statement, texts, err);
+    return strcmp(statement, "COMMIT") == 0 ? sqlite_commit(n, err)
+                                            : run_one(n, statement, texts, err);
 }
 
 static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,
@@ -385,39 +388,40 @@ static enum dr_code make(struct sqs *x, const char *columns, const char *extra,
                        : dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists with other columns",
                                  x->n->path, x->id->name);
     }
-    enum dr_code rc = sqs_add_record(x, "shard", columns, extra, err);
+    enum dr_code rc = sqlite_shard_add_record(x, "shard", columns, extra, err);
     if (rc == DR_OK) {
         rc = create_table(x, columns, extra, definition, err);
     }
     return rc == DR_OK ? check_made(x, err) : rc;
 }
 
-enum dr_code sqs_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                        const char *extra, const json_t *definition, struct dr_err *err)
+enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
+                                 const char *extra, const json_t *definition, struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_write(impl, id, true, &x, err);
-    return rc == DR_OK ? sqs_end(&x, make(&x, columns, extra, definition, err), err) : rc;
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, true, &x, err);
+    return rc == DR_OK ? sqlite_shard_end(&x, make(&x, columns, extra, definition, err), err) : rc;
 }
 
 /* ---- dropping ---- */
 
-enum dr_code sqs_drop_capture(struct sqs *x, struct dr_err *err)
+enum dr_code sqlite_shard_drop_capture(struct sqs *x, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (x->logged.is_there && !x->logged.is_ours) {
         return refuse_foreign(x, err);
     }
     for (const char *when = "iudrq"; rc == DR_OK && *when != '\0'; when++) {
-        rc = sqs_run(x,
-                     dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQS_LOG "%c_%s\"", *when,
-                                     x->id->name),
-                     err);
+        rc = sqlite_shard_run(
+            x,
+            dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_LOG "%c_%s\"", *when,
+                            x->id->name),
+            err);
     }
     if (rc == DR_OK && x->logged.is_there) {
-        rc = sqs_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err);
+        rc = sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err);
         if (rc == DR_OK) {
-            rc = sqs_drop_record(x, "log", err);
+            rc = sqlite_shard_drop_record(x, "log", err);
         }
     }
     return rc;
@@ -425,7 +429,7 @@ enum dr_code sqs_drop_capture(struct sqs *x, struct dr_err *err)
 
 static enum dr_code drop_form(struct sqs *x, bool is_held, struct dr_err *err)
 {
-    const struct sqs_record *record = is_held ? &x->out_of_use : &x->in_use;
+    const struct sqlite_shard_record *record = is_held ? &x->out_of_use : &x->in_use;
     const char *name = is_held ? x->held : x->id->name;
     bool is_there = is_held ? x->has_held : x->has_table;
     bool is_other_there = is_held ? x->has_table : x->has_held;
@@ -437,20 +441,21 @@ static enum dr_code drop_form(struct sqs *x, bool is_held, struct dr_err *err)
     }
     enum dr_code rc = DR_OK;
     if (is_there) {
-        rc = sqs_run(x, dr_arena_printf(x->a, "DROP TABLE \"%s\"", name), err);
+        rc = sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE \"%s\"", name), err);
     }
     /* The log is of whichever form is left. */
     if (rc == DR_OK && !is_other_there) {
-        rc = sqs_drop_capture(x, err);
+        rc = sqlite_shard_drop_capture(x, err);
     }
-    return rc == DR_OK ? sqs_drop_record(x, is_held ? "held" : "shard", err) : rc;
+    return rc == DR_OK ? sqlite_shard_drop_record(x, is_held ? "held" : "shard", err) : rc;
 }
 
-enum dr_code sqs_drop(void *impl, const struct dr_shard_id *id, bool is_held, struct dr_err *err)
+enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
+                               struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_write(impl, id, false, &x, err);
-    return rc == DR_OK ? sqs_end(&x, drop_form(&x, is_held, err), err) : rc;
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, false, &x, err);
+    return rc == DR_OK ? sqlite_shard_end(&x, drop_form(&x, is_held, err), err) : rc;
 }
 
 /* ---- holding ---- */
@@ -458,8 +463,8 @@ enum dr_code sqs_drop(void *impl, const struct dr_shard_id *id, bool is_held, st
 /* ALTER TABLE takes the triggers along: a fenced shard is still fenced when it comes back. */
 static enum dr_code change_form(struct sqs *x, bool is_on, struct dr_err *err)
 {
-    const struct sqs_record *from = is_on ? &x->in_use : &x->out_of_use;
-    const struct sqs_record *to = is_on ? &x->out_of_use : &x->in_use;
+    const struct sqlite_shard_record *from = is_on ? &x->in_use : &x->out_of_use;
+    const struct sqlite_shard_record *to = is_on ? &x->out_of_use : &x->in_use;
     bool is_there = is_on ? x->has_table : x->has_held;
     bool is_done = is_on ? x->has_held : x->has_table;
     const char *from_name = is_on ? x->id->name : x->held;
@@ -477,7 +482,7 @@ static enum dr_code change_form(struct sqs *x, bool is_on, struct dr_err *err)
         return dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists already; drop one of the two",
                        x->n->path, to_name);
     }
-    enum dr_code rc = sqs_run(
+    enum dr_code rc = sqlite_shard_run(
         x, dr_arena_printf(x->a, "ALTER TABLE \"%s\" RENAME TO \"%s\"", from_name, to_name), err);
     return rc == DR_OK
                ? change_records(x,
@@ -489,11 +494,12 @@ static enum dr_code change_form(struct sqs *x, bool is_on, struct dr_err *err)
                : rc;
 }
 
-enum dr_code sqs_hold(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err)
+enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
+                               struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_write(impl, id, false, &x, err);
-    return rc == DR_OK ? sqs_end(&x, change_form(&x, is_on, err), err) : rc;
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, false, &x, err);
+    return rc == DR_OK ? sqlite_shard_end(&x, change_form(&x, is_on, err), err) : rc;
 }
 
 /* ---- telling ---- */
@@ -523,11 +529,11 @@ static enum dr_code tell(struct sqs *x, struct dr_shard_facts *out, struct dr_er
     return rc;
 }
 
-enum dr_code sqs_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
-                       struct dr_err *err)
+enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
+                                struct dr_shard_facts *out, struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_read(impl, id, &x, err);
+    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
     return rc == DR_OK ? give_up(&x, tell(&x, out, err)) : rc;
 }
 
@@ -544,7 +550,7 @@ static bool copy_record(sqlite3_stmt *st, struct dr_arena *a, struct dr_shard_re
            r->operation != NULL;
 }
 
-static enum dr_code list_records(struct sq_node *n, struct dr_arena *a,
+static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
                                  struct dr_shard_record **out, uint32_t *count_out,
                                  struct dr_err *err)
 {
@@ -564,13 +570,14 @@ static enum dr_code list_records(struct sq_node *n, struct dr_arena *a,
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sq_prepare(n,
-                        "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
-                        "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
-                        "role WHEN 'log' THEN '" SQS_LOG "' WHEN 'held' THEN '" SQS_HELD
-                        "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
-                        "name, role",
-                        &st, err);
+        rc = sqlite_prepare(
+            n,
+            "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
+            "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
+            "role WHEN 'log' THEN '" SQLITE_SHARD_LOG "' WHEN 'held' THEN '" SQLITE_SHARD_HELD
+            "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
+            "name, role",
+            &st, err);
     }
     uint32_t count = 0;
     while (rc == DR_OK && (int64_t)count < room) {
@@ -580,27 +587,27 @@ static enum dr_code list_records(struct sq_node *n, struct dr_arena *a,
         }
         rc = copy_record(st, a, &r[count++]) ? DR_OK : dr_fail_nomem(err);
     }
-    sq_done(st);
+    sqlite_done(st);
     *out = rc == DR_OK ? r : NULL;
     *count_out = rc == DR_OK ? count : 0;
     return rc;
 }
 
-enum dr_code sqs_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,
-                         uint32_t *count_out, struct dr_err *err)
+enum dr_code sqlite_shard_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,
+                                  uint32_t *count_out, struct dr_err *err)
 {
-    struct sq_store *s = impl;
-    struct sq_node *n = NULL;
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
     if (!s->is_plain) {
         return DR_OK; /* a layout file holds no shards of ours */
     }
-    enum dr_code rc = sq_node_find(s, "main", &n, err);
+    enum dr_code rc = sqlite_node_find(s, "main", &n, err);
     if (rc == DR_OK) {
-        rc = sq_begin_read(n, err);
+        rc = sqlite_begin_read(n, err);
     }
     if (rc == DR_OK) {
         rc = list_records(n, a, out, count_out, err);
-        sq_end_read(n);
+        sqlite_end_read(n);
     }
     return rc;
 }

@@ -8,15 +8,16 @@
 /* ---- capture ---- */
 
 /* "OLD.\"a\", OLD.\"b\"" for the key's columns. */
-static void add_key(struct dr_str *out, const struct sqs_shape *shape, const char *const *quoted,
-                    const char *prefix)
+static void add_key(struct dr_str *out, const struct sqlite_shard_shape *shape,
+                    const char *const *quoted, const char *prefix)
 {
     for (uint32_t i = 0; i < shape->key_count; i++) {
         dr_str_addf(out, "%s%s%s", i == 0 ? "" : ", ", prefix, quoted[shape->key[i]]);
     }
 }
 
-static void add_insert(struct dr_str *out, const struct sqs *x, const struct sqs_shape *shape)
+static void add_insert(struct dr_str *out, const struct sqs *x,
+                       const struct sqlite_shard_shape *shape)
 {
     dr_str_addf(out, "INSERT INTO \"%s\"(", x->log);
     for (uint32_t i = 0; i < shape->key_count; i++) {
@@ -28,12 +29,12 @@ static void add_insert(struct dr_str *out, const struct sqs *x, const struct sqs
 static void begin_trigger(struct dr_str *out, const struct sqs *x, const char *table, char when,
                           const char *event)
 {
-    dr_str_addf(out, "CREATE TRIGGER \"" SQS_LOG "%c_%s\" AFTER %s ON \"%s\" BEGIN ", when,
+    dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" AFTER %s ON \"%s\" BEGIN ", when,
                 x->id->name, event, table);
 }
 
 static void add_triggers(struct dr_str *out, const struct sqs *x, const char *table,
-                         const struct sqs_shape *shape, const char *const *quoted)
+                         const struct sqlite_shard_shape *shape, const char *const *quoted)
 {
     begin_trigger(out, x, table, 'i', "INSERT");
     add_insert(out, x, shape);
@@ -67,12 +68,12 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     int64_t index = -1;
-    enum dr_code rc =
-        sq_prepare(x->n,
-                   "SELECT l.seq, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i "
-                   "WHERE l.\"unique\" AND l.origin <> 'pk' AND NOT EXISTS(SELECT 1 FROM "
-                   "pragma_index_info(l.name) e WHERE e.name IS NULL) ORDER BY l.seq, i.seqno",
-                   &st, err);
+    enum dr_code rc = sqlite_prepare(
+        x->n,
+        "SELECT l.seq, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i "
+        "WHERE l.\"unique\" AND l.origin <> 'pk' AND NOT EXISTS(SELECT 1 FROM "
+        "pragma_index_info(l.name) e WHERE e.name IS NULL) ORDER BY l.seq, i.seqno",
+        &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
     }
@@ -82,27 +83,27 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
             break;
         }
         bool is_same = sqlite3_column_int64(st, 0) == index;
-        const char *name = sq_quote(x->a, dr_sql_text(st, 1));
+        const char *name = sqlite_quote(x->a, dr_sql_text(st, 1));
         dr_str_add(out, is_same ? " AND " : index < 0 ? "(" : ") OR (");
         dr_str_addf(out, "%s = NEW.%s", name == NULL ? "" : name, name == NULL ? "" : name);
         index = sqlite3_column_int64(st, 0);
         rc = name == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_add(out, index < 0 ? "" : ")");
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
 /* REPLACE deletes a row with a conflicting unique value without firing a trigger, so that row's key
  * is logged beforehand. An extra entry is harmless. */
 static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char *table,
-                                   const struct sqs_shape *shape, struct dr_err *err)
+                                   const struct sqlite_shard_shape *shape, struct dr_err *err)
 {
     struct dr_str where;
     dr_str_init(&where);
     enum dr_code rc = add_unique(&where, x, table, err);
     for (int i = 0; rc == DR_OK && where.len > 0 && i < 2; i++) {
-        dr_str_addf(out, "CREATE TRIGGER \"" SQS_LOG "%c_%s\" BEFORE %s ON \"%s\" BEGIN ",
+        dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" BEFORE %s ON \"%s\" BEGIN ",
                     i == 0 ? 'r' : 'q', x->id->name, i == 0 ? "INSERT" : "UPDATE", table);
         add_insert(out, x, shape);
         dr_str_addf(out, "%s FROM \"%s\" WHERE %s; END;", shape->key_columns, table,
@@ -116,7 +117,8 @@ static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char
 }
 
 /* Columns without a type: a key is kept as it is, byte by byte. */
-static void add_log_table(struct dr_str *out, const struct sqs *x, const struct sqs_shape *shape)
+static void add_log_table(struct dr_str *out, const struct sqs *x,
+                          const struct sqlite_shard_shape *shape)
 {
     dr_str_addf(out, "CREATE TABLE IF NOT EXISTS \"%s\"(id INTEGER PRIMARY KEY AUTOINCREMENT",
                 x->log);
@@ -129,9 +131,9 @@ static void add_log_table(struct dr_str *out, const struct sqs *x, const struct 
 static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
 {
     const char *name = NULL;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct dr_str text;
-    enum dr_code rc = sqs_thing(x, &name, err);
+    enum dr_code rc = sqlite_shard_thing(x, &name, err);
     if (rc != DR_OK || (x->is_captured && x->logged.is_ours)) {
         return rc;
     }
@@ -140,9 +142,9 @@ static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
                        x->n->path, x->log);
     }
     dr_str_init(&text);
-    rc = sqs_read_shape(x->n, name, x->a, &shape, err);
+    rc = sqlite_shard_read_shape(x->n, name, x->a, &shape, err);
     if (rc == DR_OK) {
-        rc = sqs_add_record(x, "log", "", "", err);
+        rc = sqlite_shard_add_record(x, "log", "", "", err);
     }
     if (rc == DR_OK) {
         add_log_table(&text, x, &shape);
@@ -150,20 +152,22 @@ static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
         rc = add_thrown_out(&text, x, name, &shape, err);
     }
     if (rc == DR_OK) {
-        rc = text.is_short ? dr_fail_nomem(err) : sqs_run(x, dr_str_text(&text), err);
+        rc = text.is_short ? dr_fail_nomem(err) : sqlite_shard_run(x, dr_str_text(&text), err);
     }
     dr_str_fini(&text);
     return rc;
 }
 
-enum dr_code sqs_capture(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err)
+enum dr_code sqlite_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
+                                  struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_write(impl, id, is_on, &x, err);
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
     if (rc != DR_OK) {
         return rc;
     }
-    return sqs_end(&x, is_on ? start_capture(&x, err) : sqs_drop_capture(&x, err), err);
+    return sqlite_shard_end(&x, is_on ? start_capture(&x, err) : sqlite_shard_drop_capture(&x, err),
+                            err);
 }
 
 /* ---- fence ---- */
@@ -172,10 +176,11 @@ static enum dr_code drop_fence(struct sqs *x, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (const char *when = "iud"; rc == DR_OK && *when != '\0'; when++) {
-        rc = sqs_run(x,
-                     dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQS_FENCE "%c_%s\"", *when,
-                                     x->id->name),
-                     err);
+        rc = sqlite_shard_run(
+            x,
+            dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_FENCE "%c_%s\"", *when,
+                            x->id->name),
+            err);
     }
     return rc;
 }
@@ -187,19 +192,20 @@ static enum dr_code make_fence(struct sqs *x, struct dr_err *err)
         const char *event;
     } triggers[] = {{'i', "INSERT"}, {'u', "UPDATE"}, {'d', "DELETE"}};
     const char *name = NULL;
-    enum dr_code rc = sqs_thing(x, &name, err);
+    enum dr_code rc = sqlite_shard_thing(x, &name, err);
     if (rc != DR_OK || x->is_fenced) {
         return rc;
     }
     for (size_t i = 0; rc == DR_OK && i < sizeof triggers / sizeof triggers[0]; i++) {
-        rc = sqs_run(x,
-                     dr_arena_printf(x->a,
-                                     "CREATE TRIGGER IF NOT EXISTS \"" SQS_FENCE
-                                     "%c_%s\" BEFORE %s ON \"%s\" WHEN NOT EXISTS (SELECT 1 FROM "
-                                     "drover_pass) BEGIN SELECT RAISE(ABORT, 'drover: shard "
-                                     "moved, ask the catalog'); END",
-                                     triggers[i].when, x->id->name, triggers[i].event, name),
-                     err);
+        rc = sqlite_shard_run(
+            x,
+            dr_arena_printf(x->a,
+                            "CREATE TRIGGER IF NOT EXISTS \"" SQLITE_SHARD_FENCE
+                            "%c_%s\" BEFORE %s ON \"%s\" WHEN NOT EXISTS (SELECT 1 FROM "
+                            "drover_pass) BEGIN SELECT RAISE(ABORT, 'drover: shard "
+                            "moved, ask the catalog'); END",
+                            triggers[i].when, x->id->name, triggers[i].event, name),
+            err);
     }
     return rc;
 }
@@ -210,7 +216,7 @@ static enum dr_code stop_fence(struct sqs *x, struct dr_err *err)
     if (!x->has_table && !x->has_held) {
         return DR_OK; /* its triggers went with it */
     }
-    enum dr_code rc = sqs_thing(x, &name, err);
+    enum dr_code rc = sqlite_shard_thing(x, &name, err);
     return rc == DR_OK ? drop_fence(x, err) : rc;
 }
 
@@ -219,16 +225,16 @@ static enum dr_code look_for_fence(void *impl, const struct dr_shard_id *id, boo
                                    struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqs_begin_read(impl, id, &x, err);
+    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
     if (rc != DR_OK) {
         return rc;
     }
     *is_up = x.is_fenced;
-    (void)sqs_end(&x, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
     return DR_OK;
 }
 
-static void set_wait(struct sq_store *s, dr_mono_ms ms)
+static void set_wait(struct sqlite_store *s, dr_mono_ms ms)
 {
     for (uint32_t i = 0; i < s->node_count; i++) {
         if (s->node[i]->sql.db != NULL) {
@@ -240,11 +246,11 @@ static void set_wait(struct sq_store *s, dr_mono_ms ms)
 }
 
 /* Waits at most `wait_ms` in all, for the write lock and for readers that block the commit. */
-enum dr_code sqs_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
-                       struct dr_err *err)
+enum dr_code sqlite_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on,
+                                uint32_t wait_ms, struct dr_err *err)
 {
     struct sqs x;
-    struct sq_store *s = impl;
+    struct sqlite_store *s = impl;
     bool is_up = false;
     dr_mono_ms until = dr_mono_now() + wait_ms;
     enum dr_code rc = look_for_fence(impl, id, &is_up, err);
@@ -252,11 +258,11 @@ enum dr_code sqs_fence(void *impl, const struct dr_shard_id *id, bool is_on, uin
         return rc;
     }
     set_wait(s, wait_ms);
-    rc = sqs_begin_write(impl, id, is_on, &x, err);
+    rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
     if (rc == DR_OK) {
         set_wait(s, until - dr_mono_now());
-        rc = sqs_end(&x, is_on ? make_fence(&x, err) : stop_fence(&x, err), err);
+        rc = sqlite_shard_end(&x, is_on ? make_fence(&x, err) : stop_fence(&x, err), err);
     }
-    set_wait(s, SQ_BUSY_MS);
+    set_wait(s, SQLITE_BUSY_MS);
     return rc;
 }

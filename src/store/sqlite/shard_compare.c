@@ -17,11 +17,11 @@ struct digest_sum {
 
 /* Row hashes are combined by sum and by XOR, which ignore order. XOR alone would cancel equal rows.
  */
-static enum dr_code add_row(struct sq_node *n, sqlite3_stmt *st, int first, struct dr_value *value,
-                            uint32_t count, struct dr_str *row, struct digest_sum *out,
-                            struct dr_err *err)
+static enum dr_code add_row(struct sqlite_node *n, sqlite3_stmt *st, int first,
+                            struct dr_value *value, uint32_t count, struct dr_str *row,
+                            struct digest_sum *out, struct dr_err *err)
 {
-    enum dr_code rc = sqs_read_values(n, st, first, count, value, err);
+    enum dr_code rc = sqlite_shard_read_values(n, st, first, count, value, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -39,8 +39,8 @@ static enum dr_code add_row(struct sq_node *n, sqlite3_stmt *st, int first, stru
     return DR_OK;
 }
 
-static enum dr_code sum_rows(struct sqs *x, const struct sqs_shape *shape, struct digest_sum *out,
-                             struct dr_err *err)
+static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *shape,
+                             struct digest_sum *out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
@@ -49,7 +49,7 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqs_shape *shape, struc
     struct dr_value *value = dr_arena_alloc(x->a, shape->column_count * sizeof *value);
     const char *text = dr_arena_printf(x->a, "SELECT %s FROM %s", shape->columns, shape->table);
     enum dr_code rc =
-        value == NULL || text == NULL ? dr_fail_nomem(err) : sq_prepare(x->n, text, &st, err);
+        value == NULL || text == NULL ? dr_fail_nomem(err) : sqlite_prepare(x->n, text, &st, err);
     while (rc == DR_OK) {
         rc = dr_sql_step(&x->n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
@@ -57,25 +57,25 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqs_shape *shape, struc
         }
         rc = add_row(x->n, st, 0, value, shape->column_count, &row, out, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     dr_str_fini(&row);
     return rc;
 }
 
-enum dr_code sqs_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
-                        struct dr_err *err)
+enum dr_code sqlite_shard_digest(void *impl, const struct dr_shard_id *id,
+                                 struct dr_shard_digest *out, struct dr_err *err)
 {
     struct sqs x;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct digest_sum sum = {0};
     const char *name = NULL;
-    enum dr_code rc = sqs_begin_read(impl, id, &x, err);
+    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = sqs_thing(&x, &name, err);
+    rc = sqlite_shard_thing(&x, &name, err);
     if (rc == DR_OK) {
-        rc = sqs_read_shape(x.n, name, x.a, &shape, err);
+        rc = sqlite_shard_read_shape(x.n, name, x.a, &shape, err);
     }
     if (rc == DR_OK) {
         rc = sum_rows(&x, &shape, &sum, err);
@@ -86,7 +86,7 @@ enum dr_code sqs_digest(void *impl, const struct dr_shard_id *id, struct dr_shar
                        "%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, sum.sum_high,
                        sum.sum_low, sum.xor_high, sum.xor_low);
     }
-    (void)sqs_end(&x, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
     return rc;
 }
 
@@ -97,7 +97,7 @@ struct comparing {
     const char *name; /* of the source's table, unquoted */
     void *const *target;
     uint32_t target_count;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     const struct dr_budget *budget;
     const struct dr_cursor *cursor; /* behind which the range begins */
     struct dr_str last;             /* key of the range's last row, encoded */
@@ -121,33 +121,33 @@ static enum dr_code print_range(const struct comparing *c, const char *keys, boo
             rc = dr_fail(err, DR_CORRUPT, "the cursor of a comparison does not fit the key");
         }
         dr_str_addf(text, " WHERE (%s) > (", keys);
-        sqs_add_marks(text, low);
+        sqlite_shard_add_marks(text, low);
         dr_str_addc(text, ')');
     }
     if (rc == DR_OK && !is_open) {
         rc = dr_values_decode(c->last.data, c->last.len, at + low, DR_KEY_PARTS_MAX, &high, err);
         dr_str_addf(text, " %s (%s) <= (", low > 0 ? "AND" : "WHERE", keys);
-        sqs_add_marks(text, high);
+        sqlite_shard_add_marks(text, high);
         dr_str_addc(text, ')');
     }
     *count_out = low + high;
     return rc;
 }
 
-static enum dr_code bind_range(struct sq_node *n, const struct dr_str *text,
+static enum dr_code bind_range(struct sqlite_node *n, const struct dr_str *text,
                                const struct dr_value *at, uint32_t count, sqlite3_stmt **out,
                                struct dr_err *err)
 {
     enum dr_code rc =
-        text->is_short ? dr_fail_nomem(err) : sq_prepare(n, dr_str_text(text), out, err);
+        text->is_short ? dr_fail_nomem(err) : sqlite_prepare(n, dr_str_text(text), out, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sq_bind(n, *out, (int)i + 1, &at[i], err);
+        rc = sqlite_bind(n, *out, (int)i + 1, &at[i], err);
     }
     return rc;
 }
 
 /* The keys, then all columns. */
-static enum dr_code start_range(const struct comparing *c, struct sq_node *n, const char *table,
+static enum dr_code start_range(const struct comparing *c, struct sqlite_node *n, const char *table,
                                 bool is_open, sqlite3_stmt **out, struct dr_err *err)
 {
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
@@ -167,7 +167,7 @@ static enum dr_code start_range(const struct comparing *c, struct sq_node *n, co
 
 static enum dr_code note_key(struct comparing *c, sqlite3_stmt *st, struct dr_err *err)
 {
-    enum dr_code rc = sqs_note_key(&c->from, st, c->shape.key_count, &c->last, err);
+    enum dr_code rc = sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err);
     return rc != DR_OK || c->last.len <= DR_CURSOR_BYTES_MAX
                ? rc
                : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
@@ -185,7 +185,7 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
     dr_str_init(&row);
     enum dr_code rc = value == NULL ? dr_fail_nomem(err)
                                     : start_range(c, c->from.n, c->shape.table, true, &st, err);
-    while (rc == DR_OK && !sqs_is_spent(c->budget, c->rows, c->bytes, until)) {
+    while (rc == DR_OK && !sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
         rc = dr_sql_step(&c->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             c->is_end = rc == DR_OK;
@@ -199,7 +199,7 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
         c->bytes += row.len;
         c->rows++;
     }
-    sq_done(st);
+    sqlite_done(st);
     dr_str_fini(&row);
     return rc;
 }
@@ -222,23 +222,24 @@ static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const 
                          out, err);
         }
     }
-    sq_done(st);
+    sqlite_done(st);
     dr_str_fini(&row);
     return rc;
 }
 
-/* A target and its table, which has to be of the source's columns. On success sqs_end() follows. */
+/* A target and its table, which has to be of the source's columns. On success sqlite_shard_end()
+ * follows. */
 static enum dr_code open_target(const struct comparing *c, void *impl, struct sqs *to,
-                                struct sqs_shape *shape, struct dr_err *err)
+                                struct sqlite_shard_shape *shape, struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sqs_begin_read(impl, c->from.id, to, err);
+    enum dr_code rc = sqlite_shard_begin_read(impl, c->from.id, to, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = sqs_thing(to, &name, err);
+    rc = sqlite_shard_thing(to, &name, err);
     if (rc == DR_OK) {
-        rc = sqs_read_shape(to->n, name, to->a, shape, err);
+        rc = sqlite_shard_read_shape(to->n, name, to->a, shape, err);
     }
     if (rc == DR_OK && (strcmp(shape->columns, c->shape.columns) != 0 ||
                         strcmp(shape->key_columns, c->shape.key_columns) != 0)) {
@@ -246,7 +247,7 @@ static enum dr_code open_target(const struct comparing *c, void *impl, struct sq
                      c->from.id->name, c->from.n->path);
     }
     if (rc != DR_OK) {
-        (void)sqs_end(to, DR_STOPPED, NULL);
+        (void)sqlite_shard_end(to, DR_STOPPED, NULL);
     }
     return rc;
 }
@@ -255,7 +256,7 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
                                    struct dr_err *err)
 {
     struct sqs to;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct digest_sum sum = {0};
     enum dr_code rc = open_target(c, impl, &to, &shape, err);
     if (rc != DR_OK) {
@@ -263,7 +264,7 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
     }
     rc = sum_target(c, &to, shape.table, &sum, err);
     *same_out = memcmp(&sum, &c->sum, sizeof sum) == 0;
-    (void)sqs_end(&to, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
     return rc;
 }
 
@@ -302,7 +303,7 @@ static enum dr_code print_log_keys(const struct comparing *c, const char *table,
 
 /* Rows of a statement that gives the key's parts first: the key as bytes, and a hash of what is
  * behind it. */
-static enum dr_code take_rows(const struct comparing *c, struct sq_node *n, sqlite3_stmt *st,
+static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, sqlite3_stmt *st,
                               uint32_t columns, struct dr_shard_rows *out, struct dr_err *err)
 {
     bool is_row = true;
@@ -316,7 +317,7 @@ static enum dr_code take_rows(const struct comparing *c, struct sq_node *n, sqli
         if (rc != DR_OK || !is_row) {
             break;
         }
-        rc = sqs_read_values(n, st, 0, keys + columns, value, err);
+        rc = sqlite_shard_read_values(n, st, 0, keys + columns, value, err);
         dr_str_clear(&text);
         dr_values_encode(value, keys, &text);
         size_t key_bytes = text.len;
@@ -362,13 +363,13 @@ static enum dr_code read_log(const struct comparing *c, const char *table,
     if (rc == DR_OK) {
         rc = take_rows(c, c->from.n, st, 0, out, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     dr_str_fini(&keys);
     dr_str_fini(&text);
     return rc;
 }
 
-static enum dr_code read_rows(const struct comparing *c, struct sq_node *n, const char *table,
+static enum dr_code read_rows(const struct comparing *c, struct sqlite_node *n, const char *table,
                               struct dr_shard_rows *out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -376,7 +377,7 @@ static enum dr_code read_rows(const struct comparing *c, struct sq_node *n, cons
     if (rc == DR_OK) {
         rc = take_rows(c, n, st, c->shape.column_count, out, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -384,13 +385,13 @@ static enum dr_code read_target(const struct comparing *c, void *impl, struct dr
                                 struct dr_err *err)
 {
     struct sqs to;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     enum dr_code rc = open_target(c, impl, &to, &shape, err);
     if (rc != DR_OK) {
         return rc;
     }
     rc = read_rows(c, to.n, shape.table, out, err);
-    (void)sqs_end(&to, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
     return rc;
 }
 
@@ -405,28 +406,28 @@ static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *ou
                                    : read_log(c, c->name, out, err);
 }
 
-enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_count,
-                         const struct dr_shard_id *id, const struct dr_budget *budget,
-                         struct dr_cursor *cursor, struct dr_shard_compared *out,
-                         struct dr_err *err)
+enum dr_code sqlite_shard_compare(void *source, void *const *target, uint32_t target_count,
+                                  const struct dr_shard_id *id, const struct dr_budget *budget,
+                                  struct dr_cursor *cursor, struct dr_shard_compared *out,
+                                  struct dr_err *err)
 {
     bool is_same = true;
     bool is_logged = false;
     struct comparing c = {
         .target = target, .target_count = target_count, .budget = budget, .cursor = cursor};
-    enum dr_code rc = sqs_begin_read(source, id, &c.from, err);
+    enum dr_code rc = sqlite_shard_begin_read(source, id, &c.from, err);
     if (rc != DR_OK) {
         return rc;
     }
     dr_str_init(&c.last);
-    rc = sqs_thing(&c.from, &c.name, err);
+    rc = sqlite_shard_thing(&c.from, &c.name, err);
     if (rc == DR_OK) {
-        rc = sqs_read_shape(c.from.n, c.name, c.from.a, &c.shape, err);
+        rc = sqlite_shard_read_shape(c.from.n, c.name, c.from.a, &c.shape, err);
     }
     if (rc == DR_OK) {
         rc = sum_source(&c, err);
     }
-    sq_end_read(c.from.n);
+    sqlite_end_read(c.from.n);
     for (uint32_t i = 0; rc == DR_OK && is_same && i < target_count; i++) {
         rc = compare_target(&c, target[i], &is_same, err);
     }
@@ -446,6 +447,6 @@ enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_coun
         }
     }
     dr_str_fini(&c.last);
-    (void)sqs_end(&c.from, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&c.from, DR_STOPPED, NULL);
     return rc;
 }

@@ -13,7 +13,7 @@ enum { COPY_BLOCK_BYTES = 32 * 1024, CLOCK_EVERY_ROWS = 64 };
 
 /* ---- shape ---- */
 
-static enum dr_code find_stored(const struct sq_table *t, const char *name, uint32_t *out)
+static enum dr_code find_stored(const struct sqlite_open_table *t, const char *name, uint32_t *out)
 {
     *out = 0;
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -28,13 +28,13 @@ static enum dr_code find_stored(const struct sq_table *t, const char *name, uint
     return DR_NOT_FOUND;
 }
 
-static enum dr_code read_key(struct sq_node *n, const struct sq_table *t, struct sqs_shape *out,
-                             struct dr_err *err)
+static enum dr_code read_key(struct sqlite_node *n, const struct sqlite_open_table *t,
+                             struct sqlite_shard_shape *out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc =
-        sq_prepare(n, "SELECT name FROM pragma_table_xinfo(?) WHERE pk > 0 ORDER BY pk", &st, err);
+    enum dr_code rc = sqlite_prepare(
+        n, "SELECT name FROM pragma_table_xinfo(?) WHERE pk > 0 ORDER BY pk", &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, t->name, -1, SQLITE_STATIC);
     }
@@ -51,20 +51,20 @@ static enum dr_code read_key(struct sq_node *n, const struct sq_table *t, struct
         }
         out->key_count++;
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc == DR_OK && out->key_count == 0
                ? dr_fail(err, DR_REFUSED, "%s: \"%s\" has no primary key", n->path, t->name)
                : rc;
 }
 
-enum dr_code sqs_read_shape(struct sq_node *n, const char *table, struct dr_arena *a,
-                            struct sqs_shape *out, struct dr_err *err)
+enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, struct dr_arena *a,
+                                     struct sqlite_shard_shape *out, struct dr_err *err)
 {
-    const struct sq_table *t = NULL;
+    const struct sqlite_open_table *t = NULL;
     struct dr_str all;
     struct dr_str keys;
-    *out = (struct sqs_shape){0};
-    enum dr_code rc = sq_table_get(n, table, &t, err);
+    *out = (struct sqlite_shard_shape){0};
+    enum dr_code rc = sqlite_table_get(n, table, &t, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -88,7 +88,7 @@ enum dr_code sqs_read_shape(struct sq_node *n, const char *table, struct dr_aren
     }
     out->name = name;
     out->quoted = quoted;
-    out->table = sq_quote(a, table);
+    out->table = sqlite_quote(a, table);
     out->columns = all.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&all));
     out->key_columns = keys.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&keys));
     if (rc == DR_OK && (out->table == NULL || out->columns == NULL || out->key_columns == NULL)) {
@@ -108,23 +108,23 @@ struct side {
     sqlite3_stmt *put, *drop;
 };
 
-void sqs_add_marks(struct dr_str *out, uint32_t count)
+void sqlite_shard_add_marks(struct dr_str *out, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         dr_str_add(out, i == 0 ? "?" : ", ?");
     }
 }
 
-static enum dr_code prepare_put(struct side *to, const struct sqs_shape *shape, const char *name,
-                                struct dr_err *err)
+static enum dr_code prepare_put(struct side *to, const struct sqlite_shard_shape *shape,
+                                const char *name, struct dr_err *err)
 {
     struct dr_str text;
     dr_str_init(&text);
     dr_str_addf(&text, "REPLACE INTO \"%s\"(%s) VALUES(", name, shape->columns);
-    sqs_add_marks(&text, shape->column_count);
+    sqlite_shard_add_marks(&text, shape->column_count);
     dr_str_addc(&text, ')');
-    enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : sq_prepare(to->x.n, dr_str_text(&text), &to->put, err);
+    enum dr_code rc = text.is_short ? dr_fail_nomem(err)
+                                    : sqlite_prepare(to->x.n, dr_str_text(&text), &to->put, err);
     dr_str_clear(&text);
     dr_str_addf(&text, "DELETE FROM \"%s\" WHERE ", name);
     for (uint32_t i = 0; i < shape->key_count; i++) {
@@ -132,7 +132,7 @@ static enum dr_code prepare_put(struct side *to, const struct sqs_shape *shape, 
     }
     if (rc == DR_OK) {
         rc = text.is_short ? dr_fail_nomem(err)
-                           : sq_prepare(to->x.n, dr_str_text(&text), &to->drop, err);
+                           : sqlite_prepare(to->x.n, dr_str_text(&text), &to->drop, err);
     }
     dr_str_fini(&text);
     return rc;
@@ -140,15 +140,16 @@ static enum dr_code prepare_put(struct side *to, const struct sqs_shape *shape, 
 
 /* The row in drover_pass lets this transaction pass the fence. */
 static enum dr_code open_side(struct side *to, void *impl, const struct dr_shard_id *id,
-                              const struct sqs_shape *shape, bool is_copy, struct dr_err *err)
+                              const struct sqlite_shard_shape *shape, bool is_copy,
+                              struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sqs_begin_write(impl, id, true, &to->x, err);
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, true, &to->x, err);
     if (rc != DR_OK) {
         return rc;
     }
     to->is_open = true;
-    rc = sqs_thing(&to->x, &name, err);
+    rc = sqlite_shard_thing(&to->x, &name, err);
     if (rc == DR_OK && name == to->x.held) {
         rc = dr_fail(err, DR_REFUSED, "%s: \"%s\" is held out of use", to->x.n->path, id->name);
     }
@@ -159,7 +160,7 @@ static enum dr_code open_side(struct side *to, void *impl, const struct dr_shard
                      to->x.n->path, id->name);
     }
     if (rc == DR_OK) {
-        rc = sqs_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
+        rc = sqlite_shard_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
     }
     return rc == DR_OK ? prepare_put(to, shape, name, err) : rc;
 }
@@ -168,20 +169,20 @@ static enum dr_code close_sides(struct side *to, uint32_t count, enum dr_code rc
                                 struct dr_err *err)
 {
     for (uint32_t i = 0; i < count; i++) {
-        sq_done(to[i].put);
-        sq_done(to[i].drop);
+        sqlite_done(to[i].put);
+        sqlite_done(to[i].drop);
         if (to[i].is_open) {
             if (rc == DR_OK) {
-                rc = sqs_run(&to[i].x, "DELETE FROM drover_pass", err);
+                rc = sqlite_shard_run(&to[i].x, "DELETE FROM drover_pass", err);
             }
-            rc = sqs_end(&to[i].x, rc, err);
+            rc = sqlite_shard_end(&to[i].x, rc, err);
         }
     }
     return rc;
 }
 
 static enum dr_code open_sides(struct side *to, void *const *target, uint32_t count,
-                               const struct dr_shard_id *id, const struct sqs_shape *shape,
+                               const struct dr_shard_id *id, const struct sqlite_shard_shape *shape,
                                bool is_copy, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -194,7 +195,7 @@ static enum dr_code open_sides(struct side *to, void *const *target, uint32_t co
 
 /* The row under `from` (columns from `first` on) as it is. */
 static enum dr_code put_row(struct side *to, uint32_t count, sqlite3_stmt *from, int first,
-                            const struct sqs_shape *shape, struct dr_err *err)
+                            const struct sqlite_shard_shape *shape, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -215,7 +216,7 @@ static enum dr_code drop_row(struct side *to, uint32_t count, const struct dr_va
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         for (uint32_t k = 0; rc == DR_OK && k < key_count; k++) {
-            rc = sq_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err);
+            rc = sqlite_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err);
         }
         if (rc == DR_OK) {
             rc = dr_sql_run(&to[i].x.n->sql, to[i].drop, err);
@@ -224,19 +225,19 @@ static enum dr_code drop_row(struct side *to, uint32_t count, const struct dr_va
     return rc;
 }
 
-enum dr_code sqs_read_values(struct sq_node *n, sqlite3_stmt *st, int first, uint32_t count,
-                             struct dr_value *out, struct dr_err *err)
+enum dr_code sqlite_shard_read_values(struct sqlite_node *n, sqlite3_stmt *st, int first,
+                                      uint32_t count, struct dr_value *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sq_column_value(n, st, first + (int)i, &out[i], err);
+        rc = sqlite_column_value(n, st, first + (int)i, &out[i], err);
     }
     return rc;
 }
 
 /* SQLite allows several rows with a NULL key, which could not be told apart. */
-enum dr_code sqs_check_key(const struct sq_node *n, const struct dr_shard_id *id,
-                           const struct dr_value *key, uint32_t count, struct dr_err *err)
+enum dr_code sqlite_shard_check_key(const struct sqlite_node *n, const struct dr_shard_id *id,
+                                    const struct dr_value *key, uint32_t count, struct dr_err *err)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (key[i].type == DR_V_NULL) {
@@ -253,7 +254,7 @@ enum dr_code sqs_check_key(const struct sq_node *n, const struct dr_shard_id *id
 
 struct copying {
     struct sqs from;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct side to[DR_SHARD_TARGETS_MAX];
     uint32_t to_count;
     const struct dr_budget *budget;
@@ -282,7 +283,7 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
                 c->shape.table);
     if (count > 0) {
         dr_str_addf(&text, " WHERE (%s) > (", c->shape.key_columns);
-        sqs_add_marks(&text, count);
+        sqlite_shard_add_marks(&text, count);
         dr_str_addc(&text, ')');
     }
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
@@ -290,28 +291,29 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sq_prepare(c->from.n, dr_str_text(&text), out, err);
+        rc = sqlite_prepare(c->from.n, dr_str_text(&text), out, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sq_bind(c->from.n, *out, (int)i + 1, &at[i], err);
+        rc = sqlite_bind(c->from.n, *out, (int)i + 1, &at[i], err);
     }
     dr_str_fini(&text);
     return rc;
 }
 
-bool sqs_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes, dr_mono_ms until)
+bool sqlite_shard_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes,
+                           dr_mono_ms until)
 {
     bool is_late = rows % CLOCK_EVERY_ROWS == 0 && dr_mono_now() >= until;
     return rows > 0 && (rows >= b->items_max || bytes >= b->bytes_max || is_late);
 }
 
-enum dr_code sqs_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_count,
-                          struct dr_str *last, struct dr_err *err)
+enum dr_code sqlite_shard_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_count,
+                                   struct dr_str *last, struct dr_err *err)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
-    enum dr_code rc = sqs_read_values(x->n, st, 0, key_count, key, err);
+    enum dr_code rc = sqlite_shard_read_values(x->n, st, 0, key_count, key, err);
     if (rc == DR_OK) {
-        rc = sqs_check_key(x->n, x->id, key, key_count, err);
+        rc = sqlite_shard_check_key(x->n, x->id, key, key_count, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -324,7 +326,7 @@ enum dr_code sqs_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_co
 static enum dr_code copy_row(struct copying *c, sqlite3_stmt *st, struct dr_err *err)
 {
     int keys = (int)c->shape.key_count;
-    enum dr_code rc = sqs_note_key(&c->from, st, c->shape.key_count, &c->last, err);
+    enum dr_code rc = sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -349,12 +351,12 @@ static enum dr_code copy_rows(struct copying *c, const struct dr_cursor *cursor,
             c->is_end = rc == DR_OK;
             break;
         }
-        if (sqs_is_spent(c->budget, c->rows, c->bytes, until)) {
+        if (sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
             break;
         }
         rc = copy_row(c, st, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     if (rc == DR_OK && (c->last.is_short || c->last.len > DR_CURSOR_BYTES_MAX)) {
         rc = c->last.is_short
                  ? dr_fail_nomem(err)
@@ -364,22 +366,22 @@ static enum dr_code copy_rows(struct copying *c, const struct dr_cursor *cursor,
     return rc;
 }
 
-enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
-                      const struct dr_shard_id *id, const struct dr_budget *budget,
-                      struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
-                      bool *is_end_out, struct dr_err *err)
+enum dr_code sqlite_shard_copy(void *source, void *const *target, uint32_t target_count,
+                               const struct dr_shard_id *id, const struct dr_budget *budget,
+                               struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
+                               bool *is_end_out, struct dr_err *err)
 {
     const char *name = NULL;
     assert(target_count <= DR_SHARD_TARGETS_MAX);
     struct copying c = {.budget = budget, .to_count = target_count};
-    enum dr_code rc = sqs_begin_read(source, id, &c.from, err);
+    enum dr_code rc = sqlite_shard_begin_read(source, id, &c.from, err);
     if (rc != DR_OK) {
         return rc;
     }
     dr_str_init(&c.last);
-    rc = sqs_thing(&c.from, &name, err);
+    rc = sqlite_shard_thing(&c.from, &name, err);
     if (rc == DR_OK) {
-        rc = sqs_read_shape(c.from.n, name, c.from.a, &c.shape, err);
+        rc = sqlite_shard_read_shape(c.from.n, name, c.from.a, &c.shape, err);
     }
     if (rc == DR_OK) {
         rc = open_sides(c.to, target, target_count, id, &c.shape, true, err);
@@ -388,7 +390,7 @@ enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
         rc = copy_rows(&c, cursor, err);
     }
     /* Reading ends before writing does: two copies that cross must not wait for each other. */
-    sq_end_read(c.from.n);
+    sqlite_end_read(c.from.n);
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sqlite.shard.copy.read", err);
     }
@@ -403,7 +405,7 @@ enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
         *is_end_out = c.is_end;
     }
     dr_str_fini(&c.last);
-    (void)sqs_end(&c.from, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&c.from, DR_STOPPED, NULL);
     return rc;
 }
 
@@ -411,7 +413,7 @@ enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
 
 struct following {
     struct sqs from;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct side to[DR_SHARD_TARGETS_MAX];
     uint32_t to_count;
     int64_t last; /* id of the last entry applied */
@@ -426,8 +428,8 @@ static enum dr_code start_find(struct following *f, sqlite3_stmt **out, struct d
     for (uint32_t i = 0; i < f->shape.key_count; i++) {
         dr_str_addf(&text, "%s%s = ?", i == 0 ? "" : " AND ", f->shape.quoted[f->shape.key[i]]);
     }
-    enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : sq_prepare(f->from.n, dr_str_text(&text), out, err);
+    enum dr_code rc = text.is_short ? dr_fail_nomem(err)
+                                    : sqlite_prepare(f->from.n, dr_str_text(&text), out, err);
     dr_str_fini(&text);
     return rc;
 }
@@ -437,9 +439,9 @@ static enum dr_code follow_key(struct following *f, sqlite3_stmt *find, const st
                                struct dr_err *err)
 {
     bool is_row = false;
-    enum dr_code rc = sqs_check_key(f->from.n, f->from.id, key, f->shape.key_count, err);
+    enum dr_code rc = sqlite_shard_check_key(f->from.n, f->from.id, key, f->shape.key_count, err);
     for (uint32_t i = 0; rc == DR_OK && i < f->shape.key_count; i++) {
-        rc = sq_bind(f->from.n, find, (int)i + 1, &key[i], err);
+        rc = sqlite_bind(f->from.n, find, (int)i + 1, &key[i], err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_step(&f->from.n->sql, find, &is_row, err);
@@ -448,7 +450,7 @@ static enum dr_code follow_key(struct following *f, sqlite3_stmt *find, const st
         rc = is_row ? put_row(f->to, f->to_count, find, 0, &f->shape, err)
                     : drop_row(f->to, f->to_count, key, f->shape.key_count, err);
     }
-    sq_done(find);
+    sqlite_done(find);
     return rc;
 }
 
@@ -462,14 +464,14 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
     const char *text = dr_arena_printf(f->from.a, "SELECT * FROM \"%s\" ORDER BY id", f->from.log);
     enum dr_code rc = start_find(f, &find, err);
     if (rc == DR_OK) {
-        rc = text == NULL ? dr_fail_nomem(err) : sq_prepare(f->from.n, text, &st, err);
+        rc = text == NULL ? dr_fail_nomem(err) : sqlite_prepare(f->from.n, text, &st, err);
     }
     while (rc == DR_OK && f->applied < max) {
         rc = dr_sql_step(&f->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }
-        rc = sqs_read_values(f->from.n, st, 1, f->shape.key_count, key, err);
+        rc = sqlite_shard_read_values(f->from.n, st, 1, f->shape.key_count, key, err);
         if (rc == DR_OK) {
             rc = follow_key(f, find, key, err);
         }
@@ -479,7 +481,7 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
             break;
         }
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
@@ -490,12 +492,12 @@ static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, i
 {
     struct sqs x;
     int64_t left = 0;
-    enum dr_code rc = sqs_begin_write(source, id, false, &x, err);
+    enum dr_code rc = sqlite_shard_begin_write(source, id, false, &x, err);
     if (rc != DR_OK) {
         return rc;
     }
     if (x.has_log && last > 0) {
-        rc = sqs_run(
+        rc = sqlite_shard_run(
             &x, dr_arena_printf(x.a, "DELETE FROM \"%s\" WHERE id <= %" PRId64, x.log, last), err);
     }
     if (rc == DR_OK && x.has_log) {
@@ -503,7 +505,7 @@ static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, i
         rc = text == NULL ? dr_fail_nomem(err) : dr_sql_int(&x.n->sql, text, 0, &left, err);
     }
     *left_out = (uint64_t)left;
-    return sqs_end(&x, rc, err);
+    return sqlite_shard_end(&x, rc, err);
 }
 
 static enum dr_code check_log(const struct sqs *x, struct dr_err *err)
@@ -515,24 +517,24 @@ static enum dr_code check_log(const struct sqs *x, struct dr_err *err)
                          x->n->path, x->id->name);
 }
 
-enum dr_code sqs_follow(void *source, void *const *target, uint32_t target_count,
-                        const struct dr_shard_id *id, const struct dr_budget *budget,
-                        uint64_t *applied_out, uint64_t *left_out, struct dr_err *err)
+enum dr_code sqlite_shard_follow(void *source, void *const *target, uint32_t target_count,
+                                 const struct dr_shard_id *id, const struct dr_budget *budget,
+                                 uint64_t *applied_out, uint64_t *left_out, struct dr_err *err)
 {
     const char *name = NULL;
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)budget->ms_max;
     assert(target_count <= DR_SHARD_TARGETS_MAX);
     struct following f = {.to_count = target_count};
-    enum dr_code rc = sqs_begin_read(source, id, &f.from, err);
+    enum dr_code rc = sqlite_shard_begin_read(source, id, &f.from, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = sqs_thing(&f.from, &name, err);
+    rc = sqlite_shard_thing(&f.from, &name, err);
     if (rc == DR_OK) {
         rc = check_log(&f.from, err);
     }
     if (rc == DR_OK) {
-        rc = sqs_read_shape(f.from.n, name, f.from.a, &f.shape, err);
+        rc = sqlite_shard_read_shape(f.from.n, name, f.from.a, &f.shape, err);
     }
     if (rc == DR_OK) {
         rc = open_sides(f.to, target, target_count, id, &f.shape, false, err);
@@ -540,13 +542,13 @@ enum dr_code sqs_follow(void *source, void *const *target, uint32_t target_count
     if (rc == DR_OK) {
         rc = follow_entries(&f, budget->items_max, until, err);
     }
-    sq_end_read(f.from.n);
+    sqlite_end_read(f.from.n);
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sqlite.shard.follow.read", err);
     }
     rc = close_sides(f.to, target_count, rc, err);
     int64_t last = f.last;
-    (void)sqs_end(&f.from, DR_STOPPED, NULL);
+    (void)sqlite_shard_end(&f.from, DR_STOPPED, NULL);
     /* After a crash here the entries are applied again, which is harmless. */
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sqlite.shard.follow.applied", err);

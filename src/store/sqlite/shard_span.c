@@ -6,7 +6,7 @@
 
 #include "store/sqlite/shard_private.h"
 
-enum dr_code sqlite_span_select(struct sq_node *n, const struct sqs_shape *shape,
+enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard_shape *shape,
                                 const struct dr_shard_span *span, const char *fields,
                                 const char *tail, sqlite3_stmt **out, struct dr_err *err)
 {
@@ -26,23 +26,23 @@ enum dr_code sqlite_span_select(struct sq_node *n, const struct sqs_shape *shape
             rc = dr_values_decode(end[i]->data, end[i]->len, at + count, DR_KEY_PARTS_MAX, &parts,
                                   err);
             dr_str_addf(&text, " AND (%s) %s (", shape->key_columns, i == 0 ? ">" : "<=");
-            sqs_add_marks(&text, parts);
+            sqlite_shard_add_marks(&text, parts);
             dr_str_addc(&text, ')');
             count += parts;
         }
     }
     dr_str_addf(&text, " ORDER BY %s %s", shape->key_columns, tail);
     if (rc == DR_OK) {
-        rc = text.is_short ? dr_fail_nomem(err) : sq_prepare(n, text.data, out, err);
+        rc = text.is_short ? dr_fail_nomem(err) : sqlite_prepare(n, text.data, out, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sq_bind(n, *out, (int)i + 1, &at[i], err);
+        rc = sqlite_bind(n, *out, (int)i + 1, &at[i], err);
     }
     dr_str_fini(&text);
     return rc;
 }
 
-enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqs_shape *shape,
+enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqlite_shard_shape *shape,
                                 struct dr_shard_span *span, uint64_t rows_max, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -54,9 +54,9 @@ enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqs_shape *sha
         rc = dr_sql_step(&x->n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
-        rc = sqs_note_key(x, st, shape->key_count, &key, err);
+        rc = sqlite_shard_note_key(x, st, shape->key_count, &key, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     if (rc == DR_OK && key.len > DR_CURSOR_BYTES_MAX) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
                      x->n->path, x->id->name, DR_CURSOR_BYTES_MAX);
@@ -87,7 +87,7 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
     enum dr_code rc =
         value == NULL ? dr_fail_nomem(err) : dr_sql_step(&x->n->sql, st, &is_row, err);
     for (uint64_t n = 0; rc == DR_OK && is_row && n < r->rows_max; n++) {
-        rc = sqs_read_values(x->n, st, 0, count, value, err);
+        rc = sqlite_shard_read_values(x->n, st, 0, count, value, err);
         if (rc != DR_OK) {
             break;
         }
@@ -112,7 +112,7 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
 }
 
 /* The log is listed whatever the span, because its columns lack the key's collations. */
-static enum dr_code select_log(const struct sqs *x, const struct sqs_shape *shape,
+static enum dr_code select_log(const struct sqs *x, const struct sqlite_shard_shape *shape,
                                sqlite3_stmt **out, struct dr_err *err)
 {
     struct dr_str text = {0};
@@ -120,7 +120,8 @@ static enum dr_code select_log(const struct sqs *x, const struct sqs_shape *shap
         dr_str_addf(&text, "%sk%u", i == 0 ? "SELECT " : ", ", i);
     }
     dr_str_addf(&text, " FROM \"%s\"", x->log);
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err) : sq_prepare(x->n, text.data, out, err);
+    enum dr_code rc =
+        text.is_short ? dr_fail_nomem(err) : sqlite_prepare(x->n, text.data, out, err);
     dr_str_fini(&text);
     return rc;
 }
@@ -129,13 +130,13 @@ static enum dr_code read_table(const struct dr_shard_place *p, const struct read
                                struct dr_err *err)
 {
     struct sqs x;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqs_begin_read(p->impl, &p->id, &x, err);
+    enum dr_code rc = sqlite_shard_begin_read(p->impl, &p->id, &x, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = sqs_read_shape(x.n, p->id.name, x.a, &shape, err);
+    rc = sqlite_shard_read_shape(x.n, p->id.name, x.a, &shape, err);
     if (rc == DR_OK && r->sum == NULL && r->rows == NULL) {
         rc = sqlite_span_narrow(&x, &shape, r->span, r->rows_max, err);
     } else if (rc == DR_OK) {
@@ -146,8 +147,8 @@ static enum dr_code read_table(const struct dr_shard_place *p, const struct read
             rc = take_rows(&x, st, shape.key_count, r, err);
         }
     }
-    sq_done(st);
-    (void)sqs_end(&x, DR_STOPPED, NULL);
+    sqlite_done(st);
+    (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
     return rc;
 }
 

@@ -29,7 +29,7 @@ struct batch {
     struct file *file;
     uint32_t file_count;
     struct sqs *source;
-    struct sqs_shape shape;
+    struct sqlite_shard_shape shape;
     struct target *target; /* DR_SHARD_TARGETS_MAX per shard */
     bool may_displace;
 };
@@ -82,10 +82,10 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
     b->source = &find_file(b, b->from)->x;
     enum dr_code rc = DR_OK;
     for (struct file *f = b->file; rc == DR_OK && f < b->file + b->file_count; f++) {
-        rc = sqs_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
+        rc = sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
         f->is_open = rc == DR_OK;
         if (rc == DR_OK) { /* lets this transaction pass fences */
-            rc = sqs_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
+            rc = sqlite_shard_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
         }
     }
     return rc;
@@ -97,7 +97,8 @@ static enum dr_code close_file(struct file *f, enum dr_code rc, struct dr_err *e
         return rc;
     }
     f->is_open = false;
-    rc = sqs_end(&f->x, rc == DR_OK ? sqs_run(&f->x, "DELETE FROM drover_pass", err) : rc, err);
+    rc = sqlite_shard_end(
+        &f->x, rc == DR_OK ? sqlite_shard_run(&f->x, "DELETE FROM drover_pass", err) : rc, err);
     return rc == DR_OK ? dr_fault_pass("store.shard.spread.committed", err) : rc;
 }
 
@@ -146,10 +147,10 @@ static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, stru
     *b = (struct batch){.x = x, .from = x->from->shard[x->shard].place};
     enum dr_code rc = lock_files(b, err);
     if (rc == DR_OK) {
-        rc = sqs_thing(b->source, &name, err);
+        rc = sqlite_shard_thing(b->source, &name, err);
     }
     if (rc == DR_OK) { /* not under its held name */
-        rc = sqs_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape, err);
+        rc = sqlite_shard_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape, err);
     }
     return rc == DR_OK ? find_may_displace(b, err) : rc;
 }
@@ -157,7 +158,7 @@ static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, stru
 /* ---- rows ---- */
 
 /* There may be more statements than the node's cache holds. Releases `text`. */
-static enum dr_code prepare(struct sq_node *n, struct dr_str *text, sqlite3_stmt **out,
+static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_stmt **out,
                             struct dr_err *err)
 {
     int got =
@@ -166,27 +167,27 @@ static enum dr_code prepare(struct sq_node *n, struct dr_str *text, sqlite3_stmt
     return got == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
 }
 
-static enum dr_code prepare_target(const struct batch *b, struct sq_node *n, const char *name,
+static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n, const char *name,
                                    struct target *t, struct dr_err *err)
 {
     struct dr_str put = {0};
     struct dr_str drop = {0};
     dr_str_addf(&put, "INSERT OR %s INTO \"%s\"(%s) VALUES(", b->may_displace ? "REPLACE" : "ABORT",
                 name, b->shape.columns);
-    sqs_add_marks(&put, b->shape.column_count);
+    sqlite_shard_add_marks(&put, b->shape.column_count);
     dr_str_addc(&put, ')');
     enum dr_code rc = prepare(n, &put, &t->put, err);
     if (rc != DR_OK) {
         return rc;
     }
     dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->shape.key_columns);
-    sqs_add_marks(&drop, b->shape.key_count);
+    sqlite_shard_add_marks(&drop, b->shape.key_count);
     dr_str_addc(&drop, ')');
     return prepare(n, &drop, &t->drop, err);
 }
 
 /* Runs `st` with the columns of `row` from `first` on. */
-static enum dr_code run_with(struct sq_node *n, sqlite3_stmt *st, sqlite3_stmt *row, int first,
+static enum dr_code run_with(struct sqlite_node *n, sqlite3_stmt *st, sqlite3_stmt *row, int first,
                              struct dr_err *err)
 {
     int got = SQLITE_OK;
@@ -223,7 +224,7 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
-        struct sq_node *n = find_file(b, &copies->place[i])->x.n;
+        struct sqlite_node *n = find_file(b, &copies->place[i])->x.n;
         rc = t->put == NULL ? prepare_target(b, n, copies->place[i].id.name, t, err) : DR_OK;
         if (rc == DR_OK && (is_delete || !b->may_displace)) {
             rc = run_with(n, t->drop, row, 0, err);
@@ -240,9 +241,9 @@ static enum dr_code check_row(const struct batch *b, sqlite3_stmt *row, bool is_
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
     const bool is_checked = is_copy && dr_shard_spread_merges(b->x);
-    enum dr_code rc = sqs_read_values(b->source->n, row, 0, b->shape.key_count, key, err);
+    enum dr_code rc = sqlite_shard_read_values(b->source->n, row, 0, b->shape.key_count, key, err);
     if (rc == DR_OK) {
-        rc = sqs_check_key(b->source->n, &b->from->id, key, b->shape.key_count, err);
+        rc = sqlite_shard_check_key(b->source->n, &b->from->id, key, b->shape.key_count, err);
     }
     const uint32_t shard = rc == DR_OK && is_checked ? shard_of(b, b->x->from, row) : b->x->shard;
     return shard == b->x->shard ? rc : dr_shard_fail_misplaced(b->x, shard, err);
@@ -266,7 +267,7 @@ static enum dr_code write_rows(struct batch *b, sqlite3_stmt *rows, enum pass pa
             rc = dr_sql_step(&b->source->n->sql, rows, &is_row, err);
         }
     }
-    sq_done(rows);
+    sqlite_done(rows);
     return rc;
 }
 
@@ -313,7 +314,7 @@ static enum dr_code write_selected(struct batch *b, const char *query, enum pass
 {
     sqlite3_stmt *rows = NULL;
     enum dr_code rc =
-        query == NULL ? dr_fail_nomem(err) : sq_prepare(b->source->n, query, &rows, err);
+        query == NULL ? dr_fail_nomem(err) : sqlite_prepare(b->source->n, query, &rows, err);
     return rc == DR_OK ? write_rows(b, rows, pass, err) : rc;
 }
 
@@ -341,10 +342,11 @@ static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
             PUT_LOGGED, err);
     }
     return rc == DR_OK
-               ? sqs_run(b->source,
-                         dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)",
-                                         log, first),
-                         err)
+               ? sqlite_shard_run(
+                     b->source,
+                     dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", log,
+                                     first),
+                     err)
                : rc;
 }
 

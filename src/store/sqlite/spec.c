@@ -6,8 +6,8 @@
 
 #include "store/sqlite/sqlite_private.h"
 
-enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
-                           struct dr_err *err)
+enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
+                               struct dr_err *err)
 {
     enum dr_code rc = dr_purge_spec_parse(text, "main", DR_SQL_SQLITE, a, out, err);
     for (uint32_t i = 0; rc == DR_OK && i < out->last.parts; i++) {
@@ -19,15 +19,15 @@ enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct dr_purge
     return rc;
 }
 
-bool sq_is_rowid(const struct sq_table *t, const struct dr_purge_spec *spec)
+bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec)
 {
     return spec->key_count == 1 && !t->is_without_rowid && t->rowid != NULL &&
-           strcasecmp(spec->key[0], "rowid") == 0 && sq_column_find(t, spec->key[0]) < 0;
+           strcasecmp(spec->key[0], "rowid") == 0 && sqlite_column_find(t, spec->key[0]) < 0;
 }
 
 /* ---- statements ---- */
 
-void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first)
+void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool *is_first)
 {
     if (w->where != NULL) {
         dr_str_addf(&q->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
@@ -38,28 +38,28 @@ void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first)
     }
 }
 
-static enum dr_code has_row(struct sq_node *n, const struct sq_query *q, bool *out,
+static enum dr_code has_row(struct sqlite_node *n, const struct sqlite_query *q, bool *out,
                             struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sq_query_start(n, q, &st, err);
+    enum dr_code rc = sqlite_query_start(n, q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, out, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
-enum dr_code sq_where_matches(struct sq_node *n, const struct sq_walk *w, const struct dr_value *id,
-                              bool *out, struct dr_err *err)
+enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
+                                  const struct dr_value *id, bool *out, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     bool is_first = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "SELECT 1 FROM %s", w->table->quoted);
-    sq_add_identity_where(w->table, &q, id);
-    sq_add_where(&q, w, &is_first);
+    sqlite_add_identity_where(w->table, &q, id);
+    sqlite_add_where(&q, w, &is_first);
     enum dr_code rc = has_row(n, &q, out, err);
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     return rc;
 }

@@ -14,14 +14,14 @@ enum { SPEC_PLAN_BYTES = 240 };
 /* ---- evidence ---- */
 
 struct evidence {
-    struct sq_store *store;
-    struct sq_node *node;
-    const struct sq_table *table;
+    struct sqlite_store *store;
+    struct sqlite_node *node;
+    const struct sqlite_open_table *table;
     struct dr_arena *arena;
     json_t *job;        /* the request with what the survey has decided so far; owned */
     json_t *references; /* owned */
     struct dr_purge_spec spec;
-    struct sq_walk walk;
+    struct sqlite_walk walk;
     char plan[SPEC_PLAN_BYTES];
     bool has_sort;
     bool serves; /* the walk's own order narrows what the expression selects */
@@ -33,17 +33,17 @@ struct evidence {
 /* Checks that SQLite accepts the expression, and that it has no parameters. */
 static enum dr_code check_where(struct evidence *e, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
     bool is_first = true;
     if (e->spec.where == NULL) {
         return DR_OK;
     }
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "SELECT 1 FROM %s", e->table->quoted);
-    struct sq_walk w = {.where = e->spec.where};
-    sq_add_where(&q, &w, &is_first);
-    enum dr_code rc = sq_query_start(e->node, &q, &st, err);
+    struct sqlite_walk w = {.where = e->spec.where};
+    sqlite_add_where(&q, &w, &is_first);
+    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
     if (rc == DR_INPUT) {
         rc = dr_fail(err, DR_INPUT, "where: %s", sqlite3_errmsg(e->node->sql.db));
     } else if (rc != DR_OK && rc != DR_NOMEM) {
@@ -53,8 +53,8 @@ static enum dr_code check_where(struct evidence *e, struct dr_err *err)
                (sqlite3_bind_parameter_count(st) > 0 || sqlite3_stmt_readonly(st) == 0)) {
         rc = dr_fail(err, DR_INPUT, "where: it contains a parameter; write the value itself");
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -62,11 +62,11 @@ static enum dr_code check_where(struct evidence *e, struct dr_err *err)
 static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *out,
                              struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
-    const struct sq_walk *w = &e->walk;
+    const struct sqlite_walk *w = &e->walk;
     bool is_row = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->ref[i].sql);
@@ -74,24 +74,24 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
     dr_str_addf(&q.text, " FROM %s ORDER BY ", w->table->quoted);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q.text, i == 0 ? "" : ", ");
-        sq_add_ref(&q, &w->ref[i], false);
+        sqlite_add_ref(&q, &w->ref[i], false);
         dr_str_add(&q.text, is_last ? " DESC" : "");
     }
     dr_str_add(&q.text, " LIMIT 1");
-    enum dr_code rc = sq_query_start(e->node, &q, &st, err);
+    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&e->node->sql, st, &is_row, err);
     }
     e->has_rows = is_row;
     for (uint32_t i = 0; rc == DR_OK && is_row && i < w->ref_count; i++) {
-        rc = sq_column_value(e->node, st, (int)i, &out[i], err);
+        rc = sqlite_column_value(e->node, st, (int)i, &out[i], err);
         if (rc == DR_OK && (out[i].type == DR_V_TEXT || out[i].type == DR_V_BLOB)) {
             out[i].data = dr_arena_memdup(e->arena, out[i].data, out[i].len + (out[i].len == 0));
             rc = out[i].data == NULL ? dr_fail_nomem(err) : DR_OK;
         }
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -123,7 +123,7 @@ static enum dr_code find_last(struct evidence *e, struct dr_err *err)
 }
 
 /* The lines of an EXPLAIN QUERY PLAN: the first is how the table itself is read. */
-static enum dr_code explain(struct evidence *e, const struct sq_query *q, char *first,
+static enum dr_code explain(struct evidence *e, const struct sqlite_query *q, char *first,
                             bool *has_sort, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -131,7 +131,7 @@ static enum dr_code explain(struct evidence *e, const struct sq_query *q, char *
     bool is_first = true;
     first[0] = '\0';
     *has_sort = false;
-    enum dr_code rc = sq_query_start(e->node, q, &st, err);
+    enum dr_code rc = sqlite_query_start(e->node, q, &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&e->node->sql, st, &is_row, err)) == DR_OK && is_row) {
         const char *detail = dr_sql_text(st, 3);
         if (is_first) {
@@ -140,25 +140,25 @@ static enum dr_code explain(struct evidence *e, const struct sq_query *q, char *
         is_first = false;
         *has_sort = *has_sort || strstr(detail, "TEMP B-TREE FOR ORDER BY") != NULL;
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
 /* How a batch in the middle of the walk is read. */
 static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     if (e->walk.is_listed) {
         dr_copy_text(e->plan, sizeof e->plan, "one query lists the rows");
         e->has_sort = e->walk.index == NULL;
         return DR_OK;
     }
-    sq_query_init(&q);
-    enum dr_code rc = sq_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
+    sqlite_query_init(&q);
+    enum dr_code rc = sqlite_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
     if (rc == DR_OK) {
         rc = explain(e, &q, e->plan, &e->has_sort, err);
     }
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -166,19 +166,19 @@ static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
 static enum dr_code explain_selection(struct evidence *e, const struct dr_filter *filter,
                                       const struct dr_index *forced, char *plan, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     bool is_first = true;
     bool has_sort = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
     if (forced != NULL) {
         dr_str_add(&q.text, " INDEXED BY ");
         dr_sql_quote_name(&q.text, forced->name);
     }
-    sq_add_filter(&q, e->table, filter, &is_first);
-    sq_add_where(&q, &e->walk, &is_first);
+    sqlite_add_filter(&q, e->table, filter, &is_first);
+    sqlite_add_where(&q, &e->walk, &is_first);
     enum dr_code rc = explain(e, &q, plan, &has_sort, err);
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     if (rc != DR_OK && rc != DR_NOMEM && forced != NULL) { /* a partial index that lacks rows */
         dr_err_clear(err);
         rc = DR_OK;
@@ -238,7 +238,7 @@ static bool list_children(const struct dr_sql_table *t, json_t *list)
 
 static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
 {
-    const struct sq_walk *w = &e->walk;
+    const struct sqlite_walk *w = &e->walk;
     json_t *cascades = json_array();
     bool is_good = list_children(e->table->described, cascades);
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
@@ -267,7 +267,7 @@ static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr
     dr_free(text);
     e->last.parts = 0;
     enum dr_code rc =
-        r->spec == NULL ? dr_fail_nomem(err) : sq_spec_parse(r->spec, e->arena, &e->spec, err);
+        r->spec == NULL ? dr_fail_nomem(err) : sqlite_spec_parse(r->spec, e->arena, &e->spec, err);
     return rc == DR_OK ? check_where(e, err) : rc;
 }
 
@@ -275,7 +275,7 @@ static enum dr_code gather(struct evidence *e, struct dr_range *r, struct dr_err
 {
     enum dr_code rc = reread_job(e, r, err);
     if (rc == DR_OK) {
-        rc = sq_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err);
+        rc = sqlite_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err);
     }
     if (rc == DR_OK) {
         rc = find_last(e, err);
@@ -292,9 +292,9 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
 {
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
     enum dr_code rc =
-        chunk == NULL ? dr_fail_nomem(err) : sq_count(e->store, r, &c->rows_matched, err);
+        chunk == NULL ? dr_fail_nomem(err) : sqlite_count(e->store, r, &c->rows_matched, err);
     if (rc == DR_OK) {
-        rc = sq_count_held(e->node, &e->walk, NULL, &c->rows_held, err);
+        rc = sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err);
     }
     if (rc == DR_OK) {
         chunk->rows = c->rows_matched;
@@ -327,8 +327,8 @@ static enum dr_code find_serving(struct evidence *e, const struct dr_filter *fil
     return rc;
 }
 
-enum dr_code sq_survey_listing(struct sq_node *n, const struct sq_table *t, struct dr_arena *a,
-                               struct dr_collection *c, struct dr_err *err)
+enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                   struct dr_arena *a, struct dr_collection *c, struct dr_err *err)
 {
     struct evidence e = {.node = n, .table = t};
     const struct dr_index *x = NULL;
@@ -386,7 +386,7 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
     return rc;
 }
 
-static void add_identity(struct dr_str *sql, const struct sq_table *t, const char *alias)
+static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, const char *alias)
 {
     for (uint32_t k = 0; k < t->id_count; k++) {
         dr_str_addf(sql, "%s%s.%s", k == 0 ? "" : ", ", alias, t->id[k].sql);
@@ -396,13 +396,13 @@ static void add_identity(struct dr_str *sql, const struct sq_table *t, const cha
 static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
                               struct dr_sql_tree *tree, struct dr_err *err)
 {
-    enum dr_code rc = sql->is_short ? dr_fail_nomem(err) : sq_node_open_loader(e->node, err);
+    enum dr_code rc = sql->is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(e->node, err);
     return rc == DR_OK ? dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err) : rc;
 }
 
 static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, struct dr_err *err)
 {
-    const struct sq_table *t = e->table;
+    const struct sqlite_open_table *t = e->table;
     const char *elsewhere = e->walk.references.none_elsewhere;
     const char *column = NULL;
     struct dr_sql_tree tree = {.ignores_loops = true};
@@ -448,12 +448,12 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     struct dr_collection *c = &survey->collection[0];
     struct dr_range r = {
         .node = "main", .collection = c->name, .access = DR_BY_SCAN, .spec = spec, .epoch = 1};
-    enum dr_code rc = sq_node_find(e->store, "main", &e->node, err);
+    enum dr_code rc = sqlite_node_find(e->store, "main", &e->node, err);
     if (rc == DR_OK) {
-        rc = sq_table_usable(e->node, e->spec.table, &e->table, err);
+        rc = sqlite_table_usable(e->node, e->spec.table, &e->table, err);
     }
     if (rc == DR_OK) {
-        rc = sq_fix_moment(e->job, e->arena, err);
+        rc = sqlite_fix_moment(e->job, e->arena, err);
     }
     if (rc == DR_OK) {
         rc = gather(e, &r, err);
@@ -465,10 +465,10 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
         rc = choose_index(e, &r, c, err);
     }
     if (rc == DR_OK && e->spec.unmasked == NULL) {
-        rc = sq_plan_references(&e->walk, false, e->arena, err);
+        rc = sqlite_plan_references(&e->walk, false, e->arena, err);
     }
     if (rc == DR_OK) {
-        rc = sq_survey_references(e->node, &e->walk, &e->references, err);
+        rc = sqlite_survey_references(e->node, &e->walk, &e->references, err);
     }
     if (rc == DR_OK && e->walk.references.is_tree && e->walk.where != NULL) {
         rc = survey_tree(e, c, err);
@@ -484,8 +484,8 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                struct dr_err *err)
 {
     struct evidence e = {.store = impl, .arena = survey->arena};
     if (!e.store->is_plain) {
@@ -494,12 +494,12 @@ enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *surv
                        "use the kind \"purge\" with a filter",
                        e.store->path);
     }
-    enum dr_code rc = sq_spec_parse(spec, survey->arena, &e.spec, err);
+    enum dr_code rc = sqlite_spec_parse(spec, survey->arena, &e.spec, err);
     if (rc == DR_OK && e.spec.table == NULL) {
         rc = dr_fail(err, DR_INPUT, "the request names no table");
     }
     if (rc == DR_OK) {
-        rc = sq_survey_one(e.store, e.spec.table, survey, err);
+        rc = sqlite_survey_one(e.store, e.spec.table, survey, err);
     }
     if (rc != DR_OK || survey->collection[0].is_view) {
         survey->extra = rc == DR_OK ? "{}" : NULL;

@@ -23,12 +23,12 @@ static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
 
 static void close_store(void *impl)
 {
-    struct sq_store *s = impl;
+    struct sqlite_store *s = impl;
     if (s == NULL) {
         return;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {
-        sq_node_destroy(s->node[i]);
+        sqlite_node_destroy(s->node[i]);
     }
     dr_free(s->node);
     dr_sql_close(&s->layout);
@@ -37,17 +37,17 @@ static void close_store(void *impl)
 }
 
 /* A plain file has one node, which takes over the open connection. */
-static enum dr_code make_main_node(struct sq_store *s, struct dr_err *err)
+static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
 {
-    s->node = dr_calloc(1, sizeof(struct sq_node *));
-    struct sq_node *n = s->node == NULL ? NULL : sq_node_create("main", s->path);
+    s->node = dr_calloc(1, sizeof(struct sqlite_node *));
+    struct sqlite_node *n = s->node == NULL ? NULL : sqlite_node_create("main", s->path);
     if (n == NULL) {
         return dr_fail_nomem(err);
     }
     s->node[0] = n;
     s->node_count = 1;
     dr_sql_close(&s->layout);
-    return sq_node_connect(n, err);
+    return sqlite_node_connect(n, err);
 }
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
@@ -58,12 +58,12 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     if (path[0] == '\0') {
         return dr_fail(err, DR_INPUT, "\"%s\" names no file; write sqlite:/path/to/file.db", url);
     }
-    struct sq_store *s = dr_calloc(1, sizeof *s);
+    struct sqlite_store *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
     s->path = dr_strdup(path);
-    enum dr_code rc = s->path == NULL ? dr_fail_nomem(err) : sq_connect(&s->layout, path, err);
+    enum dr_code rc = s->path == NULL ? dr_fail_nomem(err) : sqlite_connect(&s->layout, path, err);
     if (rc == DR_OK) {
         rc = dr_sql_int(&s->layout,
                         "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'", 0,
@@ -84,8 +84,8 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
-    struct sq_store *s = impl;
-    return sq_epoch(s, collection, epoch_out, err);
+    struct sqlite_store *s = impl;
+    return sqlite_epoch(s, collection, epoch_out, err);
 }
 
 static uint64_t bytes_of_wal(const char *path)
@@ -100,13 +100,13 @@ static uint64_t bytes_of_wal(const char *path)
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
                                 struct dr_err *err)
 {
-    struct sq_store *s = impl;
-    struct sq_node *n = NULL;
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
     uint64_t disk_free = 0;
     char have[32];
     char limit[32];
     *out = (struct dr_health){0};
-    enum dr_code rc = sq_node_find(s, node, &n, err);
+    enum dr_code rc = sqlite_node_find(s, node, &n, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -157,8 +157,8 @@ static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES
 static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err)
 {
-    struct sq_store *s = impl;
-    struct sq_node *n = NULL;
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
     bool is_unique = false;
     enum dr_code rc = name_file(s->path, out->database, &is_unique, err);
     if (!is_unique) {
@@ -167,40 +167,40 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
     if (rc != DR_OK || node == NULL) {
         return rc;
     }
-    rc = sq_node_find(s, node, &n, err);
+    rc = sqlite_node_find(s, node, &n, err);
     if (rc == DR_OK) {
         rc = name_file(n->path, out->history, &is_unique, err);
     }
-    return rc == DR_OK ? sq_node_follow_path(n, err) : rc;
+    return rc == DR_OK ? sqlite_node_follow_path(n, err) : rc;
 }
 
 static const struct dr_shard_ops shard_ops = {
-    .ensure = sqs_ensure,
-    .drop = sqs_drop,
-    .capture = sqs_capture,
-    .fence = sqs_fence,
-    .hold = sqs_hold,
-    .copy = sqs_copy,
-    .follow = sqs_follow,
-    .digest = sqs_digest,
-    .compare = sqs_compare,
-    .facts = sqs_facts,
-    .records = sqs_records,
-    .sql = sqs_sql,
+    .ensure = sqlite_shard_ensure,
+    .drop = sqlite_shard_drop,
+    .capture = sqlite_shard_capture,
+    .fence = sqlite_shard_fence,
+    .hold = sqlite_shard_hold,
+    .copy = sqlite_shard_copy,
+    .follow = sqlite_shard_follow,
+    .digest = sqlite_shard_digest,
+    .compare = sqlite_shard_compare,
+    .facts = sqlite_shard_facts,
+    .records = sqlite_shard_records,
+    .sql = sqlite_shard_sql,
     .layout = &sqlite_layout_ops,
 };
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
 {
-    const struct sq_store *s = impl;
-    struct sq_node *n = NULL;
+    const struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
     struct dr_sqldb *db = NULL;
     if (!s->is_plain) {
         return DR_OK;
     }
-    enum dr_code rc = sq_node_find(impl, "main", &n, err);
+    enum dr_code rc = sqlite_node_find(impl, "main", &n, err);
     if (rc == DR_OK) {
-        rc = sq_node_wrap(n, &db, err);
+        rc = sqlite_node_wrap(n, &db, err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_table_measure(db, size, err);
@@ -215,23 +215,23 @@ static const struct dr_store_ops ops = {
            DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT,
     .open = open_store,
     .close = close_store,
-    .survey = sq_survey,
+    .survey = sqlite_survey,
     .epoch = read_epoch,
     .health = read_health,
-    .count = sq_count,
-    .scan = sq_scan,
-    .erase = sq_erase,
-    .probe = sq_probe,
-    .restore = sq_restore,
+    .count = sqlite_count,
+    .scan = sqlite_scan,
+    .erase = sqlite_erase,
+    .probe = sqlite_probe,
+    .restore = sqlite_restore,
     .identify = identify,
     .measure = measure,
-    .check_undo = sq_check_undo,
-    .run = sq_command,
+    .check_undo = sqlite_check_undo,
+    .run = sqlite_command,
     .legacy = DR_LEGACY_SQLITE,
-    .survey_spec = sq_survey_spec,
-    .can_run = sq_can_run,
+    .survey_spec = sqlite_survey_spec,
+    .can_run = sqlite_can_run,
     .shard = &shard_ops,
-    .legal = &sq_legal_ops,
+    .legal = &sqlite_legal_ops,
 };
 
 const struct dr_store_ops *dr_store_sqlite_ops(void)

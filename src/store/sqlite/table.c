@@ -5,7 +5,7 @@
 
 #include "store/sqlite/sqlite_private.h"
 
-char *sq_quote(struct dr_arena *a, const char *name)
+char *sqlite_quote(struct dr_arena *a, const char *name)
 {
     char *out = dr_arena_alloc(a, 2 * strlen(name) + 3);
     if (out == NULL) {
@@ -24,7 +24,7 @@ char *sq_quote(struct dr_arena *a, const char *name)
     return out;
 }
 
-int sq_column_find(const struct sq_table *t, const char *name)
+int sqlite_column_find(const struct sqlite_open_table *t, const char *name)
 {
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (sqlite3_stricmp(t->column[i].name, name) == 0) {
@@ -35,32 +35,32 @@ int sq_column_find(const struct sq_table *t, const char *name)
 }
 
 /* The five rules of https://sqlite.org/datatype3.html#determination_of_column_affinity */
-static enum sq_affinity affinity_of(const char *type)
+static enum sqlite_affinity affinity_of(const char *type)
 {
     if (strcasestr(type, "INT") != NULL) {
-        return SQ_AFF_INTEGER;
+        return SQLITE_AFF_INTEGER;
     }
     if (strcasestr(type, "CHAR") != NULL || strcasestr(type, "CLOB") != NULL ||
         strcasestr(type, "TEXT") != NULL) {
-        return SQ_AFF_TEXT;
+        return SQLITE_AFF_TEXT;
     }
     if (type[0] == '\0' || strcasestr(type, "BLOB") != NULL) {
-        return SQ_AFF_NONE;
+        return SQLITE_AFF_NONE;
     }
     if (strcasestr(type, "REAL") != NULL || strcasestr(type, "FLOA") != NULL ||
         strcasestr(type, "DOUB") != NULL) {
-        return SQ_AFF_REAL;
+        return SQLITE_AFF_REAL;
     }
-    return SQ_AFF_NUMERIC;
+    return SQLITE_AFF_NUMERIC;
 }
 
-static void derive_columns(struct sq_table *t)
+static void derive_columns(struct sqlite_open_table *t)
 {
     const struct dr_sql_table *from = t->described;
     for (uint32_t i = 0; i < from->column_count && !from->column[i].is_rowid; i++) {
         const struct dr_sql_column *c = &from->column[i];
-        t->column[t->column_count++] = (struct sq_column){c->name, c->quoted, affinity_of(c->type),
-                                                          c->is_generated, c->is_archived};
+        t->column[t->column_count++] = (struct sqlite_column){
+            c->name, c->quoted, affinity_of(c->type), c->is_generated, c->is_archived};
         t->stored_count += !c->is_generated;
         t->archived_count += c->is_archived;
     }
@@ -79,7 +79,7 @@ static bool is_binary(const struct dr_sql_index_part *part)
 }
 
 /* An index that is not in ascending byte order is marked partial. */
-static void derive_index(struct sq_table *t, const struct dr_sql_index *from)
+static void derive_index(struct sqlite_open_table *t, const struct dr_sql_index *from)
 {
     struct dr_index *x = &t->index[t->index_count++];
     *x = (struct dr_index){
@@ -93,18 +93,19 @@ static void derive_index(struct sq_table *t, const struct dr_sql_index *from)
             x->field[x->field_count++] = t->column[part->column].name;
         }
         if (from->is_primary && t->is_without_rowid) {
-            const struct sq_column *c = &t->column[part->column];
+            const struct sqlite_column *c = &t->column[part->column];
             /* The key's collation may differ from the column's. */
-            const char *collation = sq_quote(t->arena, part->collation);
+            const char *collation = sqlite_quote(t->arena, part->collation);
             const char *sql = collation == NULL ? NULL
                                                 : dr_arena_printf(t->arena, "%s COLLATE %s",
                                                                   c->quoted, collation);
-            t->id[t->id_count++] = (struct sq_ref){sql, c->affinity, is_binary(part), part->column};
+            t->id[t->id_count++] =
+                (struct sqlite_ref){sql, c->affinity, is_binary(part), part->column};
         }
     }
 }
 
-static void derive_indexes(struct sq_table *t)
+static void derive_indexes(struct sqlite_open_table *t)
 {
     static const char *const names[] = {"rowid", "_rowid_", "oid"};
     for (uint32_t i = 0; i < t->described->index_count; i++) {
@@ -120,24 +121,24 @@ static void derive_indexes(struct sq_table *t)
         return;
     }
     for (int i = 0; i < 3 && t->rowid == NULL; i++) {
-        t->rowid = sq_column_find(t, names[i]) < 0 ? names[i] : NULL;
+        t->rowid = sqlite_column_find(t, names[i]) < 0 ? names[i] : NULL;
     }
-    t->id[t->id_count++] = (struct sq_ref){t->rowid, SQ_AFF_INTEGER, true, t->rowid_column};
+    t->id[t->id_count++] = (struct sqlite_ref){t->rowid, SQLITE_AFF_INTEGER, true, t->rowid_column};
 }
 
 /* NULL when memory is short. */
-static struct sq_table *derive_table(const struct dr_sqldb *db, struct dr_sql_table *from)
+static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct dr_sql_table *from)
 {
     struct dr_arena *a = from->arena;
     size_t room = from->column_count + 1;
     for (uint32_t i = 0; i < from->index_count; i++) {
         room += from->index[i].part_count;
     }
-    const struct sq_table made = {
+    const struct sqlite_open_table made = {
         .arena = a,
         .described = from,
         .name = from->name,
-        .quoted = sq_quote(a, from->name),
+        .quoted = sqlite_quote(a, from->name),
         .column = dr_arena_alloc(a, room * sizeof *made.column),
         .is_view = from->is_view,
         .is_virtual = from->is_special,
@@ -147,7 +148,7 @@ static struct sq_table *derive_table(const struct dr_sqldb *db, struct dr_sql_ta
         .index = dr_arena_alloc(a, (from->index_count + 1) * sizeof *made.index),
         .schema_text = dr_sql_batch_schema(db, from, a),
         .declared_key = dr_arena_alloc(a, room * sizeof *made.declared_key)};
-    struct sq_table *t = dr_arena_memdup(a, &made, sizeof made);
+    struct sqlite_open_table *t = dr_arena_memdup(a, &made, sizeof made);
     if (t == NULL || t->quoted == NULL || t->column == NULL || t->id == NULL || t->index == NULL ||
         t->schema_text == NULL || t->declared_key == NULL) {
         return NULL;
@@ -162,11 +163,11 @@ static struct sq_table *derive_table(const struct dr_sqldb *db, struct dr_sql_ta
     return t;
 }
 
-static enum dr_code create_table(struct sq_node *n, const char *name, int64_t version,
-                                 struct sq_table **out, struct dr_err *err)
+static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_t version,
+                                 struct sqlite_open_table **out, struct dr_err *err)
 {
     struct dr_sql_table *described = NULL;
-    enum dr_code rc = sq_node_open_loader(n, err);
+    enum dr_code rc = sqlite_node_open_loader(n, err);
     if (rc == DR_OK) {
         rc = dr_sql_table_read(n->db, "main", name, DR_SQL_FOR_GUARDS, &described, err);
     }
@@ -186,28 +187,28 @@ static enum dr_code create_table(struct sq_node *n, const char *name, int64_t ve
     return DR_OK;
 }
 
-void sq_table_destroy(struct sq_table *t)
+void sqlite_table_destroy(struct sqlite_open_table *t)
 {
     if (t != NULL) {
         dr_arena_destroy(t->arena);
     }
 }
 
-static enum dr_code read_schema_version(struct sq_node *n, int64_t *out, struct dr_err *err)
+static enum dr_code read_schema_version(struct sqlite_node *n, int64_t *out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc = sq_prepare(n, "PRAGMA schema_version", &st, err);
+    enum dr_code rc = sqlite_prepare(n, "PRAGMA schema_version", &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : -1;
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
-enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_table **out,
-                          struct dr_err *err)
+enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
+                              const struct sqlite_open_table **out, struct dr_err *err)
 {
     int64_t version = 0;
     *out = NULL;
@@ -215,8 +216,8 @@ enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_t
     if (rc != DR_OK) {
         return rc;
     }
-    uint32_t slot = n->table_next % SQ_TABLES_MAX;
-    for (uint32_t i = 0; i < SQ_TABLES_MAX; i++) {
+    uint32_t slot = n->table_next % SQLITE_TABLES_MAX;
+    for (uint32_t i = 0; i < SQLITE_TABLES_MAX; i++) {
         if (n->table[i] != NULL && strcmp(n->table[i]->name, name) == 0) {
             if (n->table[i]->schema_version == version) {
                 *out = n->table[i];
@@ -225,27 +226,27 @@ enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_t
             slot = i;
         }
     }
-    struct sq_table *t = NULL;
+    struct sqlite_open_table *t = NULL;
     rc = create_table(n, name, version, &t, err);
-    if (rc == DR_OK && (rc = sq_read_legal(n, t, err)) != DR_OK) {
-        sq_table_destroy(t);
+    if (rc == DR_OK && (rc = sqlite_read_legal(n, t, err)) != DR_OK) {
+        sqlite_table_destroy(t);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    n->table_next += slot == n->table_next % SQ_TABLES_MAX;
-    sq_table_destroy(n->table[slot]);
+    n->table_next += slot == n->table_next % SQLITE_TABLES_MAX;
+    sqlite_table_destroy(n->table[slot]);
     n->table[slot] = t;
     *out = t;
     return DR_OK;
 }
 
-enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct sq_table **out,
-                             struct dr_err *err)
+enum dr_code sqlite_table_usable(struct sqlite_node *n, const char *name,
+                                 const struct sqlite_open_table **out, struct dr_err *err)
 {
-    const struct sq_table *t = NULL;
+    const struct sqlite_open_table *t = NULL;
     *out = NULL;
-    enum dr_code rc = sq_table_get(n, name, &t, err);
+    enum dr_code rc = sqlite_table_get(n, name, &t, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -265,7 +266,7 @@ enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct s
     return DR_OK;
 }
 
-bool sq_has_hidden_rowid(const struct sq_table *t)
+bool sqlite_has_hidden_rowid(const struct sqlite_open_table *t)
 {
     return !t->is_without_rowid && t->rowid_column < 0;
 }

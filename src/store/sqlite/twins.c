@@ -18,7 +18,7 @@ struct twin {
     int64_t count; /* rows that no batch has had yet */
 };
 
-struct sq_twins {
+struct sqlite_twins {
     uint64_t position; /* of the scan for which the counts hold */
     struct twin *twin; /* by hash */
     size_t count, room;
@@ -32,7 +32,7 @@ struct census {
     struct dr_str text;
 };
 
-void sq_twins_forget(struct sq_node *n)
+void sqlite_twins_forget(struct sqlite_node *n)
 {
     if (n->twins != NULL) {
         dr_free(n->twins->twin);
@@ -58,7 +58,7 @@ static uint64_t hash_row(const struct dr_value *value, uint32_t count, struct dr
 /* ---- counting ---- */
 
 /* Adds the hashes that the census has more than once, and empties it. */
-static enum dr_code keep_repeated(struct sq_twins *t, struct census *c, struct dr_err *err)
+static enum dr_code keep_repeated(struct sqlite_twins *t, struct census *c, struct dr_err *err)
 {
     if (c->count > 1) {
         qsort(c->hash, c->count, sizeof *c->hash, compare_hashes);
@@ -105,20 +105,20 @@ static enum dr_code count_row(void *arg, DR_UNUSED const struct dr_value *value,
     return DR_OK;
 }
 
-static enum dr_code take_census(struct sq_node *n, const struct sq_walk *w,
+static enum dr_code take_census(struct sqlite_node *n, const struct sqlite_walk *w,
                                 const struct dr_range *r, struct dr_err *err)
 {
     struct census c = {.shares = 1};
-    struct sq_twins *t = n->twins;
-    enum dr_code rc = sq_walk_rows(n, w, r, take_row, &c, err);
+    struct sqlite_twins *t = n->twins;
+    enum dr_code rc = sqlite_walk_rows(n, w, r, take_row, &c, err);
     if (rc == DR_STOPPED) {
         uint64_t rows = 0;
-        rc = sq_walk_rows(n, w, r, count_row, &rows, err);
+        rc = sqlite_walk_rows(n, w, r, count_row, &rows, err);
         c.shares = rows / HASHES_MAX + 2;
         c.count = 0;
     }
     for (; rc == DR_OK && c.share < c.shares; c.share++) {
-        rc = c.shares == 1 ? DR_OK : sq_walk_rows(n, w, r, take_row, &c, err);
+        rc = c.shares == 1 ? DR_OK : sqlite_walk_rows(n, w, r, take_row, &c, err);
         if (rc == DR_OK) {
             rc = keep_repeated(t, &c, err);
         }
@@ -133,7 +133,7 @@ static enum dr_code take_census(struct sq_node *n, const struct sq_walk *w,
 
 /* ---- batches ---- */
 
-static enum dr_code decode_item(const struct sq_table *t, const struct dr_item *item,
+static enum dr_code decode_item(const struct sqlite_open_table *t, const struct dr_item *item,
                                 struct dr_value *row, struct dr_err *err)
 {
     uint32_t count = 0;
@@ -141,7 +141,7 @@ static enum dr_code decode_item(const struct sq_table *t, const struct dr_item *
 }
 
 /* SQLite allows NULL in a primary key. Such a row has no key either. */
-static bool has_key(const struct sq_table *t, const struct dr_value *row)
+static bool has_key(const struct sqlite_open_table *t, const struct dr_value *row)
 {
     bool is_so = t->declared_key_count > 0;
     for (uint32_t k = 0; is_so && k < t->declared_key_count; k++) {
@@ -150,7 +150,7 @@ static bool has_key(const struct sq_table *t, const struct dr_value *row)
     return is_so;
 }
 
-static enum dr_code find_keyless(const struct sq_table *t, const struct dr_batch *batch,
+static enum dr_code find_keyless(const struct sqlite_open_table *t, const struct dr_batch *batch,
                                  struct dr_value *row, bool *is_found_out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -162,7 +162,7 @@ static enum dr_code find_keyless(const struct sq_table *t, const struct dr_batch
     return rc;
 }
 
-static enum dr_code note_batch(struct sq_twins *twins, const struct sq_table *t,
+static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_open_table *t,
                                struct dr_batch *batch, struct dr_value *row, struct dr_err *err)
 {
     struct dr_str text = {0};
@@ -188,23 +188,24 @@ static enum dr_code note_batch(struct sq_twins *twins, const struct sq_table *t,
     return rc;
 }
 
-static uint64_t name_position(const struct sq_table *t, const struct dr_cursor *at)
+static uint64_t name_position(const struct sqlite_open_table *t, const struct dr_cursor *at)
 {
     uint64_t seed = XXH3_64bits_withSeed(t->name, strlen(t->name), (uint64_t)t->schema_version);
     return XXH3_64bits_withSeed(at->data, at->len, seed);
 }
 
-enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
-                           const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct dr_range *r, const struct dr_cursor *from,
+                               struct dr_batch *batch, struct dr_err *err)
 {
-    const struct sq_table *t = w->table;
+    const struct sqlite_open_table *t = w->table;
     bool is_needed = false;
     if (n->twins != NULL &&
         (from == NULL || from->len == 0 || n->twins->position != name_position(t, from))) {
-        sq_twins_forget(n);
+        sqlite_twins_forget(n);
     }
     batch->may_read_on = true;
-    if (!sq_has_hidden_rowid(t)) {
+    if (!sqlite_has_hidden_rowid(t)) {
         return DR_OK;
     }
     struct dr_value *row = dr_calloc(t->archived_count + 2, sizeof *row);
@@ -222,7 +223,7 @@ enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const str
         rc = n->twins->count == 0 ? DR_OK : note_batch(n->twins, t, batch, row, err);
     }
     if (rc != DR_OK || batch->is_end) {
-        sq_twins_forget(n);
+        sqlite_twins_forget(n);
     }
     dr_free(row);
     return rc;

@@ -16,7 +16,7 @@ enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
 static const struct dr_value null_value = {.type = DR_V_NULL};
 
 /* Sets the span's lower end. The bound's parts after a MIN or MAX do not matter. */
-static void span_from_bound(const struct dr_bound *from, struct sq_span *out)
+static void span_from_bound(const struct dr_bound *from, struct sqlite_span *out)
 {
     out->low = from->part;
     out->low_count = 0;
@@ -35,7 +35,7 @@ static void span_from_bound(const struct dr_bound *from, struct sq_span *out)
     }
 }
 
-static void span_upto_bound(const struct dr_bound *upto, struct sq_span *out)
+static void span_upto_bound(const struct dr_bound *upto, struct sqlite_span *out)
 {
     out->up_count = 0;
     out->is_up_inside = false;
@@ -49,11 +49,11 @@ static void span_upto_bound(const struct dr_bound *upto, struct sq_span *out)
     out->has_up = upto->parts > 0 && !(out->up_count == 0 && out->is_up_inside);
 }
 
-static enum dr_code make_span(const struct sq_walk *w, const struct dr_range *r,
+static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range *r,
                               const struct dr_cursor *from, struct dr_value *at,
-                              struct sq_span *out, struct dr_err *err)
+                              struct sqlite_span *out, struct dr_err *err)
 {
-    *out = (struct sq_span){0};
+    *out = (struct sqlite_span){0};
     if (r->from.parts > w->key_count || r->upto.parts > w->key_count) {
         return dr_fail(err, DR_INPUT, "%s: bounds with more parts than the walk has keys",
                        r->collection);
@@ -89,7 +89,7 @@ static enum dr_code make_span(const struct sq_walk *w, const struct dr_range *r,
     return DR_OK;
 }
 
-static void add_from(struct sq_query *q, const struct sq_walk *w)
+static void add_from(struct sqlite_query *q, const struct sqlite_walk *w)
 {
     dr_str_addf(&q->text, " FROM %s", w->table->quoted);
     /* A partial index can only be forced together with the expression that implies it. */
@@ -102,88 +102,88 @@ static void add_from(struct sq_query *q, const struct sq_walk *w)
 
 /* ---- count ---- */
 
-static enum dr_code run_count(struct sq_node *n, struct sq_query *q, uint64_t *total,
+static enum dr_code run_count(struct sqlite_node *n, struct sqlite_query *q, uint64_t *total,
                               struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc = sq_query_start(n, q, &st, err);
+    enum dr_code rc = sqlite_query_start(n, q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         *total += (uint64_t)sqlite3_column_int64(st, 0);
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
-enum dr_code sq_count_table(struct sq_node *n, const struct sq_table *t, const struct dr_filter *f,
-                            uint64_t *out, struct dr_err *err)
+enum dr_code sqlite_count_table(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                const struct dr_filter *f, uint64_t *out, struct dr_err *err)
 {
-    struct sq_query q;
+    struct sqlite_query q;
     bool is_first = true;
     *out = 0;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->quoted);
-    sq_add_filter(&q, t, f, &is_first);
+    sqlite_add_filter(&q, t, f, &is_first);
     enum dr_code rc = run_count(n, &q, out, err);
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     return rc;
 }
 
-static enum dr_code count_span(struct sq_node *n, const struct sq_walk *w,
-                               const struct sq_span *span, const struct dr_filter *f, uint64_t *out,
-                               struct dr_err *err)
+static enum dr_code count_span(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct sqlite_span *span, const struct dr_filter *f,
+                               uint64_t *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < sq_span_segments(span); i++) {
-        struct sq_query q;
+    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(span); i++) {
+        struct sqlite_query q;
         bool is_first = true;
-        sq_query_init(&q);
+        sqlite_query_init(&q);
         dr_str_add(&q.text, "SELECT count(*)");
         add_from(&q, w);
-        if (sq_add_segment(&q, w, span, i, &is_first)) {
-            sq_add_filter(&q, w->table, f, &is_first);
-            sq_add_where(&q, w, &is_first);
+        if (sqlite_add_segment(&q, w, span, i, &is_first)) {
+            sqlite_add_filter(&q, w->table, f, &is_first);
+            sqlite_add_where(&q, w, &is_first);
             if (w->references.none != NULL) {
                 dr_str_addf(&q.text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
             }
             rc = run_count(n, &q, out, err);
         }
-        sq_query_fini(&q);
+        sqlite_query_fini(&q);
     }
     return rc;
 }
 
-enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
+enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
-    struct sq_store *s = impl;
-    struct sq_node *n = NULL;
-    const struct sq_table *t = NULL;
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    const struct sqlite_open_table *t = NULL;
     const char *name = NULL;
-    struct sq_walk w;
-    struct sq_span span;
+    struct sqlite_walk w;
+    struct sqlite_span span;
     *out = 0;
     struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sq_node_find(s, r->node, &n, err);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sqlite_node_find(s, r->node, &n, err);
     if (rc == DR_OK) {
-        rc = sq_table_name(s, r->collection, &name, err);
+        rc = sqlite_table_name(s, r->collection, &name, err);
     }
     if (rc != DR_OK) {
         goto out;
     }
-    rc = sq_begin_read(n, err);
+    rc = sqlite_begin_read(n, err);
     if (rc != DR_OK) {
         goto out;
     }
-    rc = sq_table_usable(n, name, &t, err);
+    rc = sqlite_table_usable(n, name, &t, err);
     if (rc == DR_OK) {
-        rc = sq_walk_plan(s, n, t, r, a, &w, err);
+        rc = sqlite_walk_plan(s, n, t, r, a, &w, err);
     }
     if (rc == DR_OK && r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
         !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
-        rc = sq_plan_references(&w, false, a, err);
+        rc = sqlite_plan_references(&w, false, a, err);
     }
     if (rc == DR_OK) {
         rc = make_span(&w, r, NULL, NULL, &span, err);
@@ -191,7 +191,7 @@ enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struc
     if (rc == DR_OK) {
         rc = count_span(n, &w, &span, r->filter, out, err);
     }
-    sq_end_read(n);
+    sqlite_end_read(n);
 out:
     dr_arena_destroy(a);
     return rc;
@@ -210,20 +210,21 @@ static bool tells_twins_apart(const char *where)
     return is_so;
 }
 
-enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
-                          dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w,
+                              const struct dr_range *r, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err)
 {
-    const struct sq_table *t = w->table;
-    struct sq_walk whole = *w;
-    struct sq_span span;
+    const struct sqlite_open_table *t = w->table;
+    struct sqlite_walk whole = *w;
+    struct sqlite_span span;
     whole.last.parts = 0;
     whole.where = tells_twins_apart(w->where) ? NULL : w->where;
     enum dr_code rc = make_span(&whole, r, NULL, NULL, &span, err);
-    for (uint32_t i = 0; rc == DR_OK && i < sq_span_segments(&span); i++) {
-        struct sq_query q;
+    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(&span); i++) {
+        struct sqlite_query q;
         bool is_first = true;
         const char *before = "SELECT ";
-        sq_query_init(&q);
+        sqlite_query_init(&q);
         for (uint32_t k = 0; k < t->column_count; k++) {
             if (t->column[k].is_archived) {
                 dr_str_addf(&q.text, "%s%s", before, t->column[k].quoted);
@@ -231,14 +232,14 @@ enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const stru
             }
         }
         add_from(&q, &whole);
-        if (sq_add_segment(&q, &whole, &span, i, &is_first)) {
-            sq_add_filter(&q, t, r->filter, &is_first);
-            sq_add_where(&q, &whole, &is_first);
+        if (sqlite_add_segment(&q, &whole, &span, i, &is_first)) {
+            sqlite_add_filter(&q, t, r->filter, &is_first);
+            sqlite_add_where(&q, &whole, &is_first);
             rc = q.is_short || q.text.is_short
                      ? dr_fail_nomem(err)
                      : dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
         }
-        sq_query_fini(&q);
+        sqlite_query_fini(&q);
     }
     return rc;
 }
@@ -248,18 +249,18 @@ enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const stru
 /* The state of a scan. The result columns are [archived columns when values are wanted,] then
  * whatever identity, order and hash need beside them. */
 struct scan {
-    struct sq_node *node;
+    struct sqlite_node *node;
     const struct dr_range *range;
     const struct dr_budget *budget;
     struct dr_batch *batch;
     struct dr_arena *arena;
     struct dr_arena *row_arena; /* wide rows only */
-    struct sq_walk walk;
-    struct sq_span span;
+    struct sqlite_walk walk;
+    struct sqlite_span span;
     dr_mono_ms started;
-    uint32_t stored;     /* archived columns in the result */
-    bool is_wide;        /* values are fetched row by row: too many columns for one result */
-    struct sq_ref *more; /* result columns behind the stored ones */
+    uint32_t stored;         /* archived columns in the result */
+    bool is_wide;            /* values are fetched row by row: too many columns for one result */
+    struct sqlite_ref *more; /* result columns behind the stored ones */
     uint32_t more_count;
     int *id_at; /* result column of each part */
     int *ref_at;
@@ -275,9 +276,9 @@ struct scan {
 };
 
 /* Returns the position of `r` in the result, adding it if necessary. */
-static int select_ref(struct scan *c, const struct sq_ref *r)
+static int select_ref(struct scan *c, const struct sqlite_ref *r)
 {
-    const struct sq_table *t = c->walk.table;
+    const struct sqlite_open_table *t = c->walk.table;
     if (c->stored > 0 && r->column >= 0 && t->column[r->column].is_archived) {
         int at = 0;
         for (int i = 0; i < r->column; i++) {
@@ -296,7 +297,7 @@ static int select_ref(struct scan *c, const struct sq_ref *r)
 
 static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
 {
-    const struct sq_table *t = c->walk.table;
+    const struct sqlite_open_table *t = c->walk.table;
     uint32_t refs = c->walk.ref_count;
     struct dr_arena *a = c->arena;
     uint32_t limit = (uint32_t)sqlite3_limit(c->node->sql.db, SQLITE_LIMIT_COLUMN, -1);
@@ -320,16 +321,16 @@ static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
         c->ref_at[i] = select_ref(c, &c->walk.ref[i]);
     }
     if (c->walk.hashed_column >= 0) {
-        struct sq_ref r = {.sql = t->column[c->walk.hashed_column].quoted,
-                           .column = c->walk.hashed_column};
+        struct sqlite_ref r = {.sql = t->column[c->walk.hashed_column].quoted,
+                               .column = c->walk.hashed_column};
         c->hashed_at = select_ref(c, &r);
     }
     return DR_OK;
 }
 
-static void add_columns(const struct scan *c, struct sq_query *q)
+static void add_columns(const struct scan *c, struct sqlite_query *q)
 {
-    const struct sq_table *t = c->walk.table;
+    const struct sqlite_open_table *t = c->walk.table;
     const char *comma = "";
     dr_str_add(&q->text, "SELECT ");
     for (uint32_t i = 0; c->stored > 0 && i < t->column_count; i++) {
@@ -345,19 +346,19 @@ static void add_columns(const struct scan *c, struct sq_query *q)
 }
 
 /* With `is_sorted` the order does not tempt SQLite to read another index. */
-static void add_order(struct sq_query *q, const struct sq_walk *w, bool is_sorted)
+static void add_order(struct sqlite_query *q, const struct sqlite_walk *w, bool is_sorted)
 {
     dr_str_add(&q->text, " ORDER BY ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q->text, i == 0 ? "" : ", ");
-        sq_add_ref(q, &w->ref[i], is_sorted);
+        sqlite_add_ref(q, &w->ref[i], is_sorted);
     }
 }
 
-static void finish_scan(const struct scan *c, struct sq_query *q, bool is_first)
+static void finish_scan(const struct scan *c, struct sqlite_query *q, bool is_first)
 {
-    sq_add_filter(q, c->walk.table, c->range->filter, &is_first);
-    sq_add_where(q, &c->walk, &is_first);
+    sqlite_add_filter(q, c->walk.table, c->range->filter, &is_first);
+    sqlite_add_where(q, &c->walk, &is_first);
     if (c->walk.references.none != NULL) {
         dr_str_addf(&q->text, " %s %s", is_first ? "WHERE" : "AND", c->walk.references.none);
     }
@@ -368,13 +369,13 @@ static void finish_scan(const struct scan *c, struct sq_query *q, bool is_first)
     struct dr_value limit = {.type = DR_V_INT,
                              .i = left < (uint64_t)INT64_MAX ? (int64_t)left + 1 : INT64_MAX};
     dr_str_add(&q->text, " LIMIT ");
-    sq_query_bind(q, &limit);
+    sqlite_query_bind(q, &limit);
 }
 
-enum dr_code sq_walk_text(const struct sq_walk *w, const struct dr_value *at, struct sq_query *q,
-                          struct dr_err *err)
+enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value *at,
+                              struct sqlite_query *q, struct dr_err *err)
 {
-    struct sq_span span;
+    struct sqlite_span span;
     struct dr_range open = {.collection = w->table->name};
     struct dr_cursor from = {0};
     bool is_first = true;
@@ -389,8 +390,8 @@ enum dr_code sq_walk_text(const struct sq_walk *w, const struct dr_value *at, st
     }
     dr_str_add(&q->text, "EXPLAIN QUERY PLAN SELECT *");
     add_from(q, w);
-    if (sq_add_segment(q, w, &span, sq_span_segments(&span) - 1, &is_first)) {
-        sq_add_where(q, w, &is_first);
+    if (sqlite_add_segment(q, w, &span, sqlite_span_segments(&span) - 1, &is_first)) {
+        sqlite_add_where(q, w, &is_first);
     }
     add_order(q, w, false);
     return DR_OK;
@@ -423,7 +424,7 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
 static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct dr_err *err)
 {
     struct dr_value v;
-    enum dr_code rc = sq_column_value(c->node, st, at, &v, err);
+    enum dr_code rc = sqlite_column_value(c->node, st, at, &v, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -437,12 +438,12 @@ static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct 
  * that no walk would ever find it. Each walk of a chunk looks for such rows when it begins. */
 static enum dr_code check_unhashed(struct scan *c, const char *condition, struct dr_err *err)
 {
-    const struct sq_table *t = c->walk.table;
-    struct sq_query q;
+    const struct sqlite_open_table *t = c->walk.table;
+    struct sqlite_query q;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     int at = 0;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = 0; i < t->id_count; i++) {
         dr_str_addf(&q.text, "%s, ", t->id[i].sql);
@@ -450,48 +451,49 @@ static enum dr_code check_unhashed(struct scan *c, const char *condition, struct
     dr_str_addf(&q.text, "%s, %s", c->walk.ref[0].sql, t->column[c->walk.hashed_column].quoted);
     add_from(&q, &c->walk);
     dr_str_addf(&q.text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
-    enum dr_code rc = sq_query_start(c->node, &q, &st, err);
+    enum dr_code rc = sqlite_query_start(c->node, &q, &st, err);
     if (rc == DR_OK) {
         rc = dr_sql_step(&c->node->sql, st, &is_row, err);
     }
     for (uint32_t i = 0; rc == DR_OK && is_row && i < t->id_count; i++) {
-        rc = sq_column_value(c->node, st, at++, &c->id[i], err);
+        rc = sqlite_column_value(c->node, st, at++, &c->id[i], err);
     }
     if (rc == DR_OK && is_row) {
-        rc = sq_column_value(c->node, st, at++, &c->at[0], err);
+        rc = sqlite_column_value(c->node, st, at++, &c->at[0], err);
         if (rc == DR_OK) {
             rc = check_hash(c, st, at, err);
         }
     }
-    sq_done(st);
-    sq_query_fini(&q);
+    sqlite_done(st);
+    sqlite_query_fini(&q);
     return rc;
 }
 
 /* The row's encoding into row_text. */
 static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
 {
-    const struct sq_table *t = c->walk.table;
+    const struct sqlite_open_table *t = c->walk.table;
     dr_str_clear(&c->row_text);
     if (c->is_wide) {
         bool is_found = false;
         dr_arena_reset(c->row_arena);
-        enum dr_code rc = sq_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err);
+        enum dr_code rc =
+            sqlite_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err);
         if (rc != DR_OK) {
             return rc;
         }
         assert(is_found); /* the same read transaction */
-        sq_row_encode(t, c->id, c->value, c->row, &c->row_text);
+        sqlite_row_encode(t, c->id, c->value, c->row, &c->row_text);
         return DR_OK;
     }
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->stored; i++) {
-        enum dr_code rc = sq_column_value(c->node, st, (int)i, &c->row[count++], err);
+        enum dr_code rc = sqlite_column_value(c->node, st, (int)i, &c->row[count++], err);
         if (rc != DR_OK) {
             return rc;
         }
     }
-    if (sq_has_hidden_rowid(t)) {
+    if (sqlite_has_hidden_rowid(t)) {
         c->row[count++] = c->id[0];
     }
     dr_values_encode(c->row, count, &c->row_text);
@@ -501,14 +503,14 @@ static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err 
 /* Adds the current row to the batch, or marks the batch as full. */
 static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
 {
-    const struct sq_table *t = c->walk.table;
+    const struct sqlite_open_table *t = c->walk.table;
     enum dr_code rc = DR_OK;
     bool with_values = c->budget->with_values;
     for (uint32_t i = 0; rc == DR_OK && i < t->id_count; i++) {
-        rc = sq_column_value(c->node, st, c->id_at[i], &c->id[i], err);
+        rc = sqlite_column_value(c->node, st, c->id_at[i], &c->id[i], err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < c->walk.ref_count; i++) {
-        rc = sq_column_value(c->node, st, c->ref_at[i], &c->at[i], err);
+        rc = sqlite_column_value(c->node, st, c->ref_at[i], &c->at[i], err);
     }
     if (rc == DR_OK && c->walk.hashed_column >= 0) {
         rc = check_hash(c, st, c->hashed_at, err);
@@ -557,12 +559,13 @@ static bool is_spent(const struct scan *c)
 }
 
 /* Completes the query for the next rows, and runs it. */
-static enum dr_code read_rows(struct scan *c, struct sq_query *q, bool is_first, struct dr_err *err)
+static enum dr_code read_rows(struct scan *c, struct sqlite_query *q, bool is_first,
+                              struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     finish_scan(c, q, is_first);
-    enum dr_code rc = sq_query_start(c->node, q, &st, err);
+    enum dr_code rc = sqlite_query_start(c->node, q, &st, err);
     while (rc == DR_OK && !c->is_full) {
         /* With a filter, looking whether more follows could mean reading the rest of the table. */
         if (is_picky(c) && is_spent(c)) {
@@ -579,43 +582,43 @@ static enum dr_code read_rows(struct scan *c, struct sq_query *q, bool is_first,
         }
         rc = take_row(c, st, err);
     }
-    sq_done(st);
+    sqlite_done(st);
     return rc;
 }
 
 static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
 {
     const struct scan *c = arg;
-    const struct sq_walk *w = &c->walk;
-    struct sq_query q;
+    const struct sqlite_walk *w = &c->walk;
+    struct sqlite_query q;
     bool is_first = false;
-    sq_query_init(&q);
+    sqlite_query_init(&q);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
     }
     add_from(&q, w);
     dr_str_add(&q.text, " WHERE (0");
-    for (uint32_t i = 0; i < sq_span_segments(&c->span); i++) {
+    for (uint32_t i = 0; i < sqlite_span_segments(&c->span); i++) {
         dr_str_add(&q.text, " OR 1");
-        bool is_possible = sq_add_segment(&q, w, &c->span, i, &is_first);
+        bool is_possible = sqlite_add_segment(&q, w, &c->span, i, &is_first);
         dr_str_add(&q.text, is_possible ? "" : " AND 0");
     }
     dr_str_add(&q.text, ") IS TRUE"); /* so that SQLite does not search by the key instead */
-    sq_add_filter(&q, w->table, c->range->filter, &is_first);
-    sq_add_where(&q, w, &is_first);
+    sqlite_add_filter(&q, w->table, c->range->filter, &is_first);
+    sqlite_add_where(&q, w, &is_first);
     add_order(&q, w, true);
     enum dr_code rc =
-        q.is_short || q.text.is_short ? dr_fail_nomem(err) : sq_node_open_loader(c->node, err);
+        q.is_short || q.text.is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(c->node, err);
     if (rc == DR_OK) {
         rc = dr_sqldb_query(c->node->db, q.text.data, q.bind, q.bind_count, dr_key_list_add, list,
                             err);
     }
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     return rc;
 }
 
 /* Where a position has this part of the identity. */
-static uint32_t find_ref(const struct sq_walk *w, const struct sq_ref *id)
+static uint32_t find_ref(const struct sqlite_walk *w, const struct sqlite_ref *id)
 {
     uint32_t i = 0;
     while (w->ref[i].column != id->column) {
@@ -624,17 +627,17 @@ static uint32_t find_ref(const struct sq_walk *w, const struct sq_ref *id)
     return i;
 }
 
-static void add_keys(struct sq_query *q, const struct sq_walk *w, const struct dr_value *position,
-                     uint32_t count)
+static void add_keys(struct sqlite_query *q, const struct sqlite_walk *w,
+                     const struct dr_value *position, uint32_t count)
 {
-    const struct sq_table *t = w->table;
+    const struct sqlite_open_table *t = w->table;
     for (uint32_t k = 0; k < t->id_count; k++) {
         dr_str_addf(&q->text, "%scolumn%u AS drover_key_%u", k == 0 ? "(SELECT " : ", ", k + 1, k);
     }
     for (uint32_t i = 0; i < count; i++) {
         for (uint32_t k = 0; k < t->id_count; k++) {
             dr_str_add(&q->text, k > 0 ? "," : i > 0 ? "),(" : " FROM (VALUES (");
-            sq_query_bind(q, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
+            sqlite_query_bind(q, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
         }
     }
     dr_str_add(&q->text, ")))");
@@ -644,9 +647,9 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
                                 bool *is_full_out, struct dr_err *err)
 {
     struct scan *c = arg;
-    const struct sq_table *t = c->walk.table;
-    struct sq_query q;
-    sq_query_init(&q);
+    const struct sqlite_open_table *t = c->walk.table;
+    struct sqlite_query q;
+    sqlite_query_init(&q);
     add_columns(c, &q);
     if (t->id_count == 1) {
         dr_str_addf(&q.text, " FROM %s NOT INDEXED WHERE %s IN ", t->quoted, t->id[0].sql);
@@ -661,7 +664,7 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     }
     enum dr_code rc = read_rows(c, &q, false, err);
     *is_full_out = c->is_full;
-    sq_query_fini(&q);
+    sqlite_query_fini(&q);
     return rc;
 }
 
@@ -688,16 +691,16 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
 static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sq_span_segments(&c->span); i++) {
-        struct sq_query q;
+    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sqlite_span_segments(&c->span); i++) {
+        struct sqlite_query q;
         bool is_first = true;
-        sq_query_init(&q);
+        sqlite_query_init(&q);
         add_columns(c, &q);
         add_from(&q, &c->walk);
-        if (sq_add_segment(&q, &c->walk, &c->span, i, &is_first)) {
+        if (sqlite_add_segment(&q, &c->walk, &c->span, i, &is_first)) {
             rc = read_rows(c, &q, is_first, err);
         }
-        sq_query_fini(&q);
+        sqlite_query_fini(&q);
     }
     c->batch->is_end = !c->is_full;
     return rc == DR_OK ? save_cursor(c, from, err) : rc;
@@ -710,24 +713,25 @@ static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from,
         return dr_fail_nomem(err);
     }
     /* A rehearsal needs no twins, and counting them reads all selected rows. */
-    return c->budget->is_check ? DR_OK
-                               : sq_twins_note(c->node, &c->walk, c->range, from, c->batch, err);
+    return c->budget->is_check
+               ? DR_OK
+               : sqlite_twins_note(c->node, &c->walk, c->range, from, c->batch, err);
 }
 
 /* Inside the read transaction. */
-static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *name,
+static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char *name,
                              const struct dr_cursor *from, struct dr_err *err)
 {
-    const struct sq_table *t = NULL;
-    enum dr_code rc = sq_table_usable(c->node, name, &t, err);
+    const struct sqlite_open_table *t = NULL;
+    enum dr_code rc = sqlite_table_usable(c->node, name, &t, err);
     if (rc == DR_OK) {
-        rc = sq_node_mark(c->node, t->name, &c->batch->read_mark, err);
+        rc = sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err);
     }
     if (rc == DR_OK) {
-        rc = sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
+        rc = sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
     }
     if (rc == DR_OK && c->range->mask == NULL) {
-        rc = sq_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
+        rc = sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -755,10 +759,10 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
     return rc == DR_OK && c->budget->with_values ? describe_batch(c, from, err) : rc;
 }
 
-enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
-                     const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
+                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    struct sq_store *s = impl;
+    struct sqlite_store *s = impl;
     const char *name = NULL;
     struct scan c = {.range = r, .budget = budget, .batch = batch, .started = dr_mono_now()};
     dr_str_init(&c.key_text);
@@ -768,15 +772,15 @@ enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budge
     c.row_arena = dr_arena_create(SCAN_BLOCK_BYTES);
     enum dr_code rc = c.arena == NULL || c.row_arena == NULL
                           ? dr_fail_nomem(err)
-                          : sq_node_find(s, r->node, &c.node, err);
+                          : sqlite_node_find(s, r->node, &c.node, err);
     if (rc == DR_OK) {
-        rc = sq_table_name(s, r->collection, &name, err);
+        rc = sqlite_table_name(s, r->collection, &name, err);
     }
     if (rc == DR_OK) {
-        rc = sq_begin_read(c.node, err);
+        rc = sqlite_begin_read(c.node, err);
         if (rc == DR_OK) {
             rc = run_scan(s, &c, name, from, err);
-            sq_end_read(c.node);
+            sqlite_end_read(c.node);
         }
     }
     dr_arena_destroy(c.arena);

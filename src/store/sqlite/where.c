@@ -12,16 +12,16 @@
 #include "store/sqlite/sqlite_private.h"
 
 /* Would the column's affinity turn this value into another one before comparing? */
-static bool needs_plus(enum sq_affinity affinity, const struct dr_value *v)
+static bool needs_plus(enum sqlite_affinity affinity, const struct dr_value *v)
 {
-    bool is_numeric =
-        affinity == SQ_AFF_NUMERIC || affinity == SQ_AFF_INTEGER || affinity == SQ_AFF_REAL;
+    bool is_numeric = affinity == SQLITE_AFF_NUMERIC || affinity == SQLITE_AFF_INTEGER ||
+                      affinity == SQLITE_AFF_REAL;
     switch (v->type) {
     case DR_V_TEXT:
         return is_numeric;
     case DR_V_INT:
     case DR_V_REAL:
-        return affinity == SQ_AFF_TEXT;
+        return affinity == SQLITE_AFF_TEXT;
     case DR_V_NULL:
     case DR_V_BLOB:
     case DR_V_MIN:
@@ -32,27 +32,27 @@ static bool needs_plus(enum sq_affinity affinity, const struct dr_value *v)
     return true;
 }
 
-void sq_add_ref(struct sq_query *q, const struct sq_ref *r, bool with_plus)
+void sqlite_add_ref(struct sqlite_query *q, const struct sqlite_ref *r, bool with_plus)
 {
     dr_str_addf(&q->text, with_plus ? "(+%s)" : "%s", r->sql);
     dr_str_add(&q->text, r->is_binary && r->column >= 0 ? " COLLATE BINARY" : "");
 }
 
-static void add_and(struct sq_query *q, bool *is_first)
+static void add_and(struct sqlite_query *q, bool *is_first)
 {
     dr_str_add(&q->text, *is_first ? " WHERE " : " AND ");
     *is_first = false;
 }
 
-static void add_compare(struct sq_query *q, const struct sq_ref *r, const char *op,
+static void add_compare(struct sqlite_query *q, const struct sqlite_ref *r, const char *op,
                         const struct dr_value *v)
 {
-    sq_add_ref(q, r, needs_plus(r->affinity, v));
+    sqlite_add_ref(q, r, needs_plus(r->affinity, v));
     dr_str_addf(&q->text, " %s ", op);
-    sq_query_bind(q, v);
+    sqlite_query_bind(q, v);
 }
 
-static void add_equal(struct sq_query *q, const struct sq_ref *r, const struct dr_value *v)
+static void add_equal(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {
         dr_str_addf(&q->text, "%s IS NULL", r->sql);
@@ -63,17 +63,17 @@ static void add_equal(struct sq_query *q, const struct sq_ref *r, const struct d
 
 /* Every value comes after NULL. That is written as a comparison so that an index can serve it: the
  * smallest value is -Infinity, or '' in a TEXT column. */
-static void add_behind(struct sq_query *q, const struct sq_ref *r, const struct dr_value *v)
+static void add_behind(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {
-        sq_add_ref(q, r, false);
-        dr_str_add(&q->text, r->affinity == SQ_AFF_TEXT ? " >= ''" : " >= -9e999");
+        sqlite_add_ref(q, r, false);
+        dr_str_add(&q->text, r->affinity == SQLITE_AFF_TEXT ? " >= ''" : " >= -9e999");
     } else {
         add_compare(q, r, ">", v);
     }
 }
 
-static void add_before(struct sq_query *q, const struct sq_ref *r, const struct dr_value *v,
+static void add_before(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_value *v,
                        bool is_inside, bool is_never_null)
 {
     if (v->type == DR_V_NULL) {
@@ -88,8 +88,8 @@ static void add_before(struct sq_query *q, const struct sq_ref *r, const struct 
 }
 
 /* Before the upper bound, parts [part, up_count) of it; those before are equal already. */
-static void add_upper(struct sq_query *q, const struct sq_walk *w, const struct sq_span *s,
-                      uint32_t part, bool is_never_null)
+static void add_upper(struct sqlite_query *q, const struct sqlite_walk *w,
+                      const struct sqlite_span *s, uint32_t part, bool is_never_null)
 {
     uint32_t open = 0;
     for (; part + 1 < s->up_count; part++) {
@@ -108,15 +108,15 @@ static void add_upper(struct sq_query *q, const struct sq_walk *w, const struct 
     }
 }
 
-uint32_t sq_span_segments(const struct sq_span *s)
+uint32_t sqlite_span_segments(const struct sqlite_span *s)
 {
     return s->low_count + s->is_low_inside;
 }
 
-bool sq_add_segment(struct sq_query *q, const struct sq_walk *w, const struct sq_span *s,
-                    uint32_t number, bool *is_first)
+bool sqlite_add_segment(struct sqlite_query *q, const struct sqlite_walk *w,
+                        const struct sqlite_span *s, uint32_t number, bool *is_first)
 {
-    assert(number < sq_span_segments(s));
+    assert(number < sqlite_span_segments(s));
     uint32_t equal = s->low_count + s->is_low_inside - 1 - number;
     bool is_behind = equal < s->low_count;
     bool is_bounded = s->has_up;
@@ -152,7 +152,7 @@ bool sq_add_segment(struct sq_query *q, const struct sq_walk *w, const struct sq
 /* ---- filters ---- */
 
 /* The order operators compare within one class only; NULL drops out by itself. */
-static void add_class(struct sq_query *q, const struct sq_ref *r, const struct dr_value *v,
+static void add_class(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_value *v,
                       bool is_upward)
 {
     switch (v->type) {
@@ -178,22 +178,22 @@ static void add_class(struct sq_query *q, const struct sq_ref *r, const struct d
     }
 }
 
-static void add_in(struct sq_query *q, const struct sq_ref *r, const struct dr_term *t)
+static void add_in(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_term *t)
 {
     bool with_plus = false;
     for (uint32_t i = 0; i < t->value_count; i++) {
         with_plus = with_plus || needs_plus(r->affinity, &t->value[i]);
     }
-    sq_add_ref(q, r, with_plus);
+    sqlite_add_ref(q, r, with_plus);
     dr_str_add(&q->text, " IN (");
     for (uint32_t i = 0; i < t->value_count; i++) {
         dr_str_add(&q->text, i == 0 ? "" : ",");
-        sq_query_bind(q, &t->value[i]);
+        sqlite_query_bind(q, &t->value[i]);
     }
     dr_str_addc(&q->text, ')');
 }
 
-static void add_term(struct sq_query *q, const struct sq_ref *r, const struct dr_term *t)
+static void add_term(struct sqlite_query *q, const struct sqlite_ref *r, const struct dr_term *t)
 {
     switch (t->op) {
     case DR_F_IS_NULL:
@@ -224,27 +224,27 @@ static void add_term(struct sq_query *q, const struct sq_ref *r, const struct dr
     }
 }
 
-void sq_add_filter(struct sq_query *q, const struct sq_table *t, const struct dr_filter *f,
-                   bool *is_first)
+void sqlite_add_filter(struct sqlite_query *q, const struct sqlite_open_table *t,
+                       const struct dr_filter *f, bool *is_first)
 {
     for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
-        int column = sq_column_find(t, f->term[i].field);
-        assert(column >= 0); /* sq_filter_check() came first */
-        struct sq_ref r = {.sql = t->column[column].quoted,
-                           .affinity = t->column[column].affinity,
-                           .is_binary = true,
-                           .column = column};
+        int column = sqlite_column_find(t, f->term[i].field);
+        assert(column >= 0); /* sqlite_filter_check() came first */
+        struct sqlite_ref r = {.sql = t->column[column].quoted,
+                               .affinity = t->column[column].affinity,
+                               .is_binary = true,
+                               .column = column};
         add_and(q, is_first);
         add_term(q, &r, &f->term[i]);
     }
 }
 
-enum dr_code sq_filter_check(const struct sq_table *t, const struct dr_filter *f,
-                             const char *collection, struct dr_err *err)
+enum dr_code sqlite_filter_check(const struct sqlite_open_table *t, const struct dr_filter *f,
+                                 const char *collection, struct dr_err *err)
 {
     for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
-        if (sq_column_find(t, term->field) < 0) {
+        if (sqlite_column_find(t, term->field) < 0) {
             return dr_fail(err, DR_INPUT, "filter: %s has no field \"%s\"", collection,
                            term->field);
         }
