@@ -48,7 +48,7 @@ struct doubt {
 };
 
 struct compare {
-    struct mt_store *store[2]; /* this node and the other */
+    struct manticore_store *store[2]; /* this node and the other */
     const char *table;
     struct dr_arena *arena;
     struct page *page[2];
@@ -57,7 +57,7 @@ struct compare {
     size_t room;
     dr_mono_ms applied_until; /* both nodes have the writes that were committed before this */
     uint64_t rows[2];
-    mt_differs_fn differs;
+    manticore_differs_fn differs;
     void *arg;
 };
 
@@ -67,13 +67,13 @@ static const char *hint_for(int64_t first_id)
     return first_id < 0 ? " /*+ NO_DocidIndex(id) */" : "";
 }
 
-enum dr_code mt_ask_row(struct mt_store *s, const char *table, int64_t id, mt_row_fn row, void *arg,
-                        struct dr_err *err)
+enum dr_code manticore_ask_row(struct manticore_store *s, const char *table, int64_t id,
+                               manticore_row_fn row, void *arg, struct dr_err *err)
 {
     char sql[SQL_BYTES];
     (void)snprintf(sql, sizeof sql, "SELECT * FROM %s WHERE id = %" PRId64 " LIMIT 1%s", table, id,
                    hint_for(id));
-    return mt_ask(s, sql, row, arg, err);
+    return manticore_ask(s, sql, row, arg, err);
 }
 
 static uint64_t hash_text(uint64_t hash, const char *text)
@@ -114,7 +114,7 @@ static enum dr_code read_page(struct compare *c, int side, struct range ids, str
                    where, c->page[side]->room, c->page[side]->room,
                    where[0] == '\0' ? "" : hint_for(ids.first));
     c->page[side]->count = c->page[side]->at = 0;
-    return mt_ask(c->store[side], sql, note_row, c->page[side], err);
+    return manticore_ask(c->store[side], sql, note_row, c->page[side], err);
 }
 
 /* The next row of a page up to `bound`, else NULL. */
@@ -152,7 +152,7 @@ static struct range covered(const struct compare *c, struct range asked)
     for (int side = 0; side < 2; side++) {
         const struct page *p = c->page[side];
         /* A page may be cut short even if the node gave fewer rows than were asked for. */
-        if (p->count >= MT_PAGE_ROWS && p->row[p->count - 1].id < asked.last) {
+        if (p->count >= MANTICORE_PAGE_ROWS && p->row[p->count - 1].id < asked.last) {
             asked.last = p->row[p->count - 1].id;
         }
     }
@@ -163,7 +163,7 @@ static struct range covered(const struct compare *c, struct range asked)
 static struct range next_range(const struct compare *c, struct range done)
 {
     const struct page *p = c->page[c->page[1]->at > c->page[0]->at];
-    int64_t first = p->at >= MT_PAGE_ROWS ? p->row[0].id : done.first;
+    int64_t first = p->at >= MANTICORE_PAGE_ROWS ? p->row[0].id : done.first;
     double growth = p->at > p->room / GROWTH_MAX ? (double)p->room / p->at : GROWTH_MAX;
     double width = ((double)((uint64_t)done.last - (uint64_t)first) + 1) * growth;
     struct range next = {.first = done.last + 1};
@@ -198,7 +198,7 @@ static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *
 {
     struct row row = {0};
     struct page page = {.row = &row, .room = 1};
-    enum dr_code rc = mt_ask_row(c->store[side], c->table, id, note_row, &page, err);
+    enum dr_code rc = manticore_ask_row(c->store[side], c->table, id, note_row, &page, err);
     *hash = row.hash;
     return rc;
 }
@@ -241,13 +241,13 @@ static enum dr_code await_replication(struct compare *c, struct dr_err *err)
 {
     const dr_mono_ms start = dr_mono_now();
     for (int side = 0; side < 2; side++) {
-        struct mt_cluster *in = NULL;
-        enum dr_code rc = mt_cluster_of(c->store[side], c->table, c->arena, &in, err);
+        struct manticore_cluster *in = NULL;
+        enum dr_code rc = manticore_cluster_of(c->store[side], c->table, c->arena, &in, err);
         if (rc == DR_OK && in != NULL) {
             rc = strcmp(in->node_state, "joining") == 0
                      ? dr_fail(err, DR_BUSY, "Manticore node %s is still catching up",
                                c->store[side]->shown)
-                     : mt_catch_up(c->store[side], c->store[1 - side], c->arena, err);
+                     : manticore_catch_up(c->store[side], c->store[1 - side], c->arena, err);
         }
         if (rc != DR_OK) {
             return rc;
@@ -318,7 +318,7 @@ static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t the
 
 static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
 {
-    uint64_t wanted = MT_PAGE_ROWS + table_rows / PAGES;
+    uint64_t wanted = MANTICORE_PAGE_ROWS + table_rows / PAGES;
     struct page *p = dr_arena_alloc(a, sizeof *p);
     if (p == NULL) {
         return NULL;
@@ -331,7 +331,7 @@ static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
 static enum dr_code find_differences(struct compare *c, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = mt_count_rows(c->store[0], c->table, &rows, err);
+    enum dr_code rc = manticore_count_rows(c->store[0], c->table, &rows, err);
     for (int side = 0; rc == DR_OK && side < 2; side++) {
         c->page[side] = make_page(c->arena, rows);
         rc = c->page[side] == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -339,27 +339,27 @@ static enum dr_code find_differences(struct compare *c, struct dr_err *err)
     return rc == DR_OK ? read_both(c, err) : rc;
 }
 
-enum dr_code mt_each_difference(struct mt_store *s, struct mt_store *other, const char *table,
-                                struct dr_arena *a, mt_differs_fn differs, void *arg,
-                                struct dr_err *err)
+enum dr_code manticore_each_difference(struct manticore_store *s, struct manticore_store *other,
+                                       const char *table, struct dr_arena *a,
+                                       manticore_differs_fn differs, void *arg, struct dr_err *err)
 {
     struct compare work = {
         .store = {s, other}, .table = table, .arena = a, .differs = differs, .arg = arg};
     return find_differences(&work, err);
 }
 
-enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,
-                           struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_manticore_command *c,
+                                  struct dr_arena *a, struct dr_err *err)
 {
     struct compare work = {
         .store = {s, NULL}, .table = c->table, .arena = a, .differs = add_doubt, .arg = &work};
-    enum dr_code rc = mt_open_other(s, c->node, &work.store[1], err);
+    enum dr_code rc = manticore_open_other(s, c->node, &work.store[1], err);
     if (rc == DR_OK) {
         rc = find_differences(&work, err);
     }
     if (rc == DR_OK) {
         rc = settle_doubts(&work, err);
     }
-    mt_close(work.store[1]);
+    manticore_close(work.store[1]);
     return rc;
 }

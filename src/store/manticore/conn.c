@@ -26,10 +26,11 @@ static enum dr_code fail_url(struct dr_err *err, const char *what)
                    what);
 }
 
-static enum dr_code parse_host(struct mt_store *s, struct dr_url_part address, struct dr_err *err)
+static enum dr_code parse_host(struct manticore_store *s, struct dr_url_part address,
+                               struct dr_err *err)
 {
     struct dr_url_part host = {0};
-    s->port = MT_SQL_PORT;
+    s->port = MANTICORE_SQL_PORT;
     const char *wrong = dr_url_address(address, &host, &s->port);
     if (wrong != NULL || host.len == 0) {
         return fail_url(err, wrong != NULL ? wrong : "the host is missing");
@@ -37,7 +38,8 @@ static enum dr_code parse_host(struct mt_store *s, struct dr_url_part address, s
     return dr_url_decode(host, &s->host, err);
 }
 
-static enum dr_code parse_option(struct mt_store *s, struct dr_url_part option, struct dr_err *err)
+static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part option,
+                                 struct dr_err *err)
 {
     char *text = NULL;
     uint64_t n = 0;
@@ -67,7 +69,7 @@ out:
     return rc;
 }
 
-static enum dr_code parse_url(struct mt_store *s, const char *text, struct dr_err *err)
+static enum dr_code parse_url(struct manticore_store *s, const char *text, struct dr_err *err)
 {
     struct dr_url url = dr_url_split(text, true);
     if (url.hosts.at == NULL) {
@@ -97,7 +99,7 @@ static void wipe(char *text)
     }
 }
 
-static void disconnect(struct mt_store *s)
+static void disconnect(struct manticore_store *s)
 {
     if (s->mysql != NULL) {
         mysql_close(s->mysql);
@@ -105,7 +107,7 @@ static void disconnect(struct mt_store *s)
     }
 }
 
-void mt_close(struct mt_store *s)
+void manticore_close(struct manticore_store *s)
 {
     if (s == NULL) {
         return;
@@ -118,7 +120,7 @@ void mt_close(struct mt_store *s)
     dr_free(s);
 }
 
-static enum dr_code fail_connect(const struct mt_store *s, MYSQL *mysql, struct dr_err *err)
+static enum dr_code fail_connect(const struct manticore_store *s, MYSQL *mysql, struct dr_err *err)
 {
     unsigned number = mysql_errno(mysql);
     return dr_fail(err, number == ERROR_DENIED ? DR_DENIED : DR_UNREACHABLE,
@@ -126,7 +128,7 @@ static enum dr_code fail_connect(const struct mt_store *s, MYSQL *mysql, struct 
                    number);
 }
 
-static enum dr_code reconnect(struct mt_store *s, struct dr_err *err)
+static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
 {
     unsigned protocol = MYSQL_PROTOCOL_TCP, off = 0;
     disconnect(s);
@@ -156,15 +158,15 @@ static enum dr_code reconnect(struct mt_store *s, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code mt_open(const char *url, struct mt_store **out, struct dr_err *err)
+enum dr_code manticore_open(const char *url, struct manticore_store **out, struct dr_err *err)
 {
-    struct mt_store *s = dr_calloc(1, sizeof *s);
+    struct manticore_store *s = dr_calloc(1, sizeof *s);
     *out = NULL;
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
-    s->connect_s = MT_CONNECT_S;
-    s->read_s = MT_READ_S;
+    s->connect_s = MANTICORE_CONNECT_S;
+    s->read_s = MANTICORE_READ_S;
     enum dr_code rc = parse_url(s, url, err);
     if (rc == DR_OK) {
         bool is_v6 = strchr(s->host, ':') != NULL;
@@ -173,15 +175,15 @@ enum dr_code mt_open(const char *url, struct mt_store **out, struct dr_err *err)
         rc = reconnect(s, err);
     }
     if (rc != DR_OK) {
-        mt_close(s);
+        manticore_close(s);
         return rc;
     }
     *out = s;
     return DR_OK;
 }
 
-enum dr_code mt_open_other(const struct mt_store *s, const char *address, struct mt_store **out,
-                           struct dr_err *err)
+enum dr_code manticore_open_other(const struct manticore_store *s, const char *address,
+                                  struct manticore_store **out, struct dr_err *err)
 {
     struct dr_str url;
     dr_str_init(&url);
@@ -194,7 +196,8 @@ enum dr_code mt_open_other(const struct mt_store *s, const char *address, struct
         dr_str_addc(&url, '@');
     }
     dr_str_addf(&url, "%s?connect_timeout=%u&read_timeout=%u", address, s->connect_s, s->read_s);
-    enum dr_code rc = url.is_short ? dr_fail_nomem(err) : mt_open(dr_str_text(&url), out, err);
+    enum dr_code rc =
+        url.is_short ? dr_fail_nomem(err) : manticore_open(dr_str_text(&url), out, err);
     if (url.data != NULL) {
         explicit_bzero(url.data, url.len);
     }
@@ -216,11 +219,11 @@ static bool refuses_connections(const struct addrinfo *at, unsigned wait_s)
 }
 
 /* libmariadb has one error number for all failures to connect. */
-bool mt_is_stopped(const struct mt_store *s, const char *address)
+bool manticore_is_stopped(const struct manticore_store *s, const char *address)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
-    struct mt_store other = {0};
+    struct manticore_store other = {0};
     char port[16];
     if (parse_host(&other, (struct dr_url_part){address, strlen(address)}, NULL) != DR_OK) {
         return false;
@@ -293,7 +296,7 @@ static bool is_loss(unsigned number)
     return number == 0 || number >= CR_MIN_ERROR;
 }
 
-static enum dr_code fail_statement(struct mt_store *s, const char *sql, bool is_change,
+static enum dr_code fail_statement(struct manticore_store *s, const char *sql, bool is_change,
                                    struct dr_err *err)
 {
     unsigned number = mysql_errno(s->mysql);
@@ -313,7 +316,7 @@ static enum dr_code fail_statement(struct mt_store *s, const char *sql, bool is_
 }
 
 /* A node sends nothing between statements, so a readable socket has been closed. */
-static bool is_alive(struct mt_store *s)
+static bool is_alive(struct manticore_store *s)
 {
     char byte;
     if (s->mysql == NULL) {
@@ -323,7 +326,8 @@ static bool is_alive(struct mt_store *s)
     return n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
 }
 
-static enum dr_code read_rows(MYSQL_RES *result, mt_row_fn row, void *arg, struct dr_err *err)
+static enum dr_code read_rows(MYSQL_RES *result, manticore_row_fn row, void *arg,
+                              struct dr_err *err)
 {
     enum { COLUMNS_MAX = 256 };
     const char *name[COLUMNS_MAX];
@@ -343,7 +347,7 @@ static enum dr_code read_rows(MYSQL_RES *result, mt_row_fn row, void *arg, struc
     return rc;
 }
 
-static enum dr_code send_statement(struct mt_store *s, const char *sql, bool is_change,
+static enum dr_code send_statement(struct manticore_store *s, const char *sql, bool is_change,
                                    struct dr_err *err)
 {
     if (!is_alive(s)) {
@@ -360,8 +364,8 @@ static enum dr_code send_statement(struct mt_store *s, const char *sql, bool is_
                : fail_statement(s, sql, is_change, err);
 }
 
-static enum dr_code read_reply(struct mt_store *s, const char *sql, bool is_change, mt_row_fn row,
-                               void *arg, struct dr_err *err)
+static enum dr_code read_reply(struct manticore_store *s, const char *sql, bool is_change,
+                               manticore_row_fn row, void *arg, struct dr_err *err)
 {
     if (mysql_read_query_result(s->mysql) != 0) {
         return fail_statement(s, sql, is_change, err);
@@ -377,14 +381,15 @@ static enum dr_code read_reply(struct mt_store *s, const char *sql, bool is_chan
     return is_cut ? fail_statement(s, sql, is_change, err) : rc;
 }
 
-enum dr_code mt_ask(struct mt_store *s, const char *sql, mt_row_fn row, void *arg,
-                    struct dr_err *err)
+enum dr_code manticore_ask(struct manticore_store *s, const char *sql, manticore_row_fn row,
+                           void *arg, struct dr_err *err)
 {
     enum dr_code rc = send_statement(s, sql, false, err);
     return rc == DR_OK ? read_reply(s, sql, false, row, arg, err) : rc;
 }
 
-enum dr_code mt_begin_change(struct mt_store *s, const char *sql, int wait_ms, struct dr_err *err)
+enum dr_code manticore_begin_change(struct manticore_store *s, const char *sql, int wait_ms,
+                                    struct dr_err *err)
 {
     enum dr_code rc = dr_fault_pass("manticore.change", err);
     if (rc == DR_OK) {
@@ -405,30 +410,30 @@ enum dr_code mt_begin_change(struct mt_store *s, const char *sql, int wait_ms, s
     return rc;
 }
 
-enum dr_code mt_change(struct mt_store *s, const char *sql, struct dr_err *err)
+enum dr_code manticore_change(struct manticore_store *s, const char *sql, struct dr_err *err)
 {
-    return mt_begin_change(s, sql, INT32_MAX, err);
+    return manticore_begin_change(s, sql, INT32_MAX, err);
 }
 
-enum dr_code mt_change_locked(struct mt_store *s, const char *table, const char *sql,
-                              struct dr_err *err)
+enum dr_code manticore_change_locked(struct manticore_store *s, const char *table, const char *sql,
+                                     struct dr_err *err)
 {
-    char lock[MT_SHOWN_BYTES];
+    char lock[MANTICORE_SHOWN_BYTES];
     (void)snprintf(lock, sizeof lock, "LOCK TABLES %s READ", table);
-    enum dr_code rc = mt_ask(s, lock, NULL, NULL, err);
+    enum dr_code rc = manticore_ask(s, lock, NULL, NULL, err);
     if (rc != DR_OK) {
         return rc;
     }
     s->holds_lock = true;
-    rc = mt_change(s, sql, err);
-    if (mt_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
+    rc = manticore_change(s, sql, err);
+    if (manticore_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
         disconnect(s);
     }
     s->holds_lock = false;
     return rc;
 }
 
-void mt_add_literal(struct dr_str *sql, const char *text)
+void manticore_add_literal(struct dr_str *sql, const char *text)
 {
     dr_str_addc(sql, '\'');
     for (; *text != '\0'; text++) {
@@ -448,10 +453,11 @@ static enum dr_code note_number(void *arg, const char *const *cell, const char *
     return DR_OK;
 }
 
-enum dr_code mt_ask_number(struct mt_store *s, const char *sql, uint64_t *out, struct dr_err *err)
+enum dr_code manticore_ask_number(struct manticore_store *s, const char *sql, uint64_t *out,
+                                  struct dr_err *err)
 {
     *out = 0;
-    enum dr_code rc = mt_ask(s, sql, note_number, out, err);
+    enum dr_code rc = manticore_ask(s, sql, note_number, out, err);
     if (rc == DR_OK && s->warnings > 0) {
         rc = dr_fail(err, DR_BUSY,
                      "Manticore node %s: \"%.160s\": the answer is partial: a node with a part of "

@@ -9,17 +9,17 @@
 #include "store/manticore/manticore_private.h"
 
 /* The node's data_dir if this process can write to a folder of that name, else NULL. */
-static const char *local_data_dir(struct mt_store *s, struct dr_arena *a)
+static const char *local_data_dir(struct manticore_store *s, struct dr_arena *a)
 {
     const char *data_dir = NULL;
     const char *binary = NULL;
-    bool is_here = mt_settings(s, a, &data_dir, &binary, NULL) == DR_OK && data_dir[0] == '/' &&
-                   access(data_dir, W_OK) == 0;
+    bool is_here = manticore_settings(s, a, &data_dir, &binary, NULL) == DR_OK &&
+                   data_dir[0] == '/' && access(data_dir, W_OK) == 0;
     return is_here ? data_dir : NULL;
 }
 
 /* For the clusters of older plans, whose names a user's table may have. */
-static void make_here(struct mt_store *s, const char *cluster, struct dr_arena *a)
+static void make_here(struct manticore_store *s, const char *cluster, struct dr_arena *a)
 {
     struct stat parent;
     const char *data_dir = local_data_dir(s, a);
@@ -31,8 +31,8 @@ static void make_here(struct mt_store *s, const char *cluster, struct dr_arena *
 }
 
 /* A dropped table leaves its folder behind. */
-enum dr_code mt_folder_make(struct mt_store *s, const char *cluster, struct dr_arena *a,
-                            struct dr_err *err)
+enum dr_code manticore_folder_make(struct manticore_store *s, const char *cluster,
+                                   struct dr_arena *a, struct dr_err *err)
 {
     if (strncmp(cluster, DR_MC_CLUSTER_PREFIX, strlen(DR_MC_CLUSTER_PREFIX)) != 0) {
         make_here(s, cluster, a);
@@ -41,12 +41,12 @@ enum dr_code mt_folder_make(struct mt_store *s, const char *cluster, struct dr_a
     const char *create = dr_arena_printf(a, "CREATE TABLE IF NOT EXISTS %s (unused int)", cluster);
     const char *drop = dr_arena_printf(a, "DROP TABLE IF EXISTS %s", cluster);
     enum dr_code rc =
-        create == NULL || drop == NULL ? dr_fail_nomem(err) : mt_change(s, create, err);
+        create == NULL || drop == NULL ? dr_fail_nomem(err) : manticore_change(s, create, err);
     if (rc == DR_INPUT && strstr(err->msg, "directory is not empty") != NULL) {
         dr_err_clear(err);
         return DR_OK;
     }
-    return rc == DR_OK ? mt_change(s, drop, err) : rc;
+    return rc == DR_OK ? manticore_change(s, drop, err) : rc;
 }
 
 static bool is_leftover(const char *file)
@@ -56,7 +56,7 @@ static bool is_leftover(const char *file)
 
 /* The same path may belong to another node on this machine, so a folder with any other file stays.
  */
-void mt_folder_remove(struct mt_store *s, const char *name, struct dr_arena *a)
+void manticore_folder_remove(struct manticore_store *s, const char *name, struct dr_arena *a)
 {
     const char *data_dir = local_data_dir(s, a);
     const char *path = data_dir == NULL ? NULL : dr_arena_printf(a, "%s/%s", data_dir, name);
@@ -81,20 +81,21 @@ void mt_folder_remove(struct mt_store *s, const char *name, struct dr_arena *a)
 
 /* A JOIN deletes galera.cache (129 MB) in its path before it finds that there is no such cluster.
  * The node refuses a path that is in use. */
-void mt_folder_sweep(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a)
+void manticore_folder_sweep(struct manticore_store *s, const struct dr_manticore_command *c,
+                            struct dr_arena *a)
 {
     const char *data_dir = NULL;
     const char *at = c->at;
-    if (at == NULL && mt_settings(s, a, &data_dir, &at, NULL) != DR_OK) {
+    if (at == NULL && manticore_settings(s, a, &data_dir, &at, NULL) != DR_OK) {
         return;
     }
     struct dr_str sql;
     dr_str_init(&sql);
     dr_str_add(&sql, "JOIN CLUSTER " DR_MC_CLUSTER_PREFIX "none AT ");
-    mt_add_literal(&sql, at);
+    manticore_add_literal(&sql, at);
     dr_str_addf(&sql, " '%s' as path", c->cluster);
-    if (!sql.is_short && mt_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
-        mt_folder_remove(s, c->cluster, a);
+    if (!sql.is_short && manticore_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
+        manticore_folder_remove(s, c->cluster, a);
     }
     dr_str_fini(&sql);
 }

@@ -15,8 +15,8 @@ static enum dr_code fail_form(const char *text, struct dr_err *err)
 static enum dr_code convert_create(const char **text, bool is_publish, struct dr_arena *a,
                                    json_t **out, struct dr_err *err)
 {
-    struct mt_table t;
-    enum dr_code rc = mt_table_parse(*text, a, &t, err);
+    struct manticore_table t;
+    enum dr_code rc = manticore_table_parse(*text, a, &t, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -56,8 +56,8 @@ static bool match_form(const char *text, struct dr_arena *a, struct dr_manticore
     return *text == '\0' || *text == '\n';
 }
 
-enum dr_code mt_legacy_statement(const char **text, struct dr_arena *a, json_t **out,
-                                 struct dr_err *err)
+enum dr_code manticore_legacy_statement(const char **text, struct dr_arena *a, json_t **out,
+                                        struct dr_err *err)
 {
     bool is_known = false;
     if (strncmp(*text, create_table, strlen(create_table)) == 0) {
@@ -80,7 +80,7 @@ enum dr_code mt_legacy_statement(const char **text, struct dr_arena *a, json_t *
                          "\"%.200s\" is none of the commands drover gives to Manticore", *text);
 }
 
-enum dr_code mt_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *err)
 {
     const char *verb = NULL;
     const char *create = NULL;
@@ -90,7 +90,7 @@ enum dr_code mt_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *er
         return DR_OK;
     }
     enum dr_code rc = convert_create(&create, true, a, &converted, err);
-    if (rc == DR_OK && !mt_is_blank(create)) {
+    if (rc == DR_OK && !manticore_is_blank(create)) {
         rc = fail_form(create, err);
     }
     json_decref(*j);

@@ -5,18 +5,18 @@
 
 static enum dr_code open_store(const char *url, void **impl, struct dr_err *err)
 {
-    struct mt_store *s = NULL;
-    enum dr_code rc = mt_open(url, &s, err);
+    struct manticore_store *s = NULL;
+    enum dr_code rc = manticore_open(url, &s, err);
     *impl = s;
     return rc;
 }
 
 static void close_store(void *impl)
 {
-    mt_close(impl);
+    manticore_close(impl);
 }
 
-static enum dr_code fail_rows(const struct mt_store *s, struct dr_err *err)
+static enum dr_code fail_rows(const struct manticore_store *s, struct dr_err *err)
 {
     return dr_fail(err, DR_UNSUPPORTED,
                    "Manticore node %s: drover makes, moves and drops sharded tables here; it does "
@@ -68,15 +68,15 @@ const struct dr_store_ops *dr_store_manticore_ops(void)
         .close = close_store,
         .survey = survey,
         .epoch = epoch,
-        .health = mt_health,
+        .health = manticore_health,
         .count = count,
         .scan = scan,
         .erase = change,
         .probe = change,
         .restore = change,
-        .command = mt_command,
-        .survey_spec = mt_survey_spec,
-        .check = mt_check,
+        .command = manticore_command,
+        .survey_spec = manticore_survey_spec,
+        .check = manticore_check,
     };
     return &ops;
 }

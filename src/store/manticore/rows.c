@@ -12,8 +12,8 @@ enum { SQL_BYTES = 384, NOTES_MAX = 10000 };
 
 /* --- notes --- */
 
-enum dr_code mt_note(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
-                     struct dr_err *err)
+enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore_command *c,
+                            struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_manticore_command create = {
         .verb = DR_MC_CREATE_TABLE, .table = c->table, .columns = "id bigint, k string, v string"};
@@ -21,13 +21,13 @@ enum dr_code mt_note(struct mt_store *s, const struct dr_manticore_command *c, s
     dr_str_init(&sql);
     dr_str_addf(&sql, "REPLACE INTO %s (id, k, v) VALUES (%" PRIu64 ", ", c->table,
                 dr_fnv1a(DR_FNV_START, c->key, strlen(c->key)) / 4 + 1);
-    mt_add_literal(&sql, c->key);
+    manticore_add_literal(&sql, c->key);
     dr_str_add(&sql, ", ");
-    mt_add_literal(&sql, c->value);
+    manticore_add_literal(&sql, c->value);
     dr_str_add(&sql, ")");
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : mt_send(s, &create, a, err);
+    enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : manticore_send(s, &create, a, err);
     if (rc == DR_OK) {
-        rc = mt_change(s, dr_str_text(&sql), err);
+        rc = manticore_change(s, dr_str_text(&sql), err);
     }
     dr_str_fini(&sql);
     return rc;
@@ -44,18 +44,18 @@ static enum dr_code add_note(void *arg, const char *const *cell, const char *con
                                                                         : dr_fail_nomem(err);
 }
 
-enum dr_code mt_notes_read(struct mt_store *s, const char *table, struct dr_arena *a, json_t *into,
-                           struct dr_err *err)
+enum dr_code manticore_notes_read(struct manticore_store *s, const char *table, struct dr_arena *a,
+                                  json_t *into, struct dr_err *err)
 {
     const char *sql = dr_arena_printf(a, "SELECT k, v FROM %s LIMIT %d OPTION max_matches=%d",
                                       table, NOTES_MAX, NOTES_MAX);
-    return sql == NULL ? dr_fail_nomem(err) : mt_ask(s, sql, add_note, into, err);
+    return sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, add_note, into, err);
 }
 
 /* --- merging another copy --- */
 
 struct merge {
-    struct mt_store *ours, *theirs;
+    struct manticore_store *ours, *theirs;
     const struct dr_manticore_command *command;
     json_t *types;     /* of the columns, by name; NULL until a row differs */
     struct dr_str row; /* "(names) VALUES (values)" */
@@ -82,7 +82,7 @@ static void add_value(struct dr_str *out, const char *type, const char *value)
     bool is_text =
         strcmp(type, "text") == 0 || strcmp(type, "string") == 0 || strcmp(type, "json") == 0;
     if (is_text || !is_numeric) {
-        mt_add_literal(out, value);
+        manticore_add_literal(out, value);
     } else if (strncmp(type, "mva", 3) == 0 || strstr(type, "vector") != NULL) {
         dr_str_addf(out, "(%s)", value);
     } else {
@@ -120,10 +120,10 @@ static enum dr_code prepare(struct merge *m, struct dr_err *err)
     char sql[SQL_BYTES];
     m->types = json_object();
     (void)snprintf(sql, sizeof sql, "DESC %s", m->command->table);
-    enum dr_code rc = mt_ask(m->theirs, sql, add_type, m, err);
+    enum dr_code rc = manticore_ask(m->theirs, sql, add_type, m, err);
     (void)snprintf(sql, sizeof sql, "CREATE TABLE IF NOT EXISTS %s LIKE %s", m->command->aside,
                    m->command->table);
-    return rc == DR_OK ? mt_change(m->ours, sql, err) : rc;
+    return rc == DR_OK ? manticore_change(m->ours, sql, err) : rc;
 }
 
 static enum dr_code insert_row(struct merge *m, const char *table, struct dr_err *err)
@@ -133,7 +133,7 @@ static enum dr_code insert_row(struct merge *m, const char *table, struct dr_err
     dr_str_addf(&sql, "INSERT INTO %s ", table);
     dr_str_add(&sql, dr_str_text(&m->row));
     enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err) : mt_change(m->ours, dr_str_text(&sql), err);
+        sql.is_short ? dr_fail_nomem(err) : manticore_change(m->ours, dr_str_text(&sql), err);
     dr_str_fini(&sql);
     return rc == DR_EXISTS ? DR_OK : rc; /* an application has just written a newer one */
 }
@@ -148,7 +148,7 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     enum dr_code rc = m->types == NULL ? prepare(m, err) : DR_OK;
     dr_str_clear(&m->row);
     if (rc == DR_OK) {
-        rc = mt_ask_row(m->theirs, m->command->table, id, format_row, m, err);
+        rc = manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err);
     }
     if (rc == DR_OK) {
         rc = m->row.len > 0 ? insert_row(m, m->command->aside, err)
@@ -159,16 +159,16 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     return rc == DR_OK && is_added ? insert_row(m, m->command->table, err) : rc;
 }
 
-enum dr_code mt_merge(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
-                      struct dr_err *err)
+enum dr_code manticore_merge(struct manticore_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err)
 {
     struct merge m = {.ours = s, .command = c};
     dr_str_init(&m.row);
-    enum dr_code rc = mt_open_other(s, c->node, &m.theirs, err);
+    enum dr_code rc = manticore_open_other(s, c->node, &m.theirs, err);
     if (rc == DR_OK) {
-        rc = mt_each_difference(s, m.theirs, c->table, a, rescue_row, &m, err);
+        rc = manticore_each_difference(s, m.theirs, c->table, a, rescue_row, &m, err);
     }
-    mt_close(m.theirs);
+    manticore_close(m.theirs);
     json_decref(m.types);
     dr_str_fini(&m.row);
     return rc;

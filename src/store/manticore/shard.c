@@ -5,8 +5,9 @@
 
 #include "store/manticore/manticore_private.h"
 
-static enum dr_code need_wrapper(const struct mt_store *s, const struct mt_table *there,
-                                 const char *table, struct dr_err *err)
+static enum dr_code need_wrapper(const struct manticore_store *s,
+                                 const struct manticore_table *there, const char *table,
+                                 struct dr_err *err)
 {
     return there->is_wrapper
                ? DR_OK
@@ -16,17 +17,17 @@ static enum dr_code need_wrapper(const struct mt_store *s, const struct mt_table
                          s->shown, table);
 }
 
-static enum dr_code drop_wrapper(struct mt_store *s, const char *table, struct dr_arena *a,
+static enum dr_code drop_wrapper(struct manticore_store *s, const char *table, struct dr_arena *a,
                                  struct dr_err *err)
 {
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_WRAPPER, .table = table};
-    return mt_send(s, &drop, a, err);
+    return manticore_send(s, &drop, a, err);
 }
 
-static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_err *err)
+static enum dr_code need_empty(struct manticore_store *s, const char *table, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = mt_count_rows(s, table, &rows, err);
+    enum dr_code rc = manticore_count_rows(s, table, &rows, err);
     if (rc == DR_OK && rows > 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "Manticore node %s: %s has %llu rows already: making it is not undone; use "
@@ -36,32 +37,32 @@ static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_
     return rc;
 }
 
-enum dr_code mt_publish(struct mt_store *s, const struct dr_manticore_command *c,
-                        struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_publish(struct manticore_store *s, const struct dr_manticore_command *c,
+                               struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_table *there = NULL;
-    struct mt_table wanted;
-    enum dr_code rc = mt_table_wanted(c, a, &wanted, err);
+    const struct manticore_table *there = NULL;
+    struct manticore_table wanted;
+    enum dr_code rc = manticore_table_wanted(c, a, &wanted, err);
     if (rc == DR_OK) {
-        rc = mt_table_read(s, c->table, a, &there, err);
+        rc = manticore_table_read(s, c->table, a, &there, err);
     }
     if (rc == DR_OK && there != NULL) {
         rc = need_wrapper(s, there, c->table, err);
-        if (rc == DR_OK && mt_tables_equal(there, &wanted)) {
+        if (rc == DR_OK && manticore_tables_equal(there, &wanted)) {
             return DR_OK;
         }
         if (rc == DR_OK) {
             rc = drop_wrapper(s, c->table, a, err);
         }
     }
-    return rc == DR_OK ? mt_send(s, c, a, err) : rc;
+    return rc == DR_OK ? manticore_send(s, c, a, err) : rc;
 }
 
-enum dr_code mt_withdraw(struct mt_store *s, const struct dr_manticore_command *c,
-                         struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_withdraw(struct manticore_store *s, const struct dr_manticore_command *c,
+                                struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_table *there = NULL;
-    enum dr_code rc = mt_table_read(s, c->table, a, &there, err);
+    const struct manticore_table *there = NULL;
+    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
     if (rc != DR_OK || there == NULL) {
         return rc;
     }
@@ -74,14 +75,15 @@ enum dr_code mt_withdraw(struct mt_store *s, const struct dr_manticore_command *
 
 /* The other node has the table; in its cluster, primary and synced, where `cluster` is named. Rows
  * here need rows there. */
-static enum dr_code look_at_other(struct mt_store *s, struct mt_store *other, const char *table,
-                                  const char *cluster, struct dr_arena *a, struct dr_err *err)
+static enum dr_code look_at_other(struct manticore_store *s, struct manticore_store *other,
+                                  const char *table, const char *cluster, struct dr_arena *a,
+                                  struct dr_err *err)
 {
-    struct mt_cluster *there = NULL;
+    struct manticore_cluster *there = NULL;
     uint64_t ours = 0, theirs = 0;
-    enum dr_code rc = mt_count_rows(other, table, &theirs, err);
+    enum dr_code rc = manticore_count_rows(other, table, &theirs, err);
     if (rc == DR_OK) {
-        rc = mt_count_rows(s, table, &ours, err);
+        rc = manticore_count_rows(s, table, &ours, err);
     }
     if (rc == DR_OK && ours > 0 && theirs == 0) {
         return dr_fail(err, DR_REFUSED,
@@ -90,9 +92,9 @@ static enum dr_code look_at_other(struct mt_store *s, struct mt_store *other, co
                        s->shown, table, (unsigned long long)ours, other->shown);
     }
     if (rc == DR_OK && cluster != NULL) {
-        rc = mt_cluster_read(other, cluster, a, &there, err);
-        if (rc == DR_OK &&
-            (there == NULL || !mt_cluster_is_ready(there) || !mt_list_has(there->tables, table))) {
+        rc = manticore_cluster_read(other, cluster, a, &there, err);
+        if (rc == DR_OK && (there == NULL || !manticore_cluster_is_ready(there) ||
+                            !manticore_list_has(there->tables, table))) {
             rc =
                 dr_fail(err, DR_REFUSED,
                         "Manticore node %s keeps its copy of %s: the one on %s is not in a cluster "
@@ -103,32 +105,32 @@ static enum dr_code look_at_other(struct mt_store *s, struct mt_store *other, co
     return rc;
 }
 
-static enum dr_code need_other_copy(struct mt_store *s, const char *node, const char *table,
+static enum dr_code need_other_copy(struct manticore_store *s, const char *node, const char *table,
                                     const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    struct mt_store *other = NULL;
-    enum dr_code rc = mt_open_other(s, node, &other, err);
+    struct manticore_store *other = NULL;
+    enum dr_code rc = manticore_open_other(s, node, &other, err);
     if (rc == DR_OK) {
         rc = look_at_other(s, other, table, cluster, a, err);
     }
-    mt_close(other);
+    manticore_close(other);
     return rc;
 }
 
 /* `cluster` is where the other copy must live, NULL: anywhere. */
-static enum dr_code drop_copy(struct mt_store *s, const struct dr_manticore_command *c,
+static enum dr_code drop_copy(struct manticore_store *s, const struct dr_manticore_command *c,
                               const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_table *there = NULL;
-    struct mt_cluster *in = NULL;
-    enum dr_code rc = mt_table_read(s, c->table, a, &there, err);
+    const struct manticore_table *there = NULL;
+    struct manticore_cluster *in = NULL;
+    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
     if (rc != DR_OK || there == NULL) {
         return rc;
     }
     if (there->is_wrapper) {
         return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is not a shard", s->shown, c->table);
     }
-    rc = mt_cluster_of(s, c->table, a, &in, err);
+    rc = manticore_cluster_of(s, c->table, a, &in, err);
     if (rc == DR_OK && in != NULL) {
         return dr_fail(err, DR_CONFLICT,
                        "Manticore node %s: %s is in cluster %s and cannot be dropped", s->shown,
@@ -140,37 +142,37 @@ static enum dr_code drop_copy(struct mt_store *s, const struct dr_manticore_comm
         rc = need_other_copy(s, c->node, c->table, cluster, a, err);
     }
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE, .table = c->table};
-    return rc == DR_OK ? mt_send(s, &drop, a, err) : rc;
+    return rc == DR_OK ? manticore_send(s, &drop, a, err) : rc;
 }
 
-enum dr_code mt_drop_shard(struct mt_store *s, const struct dr_manticore_command *c,
-                           struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_drop_shard(struct manticore_store *s, const struct dr_manticore_command *c,
+                                  struct dr_arena *a, struct dr_err *err)
 {
     return drop_copy(s, c, NULL, a, err);
 }
 
 /* The inverse of JOIN: out of the cluster, and the copy that came with it goes. Never the last good
  * one: either it is empty, or another member is known to have it. */
-enum dr_code mt_leave(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
-                      struct dr_err *err)
+enum dr_code manticore_leave(struct manticore_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err)
 {
-    struct mt_cluster *there = NULL;
-    const struct mt_table *table = NULL;
+    struct manticore_cluster *there = NULL;
+    const struct manticore_table *table = NULL;
     if (!c->is_only_empty && c->node == NULL) {
         return dr_fail(err, DR_INPUT,
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
     }
-    enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
+    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
     if (rc == DR_OK) {
-        rc = mt_table_read(s, c->table, a, &table, err);
+        rc = manticore_table_read(s, c->table, a, &table, err);
     }
     /* Before leaving, too: once outside this copy grows old. */
-    if (rc == DR_OK && there != NULL && table != NULL && mt_list_has(there->tables, c->table) &&
-        c->node != NULL) {
+    if (rc == DR_OK && there != NULL && table != NULL &&
+        manticore_list_has(there->tables, c->table) && c->node != NULL) {
         rc = need_other_copy(s, c->node, c->table, c->cluster, a, err);
     }
     if (rc == DR_OK) {
-        rc = mt_exit_cluster(s, c, a, err);
+        rc = manticore_exit_cluster(s, c, a, err);
     }
     return rc == DR_OK ? drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err) : rc;
 }

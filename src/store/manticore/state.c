@@ -12,12 +12,12 @@ enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' *
 
 struct clusters {
     struct dr_arena *arena;
-    struct mt_cluster *cluster;
+    struct manticore_cluster *cluster;
     uint32_t count, room;
     const char *only; /* name, or NULL: all */
 };
 
-static struct mt_cluster *find_or_add(struct clusters *all, const char *name, size_t bytes)
+static struct manticore_cluster *find_or_add(struct clusters *all, const char *name, size_t bytes)
 {
     for (uint32_t i = 0; i < all->count; i++) {
         if (strlen(all->cluster[i].name) == bytes &&
@@ -27,7 +27,7 @@ static struct mt_cluster *find_or_add(struct clusters *all, const char *name, si
     }
     if (all->count == all->room) {
         uint32_t room = all->room == 0 ? 4 : 2 * all->room;
-        struct mt_cluster *more = dr_arena_alloc(all->arena, room * sizeof *more);
+        struct manticore_cluster *more = dr_arena_alloc(all->arena, room * sizeof *more);
         if (more == NULL) {
             return NULL;
         }
@@ -41,12 +41,12 @@ static struct mt_cluster *find_or_add(struct clusters *all, const char *name, si
     if (copy == NULL) {
         return NULL;
     }
-    struct mt_cluster *c = &all->cluster[all->count++];
-    *c = (struct mt_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0, 0};
+    struct manticore_cluster *c = &all->cluster[all->count++];
+    *c = (struct manticore_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0, 0};
     return c;
 }
 
-static enum dr_code set_counter(struct clusters *all, struct mt_cluster *c, size_t which,
+static enum dr_code set_counter(struct clusters *all, struct manticore_cluster *c, size_t which,
                                 const char *value, struct dr_err *err)
 {
     if (which >= TEXTS) {
@@ -86,7 +86,7 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
             (strlen(all->only) != name_bytes || strncmp(all->only, from, name_bytes) != 0)) {
             continue;
         }
-        struct mt_cluster *c = find_or_add(all, from, name_bytes);
+        struct manticore_cluster *c = find_or_add(all, from, name_bytes);
         if (c == NULL) {
             return dr_fail_nomem(err);
         }
@@ -97,16 +97,18 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
 
 static int compare_clusters(const void *a, const void *b)
 {
-    return strcmp(((const struct mt_cluster *)a)->name, ((const struct mt_cluster *)b)->name);
+    return strcmp(((const struct manticore_cluster *)a)->name,
+                  ((const struct manticore_cluster *)b)->name);
 }
 
-enum dr_code mt_clusters_read(struct mt_store *s, struct dr_arena *a, struct mt_cluster **out,
-                              uint32_t *count_out, struct dr_err *err)
+enum dr_code manticore_clusters_read(struct manticore_store *s, struct dr_arena *a,
+                                     struct manticore_cluster **out, uint32_t *count_out,
+                                     struct dr_err *err)
 {
     struct clusters all = {.arena = a};
     *out = NULL;
     *count_out = 0;
-    enum dr_code rc = mt_ask(s, "SHOW STATUS LIKE 'cluster%'", note_counter, &all, err);
+    enum dr_code rc = manticore_ask(s, "SHOW STATUS LIKE 'cluster%'", note_counter, &all, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -123,33 +125,34 @@ enum dr_code mt_clusters_read(struct mt_store *s, struct dr_arena *a, struct mt_
     return DR_OK;
 }
 
-enum dr_code mt_cluster_read(struct mt_store *s, const char *name, struct dr_arena *a,
-                             struct mt_cluster **out, struct dr_err *err)
+enum dr_code manticore_cluster_read(struct manticore_store *s, const char *name, struct dr_arena *a,
+                                    struct manticore_cluster **out, struct dr_err *err)
 {
     struct clusters all = {.arena = a, .only = name};
     *out = NULL;
     char *sql = dr_arena_printf(a, "SHOW STATUS LIKE 'cluster_%s_%%'", name);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_ask(s, sql, note_counter, &all, err);
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, note_counter, &all, err);
     if (rc == DR_OK && all.count > 0 && all.cluster[0].node_state[0] != '\0') {
         *out = all.cluster; /* the arena has it */
     }
     return rc;
 }
 
-bool mt_cluster_is_ready(const struct mt_cluster *c)
+bool manticore_cluster_is_ready(const struct manticore_cluster *c)
 {
     return strcmp(c->status, "primary") == 0 && strcmp(c->node_state, "synced") == 0;
 }
 
-enum dr_code mt_cluster_of(struct mt_store *s, const char *table, struct dr_arena *a,
-                           struct mt_cluster **out, struct dr_err *err)
+enum dr_code manticore_cluster_of(struct manticore_store *s, const char *table, struct dr_arena *a,
+                                  struct manticore_cluster **out, struct dr_err *err)
 {
-    struct mt_cluster *all = NULL;
+    struct manticore_cluster *all = NULL;
     uint32_t count = 0;
     *out = NULL;
-    enum dr_code rc = mt_clusters_read(s, a, &all, &count, err);
+    enum dr_code rc = manticore_clusters_read(s, a, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        if (mt_list_has(all[i].tables, table)) {
+        if (manticore_list_has(all[i].tables, table)) {
             *out = &all[i];
         }
     }
@@ -158,7 +161,7 @@ enum dr_code mt_cluster_of(struct mt_store *s, const char *table, struct dr_aren
 
 struct shown {
     struct dr_arena *arena;
-    const struct mt_table *table;
+    const struct manticore_table *table;
 };
 
 static enum dr_code note_shown(void *arg, const char *const *cell, const char *const *name,
@@ -170,13 +173,13 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
         return dr_fail(err, DR_INTERNAL, "SHOW CREATE TABLE answers without a statement");
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
-    struct mt_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     enum dr_code rc = text == NULL || table == NULL
                           ? dr_fail_nomem(err)
-                          : mt_table_parse(text, shown->arena, table, err);
+                          : manticore_table_parse(text, shown->arena, table, err);
     if (rc == DR_OK) {
         /* Wrappers are dropped by force, so only what is fully understood counts as one. */
-        table->is_wrapper = table->is_wrapper && mt_is_blank(table->rest);
+        table->is_wrapper = table->is_wrapper && manticore_is_blank(table->rest);
         shown->table = table;
     }
     return rc;
@@ -200,24 +203,24 @@ static enum dr_code note_column(void *arg, const char *const *cell, const char *
 }
 
 /* SHOW CREATE TABLE is a syntax error for tables in "system". */
-static enum dr_code describe_shard(struct mt_store *s, const char *name, struct shown *shown,
+static enum dr_code describe_shard(struct manticore_store *s, const char *name, struct shown *shown,
                                    struct dr_err *err)
 {
     struct described d = {0};
-    struct mt_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
     if (table == NULL || sql == NULL) {
         return dr_fail_nomem(err);
     }
     dr_str_init(&d.columns);
-    enum dr_code rc = mt_ask(s, sql, note_column, &d, err);
+    enum dr_code rc = manticore_ask(s, sql, note_column, &d, err);
     if (rc == DR_OK) {
-        *table =
-            (struct mt_table){.name = name,
-                              .columns = dr_arena_strdup(shown->arena, dr_str_text(&d.columns)),
-                              .options = "",
-                              .rest = "",
-                              .is_wrapper = d.has_agents};
+        *table = (struct manticore_table){
+            .name = name,
+            .columns = dr_arena_strdup(shown->arena, dr_str_text(&d.columns)),
+            .options = "",
+            .rest = "",
+            .is_wrapper = d.has_agents};
         shown->table = table;
         rc = d.columns.is_short || table->columns == NULL ? dr_fail_nomem(err) : DR_OK;
     }
@@ -225,15 +228,15 @@ static enum dr_code describe_shard(struct mt_store *s, const char *name, struct 
     return rc;
 }
 
-static enum dr_code show_table(struct mt_store *s, const char *name, struct shown *shown,
+static enum dr_code show_table(struct manticore_store *s, const char *name, struct shown *shown,
                                struct dr_err *err)
 {
     const char *sql = dr_arena_printf(shown->arena, "SHOW CREATE TABLE `%s` OPTION force=1", name);
-    return sql == NULL ? dr_fail_nomem(err) : mt_ask(s, sql, note_shown, shown, err);
+    return sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, note_shown, shown, err);
 }
 
-enum dr_code mt_table_read(struct mt_store *s, const char *table, struct dr_arena *a,
-                           const struct mt_table **out, struct dr_err *err)
+enum dr_code manticore_table_read(struct manticore_store *s, const char *table, struct dr_arena *a,
+                                  const struct manticore_table **out, struct dr_err *err)
 {
     struct shown shown = {.arena = a};
     *out = NULL;
@@ -283,11 +286,11 @@ static enum dr_code note_setting(void *arg, const char *const *cell, const char 
     return DR_OK;
 }
 
-enum dr_code mt_settings(struct mt_store *s, struct dr_arena *a, const char **data_dir,
-                         const char **binary, struct dr_err *err)
+enum dr_code manticore_settings(struct manticore_store *s, struct dr_arena *a,
+                                const char **data_dir, const char **binary, struct dr_err *err)
 {
     struct settings t = {.arena = a, .data_dir = "", .binary = ""};
-    enum dr_code rc = mt_ask(s, "SHOW SETTINGS", note_setting, &t, err);
+    enum dr_code rc = manticore_ask(s, "SHOW SETTINGS", note_setting, &t, err);
     *data_dir = t.data_dir;
     /* For a listener on all addresses, peers get the host of the node's URL. */
     if (rc == DR_OK && strncmp(t.binary, "0.0.0.0:", 8) == 0) {
@@ -318,17 +321,18 @@ static enum dr_code note_ports(void *arg, const char *const *cell, const char *c
     return DR_OK;
 }
 
-enum dr_code mt_replication_ports(struct mt_store *s, uint32_t *out, struct dr_err *err)
+enum dr_code manticore_replication_ports(struct manticore_store *s, uint32_t *out,
+                                         struct dr_err *err)
 {
     *out = 0;
-    return mt_ask(s, "SHOW SETTINGS", note_ports, out, err);
+    return manticore_ask(s, "SHOW SETTINGS", note_ports, out, err);
 }
 
 /* A build without a release number (0.0.0) is accepted. */
 static enum dr_code note_version(void *arg, const char *const *cell, const char *const *name,
                                  uint32_t count, struct dr_err *err)
 {
-    const struct mt_store *s = arg;
+    const struct manticore_store *s = arg;
     const char *version = count < 2 || cell[1] == NULL ? "" : cell[1];
     char *end = NULL;
     (void)name;
@@ -342,17 +346,18 @@ static enum dr_code note_version(void *arg, const char *const *cell, const char 
                    version, MAJOR_MIN, MINOR_MIN);
 }
 
-enum dr_code mt_check_version(struct mt_store *s, struct dr_err *err)
+enum dr_code manticore_check_version(struct manticore_store *s, struct dr_err *err)
 {
-    return mt_ask(s, "SHOW STATUS LIKE 'version'", note_version, s, err);
+    return manticore_ask(s, "SHOW STATUS LIKE 'version'", note_version, s, err);
 }
 
-enum dr_code mt_count_rows(struct mt_store *s, const char *table, uint64_t *out, struct dr_err *err)
+enum dr_code manticore_count_rows(struct manticore_store *s, const char *table, uint64_t *out,
+                                  struct dr_err *err)
 {
     char sql[SQL_BYTES];
     const char *quote = dr_manticore_quote(table);
     (void)snprintf(sql, sizeof sql, "SELECT count(*) FROM %s%s%s", quote, table, quote);
-    return mt_ask_number(s, sql, out, err);
+    return manticore_ask_number(s, sql, out, err);
 }
 
 struct listing {
@@ -372,9 +377,10 @@ static enum dr_code note_table(void *arg, const char *const *cell, const char *c
     return json_array_append_new(l->names, json_string(cell[0])) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code mt_table_names(struct mt_store *s, bool is_system, const char *type, json_t *into,
-                            struct dr_err *err)
+enum dr_code manticore_table_names(struct manticore_store *s, bool is_system, const char *type,
+                                   json_t *into, struct dr_err *err)
 {
     struct listing l = {.type = type, .names = into};
-    return mt_ask(s, is_system ? "SHOW TABLES FROM system" : "SHOW TABLES", note_table, &l, err);
+    return manticore_ask(s, is_system ? "SHOW TABLES FROM system" : "SHOW TABLES", note_table, &l,
+                         err);
 }

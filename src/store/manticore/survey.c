@@ -10,19 +10,21 @@ enum { HEALTH_VALID_MS = 2000, HEALTH_WAIT_MS = 500, BLOCK_BYTES = 16 * 1024 };
 
 /* A node is fit for work when it answers and is not copying whole tables. A cluster without quorum
  * is reported but stops nothing, because the steps that repair it run on this node. */
-enum dr_code mt_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
+enum dr_code manticore_health(void *impl, const char *node, struct dr_health *out,
+                              struct dr_err *err)
 {
-    struct mt_store *s = impl;
-    struct mt_cluster *all = NULL;
+    struct manticore_store *s = impl;
+    struct manticore_cluster *all = NULL;
     uint32_t count = 0;
     (void)node;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : mt_clusters_read(s, a, &all, &count, err);
+    enum dr_code rc =
+        a == NULL ? dr_fail_nomem(err) : manticore_clusters_read(s, a, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         bool is_moving =
             strcmp(all[i].node_state, "joining") == 0 || strcmp(all[i].node_state, "donor") == 0;
-        if (is_moving || (out->is_ok && !mt_cluster_is_ready(&all[i]))) {
+        if (is_moving || (out->is_ok && !manticore_cluster_is_ready(&all[i]))) {
             out->is_ok = out->is_ok && !is_moving;
             out->brake = DR_BRAKE_STATE_TRANSFER;
             (void)snprintf(out->reason, sizeof out->reason,
@@ -60,7 +62,8 @@ static enum dr_code set(json_t *object, const char *key, json_t *value, struct d
     return json_object_set_new(object, key, value) != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code add_cluster(json_t *clusters, const struct mt_cluster *c, struct dr_err *err)
+static enum dr_code add_cluster(json_t *clusters, const struct manticore_cluster *c,
+                                struct dr_err *err)
 {
     json_t *j =
         json_pack("{s:s,s:s,s:I,s:b,s:s*}", "status", c->status, "node_state", c->node_state,
@@ -86,7 +89,7 @@ static const char *shard_of(const char *name, const char *table)
 
 /* One request for facts. README.md lists its keys. */
 struct inquiry {
-    struct mt_store *store;
+    struct manticore_store *store;
     struct dr_arena *arena;
     const json_t *request;
     json_t *facts;
@@ -114,10 +117,11 @@ static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t 
     uint64_t rows = 0;
     uint64_t bytes = 0;
     const char *sql =
-        dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MT_PAGE_ROWS);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_count_rows(q->store, shard, &rows, err);
+        dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MANTICORE_PAGE_ROWS);
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : manticore_count_rows(q->store, shard, &rows, err);
     if (rc == DR_OK) {
-        rc = mt_ask(q->store, sql, add_last_cell, &bytes, err);
+        rc = manticore_ask(q->store, sql, add_last_cell, &bytes, err);
     }
     if (rc == DR_OK) {
         rc = set(into, "rows", json_integer((json_int_t)rows), err);
@@ -147,7 +151,7 @@ static enum dr_code gather_updates(const struct inquiry *q, struct dr_err *err)
 {
     uint64_t count = 0;
     enum dr_code rc =
-        mt_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err);
+        manticore_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err);
     return rc == DR_OK ? set(q->facts, "takes_updates", json_boolean(count > 0), err) : rc;
 }
 
@@ -156,9 +160,9 @@ static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
     const char *data_dir = NULL;
     const char *binary = NULL;
     uint32_t ports = 0;
-    enum dr_code rc = mt_replication_ports(q->store, &ports, err);
+    enum dr_code rc = manticore_replication_ports(q->store, &ports, err);
     if (rc == DR_OK) {
-        rc = mt_settings(q->store, q->arena, &data_dir, &binary, err);
+        rc = manticore_settings(q->store, q->arena, &data_dir, &binary, err);
     }
     if (rc == DR_OK &&
         json_object_update_new(
@@ -173,9 +177,9 @@ static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
 
 static enum dr_code gather_clusters(const struct inquiry *q, struct dr_err *err)
 {
-    struct mt_cluster *all = NULL;
+    struct manticore_cluster *all = NULL;
     uint32_t count = 0;
-    enum dr_code rc = mt_clusters_read(q->store, q->arena, &all, &count, err);
+    enum dr_code rc = manticore_clusters_read(q->store, q->arena, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = add_cluster(json_object_get(q->facts, "clusters"), &all[i], err);
     }
@@ -187,9 +191,9 @@ static enum dr_code gather_tables(const struct inquiry *q, struct dr_err *err)
     json_t *system = json_object_get(q->facts, "system_tables");
     const char *table = asked(q, "table");
     enum dr_code rc =
-        mt_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err);
+        manticore_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err);
     if (rc == DR_OK) {
-        rc = mt_table_names(q->store, true, NULL, system, err);
+        rc = manticore_table_names(q->store, true, NULL, system, err);
     }
     return rc == DR_OK && table != NULL ? add_shards(q, table, err) : rc;
 }
@@ -198,12 +202,12 @@ static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
 {
     json_t *names = json_array();
     const char *only = asked(q, "only");
-    enum dr_code rc = mt_table_names(q->store, false, "shard", names, err);
+    enum dr_code rc = manticore_table_names(q->store, false, "shard", names, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        const struct mt_table *wrapper = NULL;
+        const struct manticore_table *wrapper = NULL;
         if (only == NULL || strcasecmp(name, only) == 0) {
-            rc = mt_table_read(q->store, name, q->arena, &wrapper, err);
+            rc = manticore_table_read(q->store, name, q->arena, &wrapper, err);
         }
         if (rc == DR_OK && wrapper != NULL) {
             json_t *parts = json_array();
@@ -232,7 +236,7 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
         json_t *notes = json_object();
         rc = set(json_object_get(q->facts, "notes"), name, notes, err);
         if (rc == DR_OK) {
-            rc = mt_notes_read(q->store, name, q->arena, notes, err);
+            rc = manticore_notes_read(q->store, name, q->arena, notes, err);
         }
         if (rc == DR_NOT_FOUND) { /* dropped since it was listed */
             rc = DR_OK;
@@ -246,7 +250,7 @@ static json_t *quoted_columns(const char *columns)
 {
     struct dr_str out;
     dr_str_init(&out);
-    while (!mt_is_blank(columns)) {
+    while (!manticore_is_blank(columns)) {
         const char *name = columns + strspn(columns, "\n `");
         const char *rest = name + strcspn(name, " ");
         columns = rest + strcspn(rest, "\n");
@@ -264,14 +268,15 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
 {
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE,
                                               .table = DR_MC_CLUSTER_PREFIX "definition"};
-    const struct mt_table *like = NULL;
+    const struct manticore_table *like = NULL;
     const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_send(q->store, &drop, q->arena, err);
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : manticore_send(q->store, &drop, q->arena, err);
     if (rc == DR_OK) {
-        rc = mt_change(q->store, sql, err);
+        rc = manticore_change(q->store, sql, err);
     }
     if (rc == DR_OK) {
-        rc = mt_table_read(q->store, drop.table, q->arena, &like, err);
+        rc = manticore_table_read(q->store, drop.table, q->arena, &like, err);
     }
     if (rc != DR_OK || like == NULL) {
         return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
@@ -280,7 +285,7 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
     if (rc == DR_OK) {
         rc = set(q->facts, "options", json_string(like->options), err);
     }
-    return rc == DR_OK ? mt_send(q->store, &drop, q->arena, err) : rc;
+    return rc == DR_OK ? manticore_send(q->store, &drop, q->arena, err) : rc;
 }
 
 static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
@@ -294,7 +299,7 @@ static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
     if (asked(q, "definition_of") != NULL) {
         return gather_definition(q, asked(q, "definition_of"), err);
     }
-    enum dr_code rc = mt_check_version(q->store, err);
+    enum dr_code rc = manticore_check_version(q->store, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof parts / sizeof parts[0]; i++) {
         rc = parts[i](q, err);
     }
@@ -302,10 +307,10 @@ static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
 }
 
 /* The facts are the survey's extra. */
-enum dr_code mt_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                   struct dr_err *err)
 {
-    struct mt_store *s = impl;
+    struct manticore_store *s = impl;
     json_t *request = NULL, *facts = json_object();
     char *text = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &request, err);

@@ -14,7 +14,7 @@ static const char *skip(const char *text, const char *bytes)
     return text + strspn(text, bytes);
 }
 
-bool mt_is_blank(const char *text)
+bool manticore_is_blank(const char *text)
 {
     return *skip(text, BLANKS) == '\0';
 }
@@ -70,7 +70,7 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static enum dr_code read_options(const char *text, struct dr_arena *a, struct mt_table *t,
+static enum dr_code read_options(const char *text, struct dr_arena *a, struct manticore_table *t,
                                  struct dr_err *err)
 {
     const char *option = NULL;
@@ -100,8 +100,8 @@ static const char *skip_words(const char *text, const char *words)
     return strncasecmp(text, words, strlen(words)) == 0 ? text + strlen(words) : text;
 }
 
-enum dr_code mt_table_parse(const char *text, struct dr_arena *a, struct mt_table *out,
-                            struct dr_err *err)
+enum dr_code manticore_table_parse(const char *text, struct dr_arena *a,
+                                   struct manticore_table *out, struct dr_err *err)
 {
     const char *behind = skip_words(text, "CREATE TABLE ");
     const char *name = skip(skip_words(behind, "IF NOT EXISTS "), BLANKS "`");
@@ -111,9 +111,9 @@ enum dr_code mt_table_parse(const char *text, struct dr_arena *a, struct mt_tabl
     if (behind == text || name_bytes == 0 || close == NULL) {
         return dr_fail(err, DR_INPUT, "the table definition \"%.200s\" is not understood", text);
     }
-    *out =
-        (struct mt_table){.name = dr_arena_printf(a, "%.*s", name_bytes, name),
-                          .columns = dr_arena_printf(a, "%.*s", (int)(close - open - 1), open + 1)};
+    *out = (struct manticore_table){
+        .name = dr_arena_printf(a, "%.*s", name_bytes, name),
+        .columns = dr_arena_printf(a, "%.*s", (int)(close - open - 1), open + 1)};
     return out->name == NULL || out->columns == NULL ? dr_fail_nomem(err)
                                                      : read_options(close + 1, a, out, err);
 }
@@ -204,7 +204,7 @@ static bool columns_contain(const char *all, const char *some)
     return true;
 }
 
-bool mt_tables_equal(const struct mt_table *a, const struct mt_table *b)
+bool manticore_tables_equal(const struct manticore_table *a, const struct manticore_table *b)
 {
     if (a->is_wrapper != b->is_wrapper || a->part_count != b->part_count ||
         !columns_contain(a->columns, b->columns) || !columns_contain(b->columns, a->columns)) {
@@ -218,7 +218,7 @@ bool mt_tables_equal(const struct mt_table *a, const struct mt_table *b)
     return true;
 }
 
-bool mt_list_has(const char *list, const char *item)
+bool manticore_list_has(const char *list, const char *item)
 {
     size_t bytes = strlen(item);
     while (*list != '\0') {

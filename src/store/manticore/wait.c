@@ -16,19 +16,20 @@ static const char http_request[] = "an HTTP request";
 
 static const char list_sessions[] = "SELECT * FROM @@system.sessions LIMIT 100000";
 
-enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
-                            struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_wait_synced(struct manticore_store *s, const struct dr_manticore_command *c,
+                                   struct dr_arena *a, struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
-        struct mt_cluster *there = NULL;
-        enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
+        struct manticore_cluster *there = NULL;
+        enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
         if (rc != DR_OK) {
             return rc;
         }
-        bool is_out =
-            there == NULL || c->without == NULL || !mt_list_has(there->nodes_view, c->without);
-        if (there != NULL && mt_cluster_is_ready(there) && there->size >= c->size && is_out) {
+        bool is_out = there == NULL || c->without == NULL ||
+                      !manticore_list_has(there->nodes_view, c->without);
+        if (there != NULL && manticore_cluster_is_ready(there) && there->size >= c->size &&
+            is_out) {
             return DR_OK;
         }
         if (dr_mono_now() >= end) {
@@ -47,13 +48,13 @@ enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_comman
 
 /* --- wait-applied --- */
 
-static enum dr_code catch_up(struct mt_store *s, const struct mt_cluster *theirs,
+static enum dr_code catch_up(struct manticore_store *s, const struct manticore_cluster *theirs,
                              struct dr_arena *a, struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
-        struct mt_cluster *ours = NULL;
-        enum dr_code rc = mt_cluster_read(s, theirs->name, a, &ours, err);
+        struct manticore_cluster *ours = NULL;
+        enum dr_code rc = manticore_cluster_read(s, theirs->name, a, &ours, err);
         if (rc != DR_OK || ours == NULL || strcmp(ours->status, "primary") != 0 ||
             strcmp(ours->node_state, "joining") == 0 ||
             strcmp(ours->nodes_view, theirs->nodes_view) != 0 ||
@@ -68,27 +69,27 @@ static enum dr_code catch_up(struct mt_store *s, const struct mt_cluster *theirs
     }
 }
 
-enum dr_code mt_catch_up(struct mt_store *s, struct mt_store *other, struct dr_arena *a,
-                         struct dr_err *err)
+enum dr_code manticore_catch_up(struct manticore_store *s, struct manticore_store *other,
+                                struct dr_arena *a, struct dr_err *err)
 {
-    struct mt_cluster *theirs = NULL;
+    struct manticore_cluster *theirs = NULL;
     uint32_t count = 0;
-    enum dr_code rc = mt_clusters_read(other, a, &theirs, &count, err);
+    enum dr_code rc = manticore_clusters_read(other, a, &theirs, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = catch_up(s, &theirs[i], a, err);
     }
     return rc;
 }
 
-enum dr_code mt_wait_applied(struct mt_store *s, const struct dr_manticore_command *c,
-                             struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_wait_applied(struct manticore_store *s, const struct dr_manticore_command *c,
+                                    struct dr_arena *a, struct dr_err *err)
 {
-    struct mt_store *other = NULL;
-    enum dr_code rc = mt_open_other(s, c->node, &other, err);
+    struct manticore_store *other = NULL;
+    enum dr_code rc = manticore_open_other(s, c->node, &other, err);
     if (rc == DR_OK) {
-        rc = mt_catch_up(s, other, a, err);
+        rc = manticore_catch_up(s, other, a, err);
     }
-    mt_close(other);
+    manticore_close(other);
     return rc;
 }
 
@@ -196,11 +197,11 @@ static enum dr_code note_session(void *arg, const char *const *cell, const char 
     return DR_OK;
 }
 
-static enum dr_code read_sessions(struct mt_store *s, const char *table, struct dr_arena *a,
+static enum dr_code read_sessions(struct manticore_store *s, const char *table, struct dr_arena *a,
                                   struct sessions *out, struct dr_err *err)
 {
     *out = (struct sessions){.arena = a, .table = table};
-    return mt_ask(s, list_sessions, note_session, out, err);
+    return manticore_ask(s, list_sessions, note_session, out, err);
 }
 
 /* Is this very statement still running? The same text with less time behind it is a later one. */
@@ -217,8 +218,8 @@ static bool still_runs(const struct session *one, const struct sessions *now)
 
 /* Statements that began before the wrapper was made anew may still send rows to the old holders.
  * Those that run now are waited for; whatever begins from here on knows the new wrapper. */
-enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
-                            struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_wait_unused(struct manticore_store *s, const struct dr_manticore_command *c,
+                                   struct dr_arena *a, struct dr_err *err)
 {
     struct sessions first;
     dr_mono_ms start = dr_mono_now();
@@ -256,7 +257,7 @@ static enum dr_code note_cluster_change(void *arg, const char *const *cell, cons
     static const char *const changes[] = {"CREATE CLUSTER ", "JOIN CLUSTER ",
                                           "ALTER CLUSTER ",  "EXIT CLUSTER ",
                                           "DELETE CLUSTER ", "ALTER TABLE system."};
-    const struct mt_store *s = arg;
+    const struct manticore_store *s = arg;
     const char *text = running_statement(cell, name, count);
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         if (strncasecmp(text, changes[i], strlen(changes[i])) == 0) {
@@ -267,11 +268,11 @@ static enum dr_code note_cluster_change(void *arg, const char *const *cell, cons
     return DR_OK;
 }
 
-static void add_progress(struct mt_store *s, struct dr_arena *a, struct dr_err *err)
+static void add_progress(struct manticore_store *s, struct dr_arena *a, struct dr_err *err)
 {
-    struct mt_cluster *all = NULL;
+    struct manticore_cluster *all = NULL;
     uint32_t count = 0;
-    if (mt_clusters_read(s, a, &all, &count, NULL) != DR_OK) {
+    if (manticore_clusters_read(s, a, &all, &count, NULL) != DR_OK) {
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -282,11 +283,11 @@ static void add_progress(struct mt_store *s, struct dr_arena *a, struct dr_err *
 }
 
 /* Such a statement goes on after its client has left, and only the sessions show it. */
-enum dr_code mt_wait_turn(struct mt_store *s, struct dr_arena *a, struct dr_err *err)
+enum dr_code manticore_wait_turn(struct manticore_store *s, struct dr_arena *a, struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
-        enum dr_code rc = mt_ask(s, list_sessions, note_cluster_change, s, err);
+        enum dr_code rc = manticore_ask(s, list_sessions, note_cluster_change, s, err);
         if (rc != DR_BRAKED) {
             return rc;
         }
