@@ -8,14 +8,15 @@
 #include "store/shard_script.h"
 #include "store/store_private.h"
 
-struct adm_script adm_begin(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id,
+                                struct dr_err *err)
 {
-    struct adm_script x = {
-        .store = s, .id = id, .dialect = ADM_MARIADB, .kept = json_array(), .err = err};
+    struct admin_script x = {
+        .store = s, .id = id, .dialect = ADMIN_MARIADB, .kept = json_array(), .err = err};
     if (strcmp(s->ops->scheme, "sqlite") == 0) {
-        x.dialect = ADM_SQLITE;
+        x.dialect = ADMIN_SQLITE;
     } else if (strncmp(s->ops->scheme, "postgres", strlen("postgres")) == 0) {
-        x.dialect = ADM_POSTGRES;
+        x.dialect = ADMIN_POSTGRES;
     }
     if (!dr_shard_is_supported(s)) {
         x.rc = dr_fail(err, DR_UNSUPPORTED, "this store has no SQL shards");
@@ -25,7 +26,7 @@ struct adm_script adm_begin(struct dr_store *s, const struct dr_shard_id *id, st
     return x;
 }
 
-enum dr_code adm_end(struct adm_script *x)
+enum dr_code admin_end(struct admin_script *x)
 {
     if (x->rc != DR_OK && dr_shard_is_supported(x->store)) {
         (void)x->store->ops->shard->sql(x->store->impl, "ROLLBACK", NULL, NULL);
@@ -34,7 +35,7 @@ enum dr_code adm_end(struct adm_script *x)
     return x->rc;
 }
 
-json_t *adm_keep(struct adm_script *x, json_t *value)
+json_t *admin_keep(struct admin_script *x, json_t *value)
 {
     if (json_array_append_new(x->kept, value) != 0) {
         x->rc = dr_fail_nomem(x->err);
@@ -43,20 +44,20 @@ json_t *adm_keep(struct adm_script *x, json_t *value)
     return value;
 }
 
-void adm_put(struct adm_script *x, json_t *object, const char *key, json_t *value)
+void admin_put(struct admin_script *x, json_t *object, const char *key, json_t *value)
 {
     if (json_object_set_new_nocheck(object, key, value) != 0) {
         x->rc = dr_fail_nomem(x->err);
     }
 }
 
-static const char *keep_text(struct adm_script *x, const char *text)
+static const char *keep_text(struct admin_script *x, const char *text)
 {
-    const json_t *kept = adm_keep(x, json_string_nocheck(text));
+    const json_t *kept = admin_keep(x, json_string_nocheck(text));
     return kept == NULL ? "" : json_string_value(kept);
 }
 
-const char *adm_format(struct adm_script *x, const char *fmt, ...)
+const char *admin_format(struct admin_script *x, const char *fmt, ...)
 {
     char *text = NULL;
     va_list ap;
@@ -70,14 +71,15 @@ const char *adm_format(struct adm_script *x, const char *fmt, ...)
     return kept;
 }
 
-const char *adm_take(struct adm_script *x, struct dr_str *text)
+const char *admin_take(struct admin_script *x, struct dr_str *text)
 {
     const char *kept = keep_text(x, text->is_short ? NULL : dr_str_text(text));
     dr_str_fini(text);
     return kept;
 }
 
-const char *adm_replace(struct adm_script *x, const char *text, const char *what, const char *with)
+const char *admin_replace(struct admin_script *x, const char *text, const char *what,
+                          const char *with)
 {
     struct dr_str out;
     dr_str_init(&out);
@@ -86,72 +88,74 @@ const char *adm_replace(struct adm_script *x, const char *text, const char *what
         dr_str_add(&out, with);
     }
     dr_str_add(&out, text);
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }
 
-const char *adm_literal(struct adm_script *x, const char *text)
+const char *admin_literal(struct admin_script *x, const char *text)
 {
-    const char *escaped = x->dialect == ADM_MARIADB ? adm_replace(x, text, "\\", "\\\\") : text;
-    return adm_format(x, "'%s'", adm_replace(x, escaped, "'", "''"));
+    const char *escaped = x->dialect == ADMIN_MARIADB ? admin_replace(x, text, "\\", "\\\\") : text;
+    return admin_format(x, "'%s'", admin_replace(x, escaped, "'", "''"));
 }
 
-const char *adm_fill(struct adm_script *x, const char *text)
+const char *admin_fill(struct admin_script *x, const char *text)
 {
-    return adm_replace(x, text, "{shard}", x->id->name);
+    return admin_replace(x, text, "{shard}", x->id->name);
 }
 
-const char *adm_at(const json_t *list, size_t i)
+const char *admin_at(const json_t *list, size_t i)
 {
     const char *text = json_string_value(json_array_get(list, i));
     return text == NULL ? "" : text;
 }
 
-bool adm_lists(const json_t *list, const char *text)
+bool admin_lists(const json_t *list, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(adm_at(list, i), text) == 0) {
+        if (strcmp(admin_at(list, i), text) == 0) {
             return true;
         }
     }
     return false;
 }
 
-void adm_exec(struct adm_script *x, const char *statement)
+void admin_exec(struct admin_script *x, const char *statement)
 {
     if (x->rc == DR_OK) {
         x->rc = x->store->ops->shard->sql(x->store->impl, statement, NULL, x->err);
     }
 }
 
-void adm_exec_all(struct adm_script *x, const json_t *statements)
+void admin_exec_all(struct admin_script *x, const json_t *statements)
 {
     for (size_t i = 0; i < json_array_size(statements); i++) {
-        (void)adm_query(x, adm_at(statements, i));
+        (void)admin_query(x, admin_at(statements, i));
     }
 }
 
-json_t *adm_query(struct adm_script *x, const char *statement)
+json_t *admin_query(struct admin_script *x, const char *statement)
 {
-    json_t *texts = adm_keep(x, json_array());
+    json_t *texts = admin_keep(x, json_array());
     if (x->rc == DR_OK) {
         x->rc = x->store->ops->shard->sql(x->store->impl, statement, texts, x->err);
     }
     return x->rc == DR_OK ? texts : NULL;
 }
 
-json_t *adm_comment(struct adm_script *x, const char *table)
+json_t *admin_comment(struct admin_script *x, const char *table)
 {
-    static const char *const query[ADM_DIALECTS] = {
-        [ADM_SQLITE] = "SELECT '' FROM sqlite_master WHERE name = '{table}'",
-        [ADM_MARIADB] = "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
-                        "DATABASE() AND TABLE_NAME = '{table}'",
-        [ADM_POSTGRES] = "SELECT coalesce(obj_description(oid, 'pg_class'), '') FROM pg_class "
-                         "WHERE oid = to_regclass(quote_ident(current_schema()) || '.\"{table}\"')",
+    static const char *const query[ADMIN_DIALECTS] = {
+        [ADMIN_SQLITE] = "SELECT '' FROM sqlite_master WHERE name = '{table}'",
+        [ADMIN_MARIADB] =
+            "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
+            "DATABASE() AND TABLE_NAME = '{table}'",
+        [ADMIN_POSTGRES] =
+            "SELECT coalesce(obj_description(oid, 'pg_class'), '') FROM pg_class "
+            "WHERE oid = to_regclass(quote_ident(current_schema()) || '.\"{table}\"')",
     };
-    return adm_query(x, adm_replace(x, query[x->dialect], "{table}", table));
+    return admin_query(x, admin_replace(x, query[x->dialect], "{table}", table));
 }
 
-bool adm_is_front(const struct adm_script *x)
+bool admin_is_front(const struct admin_script *x)
 {
     const size_t bytes = strlen(x->id->table);
     const char *name = x->id->name;
@@ -160,31 +164,31 @@ bool adm_is_front(const struct adm_script *x)
 }
 
 /* Spider reads a table's comment as parameters. Every partition overrides this one. */
-const char *adm_stamp(struct adm_script *x)
+const char *admin_stamp(struct admin_script *x)
 {
-    bool is_spider = x->dialect == ADM_MARIADB && adm_is_front(x);
-    return adm_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
-                      x->id->owner);
+    bool is_spider = x->dialect == ADMIN_MARIADB && admin_is_front(x);
+    return admin_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
+                        x->id->owner);
 }
 
-bool adm_is_stamped(struct adm_script *x)
+bool admin_is_stamped(struct admin_script *x)
 {
-    const char *stamp = adm_stamp(x);
-    return strncmp(adm_at(adm_comment(x, x->id->name), 0), stamp, strlen(stamp)) == 0;
+    const char *stamp = admin_stamp(x);
+    return strncmp(admin_at(admin_comment(x, x->id->name), 0), stamp, strlen(stamp)) == 0;
 }
 
-void adm_ensure_table(struct adm_script *x, const char *table, const char *columns)
+void admin_ensure_table(struct admin_script *x, const char *table, const char *columns)
 {
-    if (json_array_size(adm_comment(x, table)) > 0) {
+    if (json_array_size(admin_comment(x, table)) > 0) {
         return;
     }
-    adm_exec(x, "BEGIN");
-    if (x->dialect == ADM_POSTGRES) { /* IF NOT EXISTS fails when two sessions meet */
-        (void)adm_query(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover_shards'))");
+    admin_exec(x, "BEGIN");
+    if (x->dialect == ADMIN_POSTGRES) { /* IF NOT EXISTS fails when two sessions meet */
+        (void)admin_query(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover_shards'))");
     }
-    adm_run(x, "CREATE TABLE IF NOT EXISTS %s (%s)", table, columns);
-    if (x->dialect == ADM_POSTGRES) { /* writers read the version of the map */
-        adm_run(x, "GRANT SELECT ON %s TO PUBLIC", table);
+    admin_run(x, "CREATE TABLE IF NOT EXISTS %s (%s)", table, columns);
+    if (x->dialect == ADMIN_POSTGRES) { /* writers read the version of the map */
+        admin_run(x, "GRANT SELECT ON %s TO PUBLIC", table);
     }
-    adm_exec(x, "COMMIT");
+    admin_exec(x, "COMMIT");
 }

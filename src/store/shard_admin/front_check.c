@@ -15,15 +15,15 @@
 
 enum { TRIAL_WAIT_S = 2, TRIAL_TIME_S = 10, DEADLOCK_WAIT_S_MAX = 15, SAMPLE_ROWS = 16 };
 
-const json_t *adm_facts(struct adm_script *x, const char *table)
+const json_t *admin_facts(struct admin_script *x, const char *table)
 {
-    const char *query = x->dialect == ADM_POSTGRES ? postgres_facts_sql : mariadb_facts_sql;
-    const json_t *lines = adm_query(x, adm_replace(x, query, "{shard}", table));
-    json_t *facts = adm_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
-                                          "columns", "rules", "key", "hash", "numbered", "flaws",
-                                          "loose", "cautions", "outdated", "shards"));
+    const char *query = x->dialect == ADMIN_POSTGRES ? postgres_facts_sql : mariadb_facts_sql;
+    const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
+    json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
+                                            "columns", "rules", "key", "hash", "numbered", "flaws",
+                                            "loose", "cautions", "outdated", "shards"));
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(lines); i++) {
-        const char *line = adm_at(lines, i);
+        const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");
         if (json_array_append_new(json_object_getn(facts, line, bytes),
                                   json_string_nocheck(line + bytes + 1)) != 0) {
@@ -38,8 +38,8 @@ static const char *only_in(const json_t *one, const json_t *other, const char *k
 {
     const json_t *list = json_object_get(one, kind);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (!adm_lists(json_object_get(other, kind), adm_at(list, i))) {
-            return adm_at(list, i);
+        if (!admin_lists(json_object_get(other, kind), admin_at(list, i))) {
+            return admin_at(list, i);
         }
     }
     return NULL;
@@ -53,16 +53,16 @@ static size_t count_of(const json_t *facts, const char *kind)
 enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
                                struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, NULL, err);
     if (x.rc == DR_OK) {
         x.rc = dr_shard_check_name(table, err);
     }
-    const json_t *facts = adm_facts(&x, table);
+    const json_t *facts = admin_facts(&x, table);
     if (x.rc == DR_OK && count_of(facts, "columns") == 0) {
         x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", table);
     }
     *out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool with_rules,
@@ -102,45 +102,45 @@ enum dr_code dr_front_check_table(struct dr_store *s, const char *table, struct 
 
 enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(node, NULL, err);
+    struct admin_script x = admin_begin(node, NULL, err);
     const char *seconds = "";
-    if (x.dialect == ADM_MARIADB) {
+    if (x.dialect == ADMIN_MARIADB) {
         seconds =
-            adm_text(&x, "SELECT @@global.innodb_lock_wait_timeout AS s FROM DUAL HAVING s > %d",
-                     DEADLOCK_WAIT_S_MAX);
+            admin_text(&x, "SELECT @@global.innodb_lock_wait_timeout AS s FROM DUAL HAVING s > %d",
+                       DEADLOCK_WAIT_S_MAX);
     }
     *out = (uint32_t)strtoul(seconds, NULL, 10);
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 /* --- trials --- */
 
-static void begin_trial(struct adm_script *x)
+static void begin_trial(struct admin_script *x)
 {
-    if (x->dialect == ADM_POSTGRES) {
-        adm_exec(x, "BEGIN");
-        adm_run(x, "SET LOCAL lock_timeout = '%ds'", TRIAL_WAIT_S);
-        adm_run(x, "SET LOCAL statement_timeout = '%ds'", TRIAL_TIME_S);
+    if (x->dialect == ADMIN_POSTGRES) {
+        admin_exec(x, "BEGIN");
+        admin_run(x, "SET LOCAL lock_timeout = '%ds'", TRIAL_WAIT_S);
+        admin_run(x, "SET LOCAL statement_timeout = '%ds'", TRIAL_TIME_S);
         return;
     }
-    if (strcmp(adm_text(x, "SELECT GET_LOCK(" TRIAL_LOCK ", %d)", TRIAL_TIME_S), "1") != 0 &&
+    if (strcmp(admin_text(x, "SELECT GET_LOCK(" TRIAL_LOCK ", %d)", TRIAL_TIME_S), "1") != 0 &&
         x->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_BUSY, "another plan is using the table " TRIAL);
     }
-    adm_exec(x, "DROP TABLE IF EXISTS " TRIAL);
+    admin_exec(x, "DROP TABLE IF EXISTS " TRIAL);
 }
 
 /* What a lost connection leaves is dropped by the next trial. */
-static enum dr_code end_trial(struct adm_script *x)
+static enum dr_code end_trial(struct admin_script *x)
 {
-    struct adm_script end = adm_begin(x->store, NULL, NULL);
-    adm_exec(&end, x->dialect == ADM_POSTGRES
-                       ? "ROLLBACK"
-                       : "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
-                         "DROP TABLE IF EXISTS " TRIAL "; DO RELEASE_LOCK(" TRIAL_LOCK
-                         "); END IF; END");
-    (void)adm_end(&end);
-    return adm_end(x);
+    struct admin_script end = admin_begin(x->store, NULL, NULL);
+    admin_exec(
+        &end, x->dialect == ADMIN_POSTGRES
+                  ? "ROLLBACK"
+                  : "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
+                    "DROP TABLE IF EXISTS " TRIAL "; DO RELEASE_LOCK(" TRIAL_LOCK "); END IF; END");
+    (void)admin_end(&end);
+    return admin_end(x);
 }
 
 enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, const char *extra,
@@ -148,18 +148,18 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
 {
     const struct dr_shard_id id = {.name = TRIAL};
     struct dr_err ignored = {0}; /* making the first shard says the same */
-    struct adm_script x = adm_begin(node, NULL, &ignored);
+    struct admin_script x = admin_begin(node, NULL, &ignored);
     x.id = &id;
     begin_trial(&x);
-    adm_run(&x, "CREATE TABLE " TRIAL " (%s) %s", adm_own_names(&x, columns), extra);
-    const json_t *facts = adm_facts(&x, TRIAL);
+    admin_run(&x, "CREATE TABLE " TRIAL " (%s) %s", admin_own_names(&x, columns), extra);
+    const json_t *facts = admin_facts(&x, TRIAL);
     *facts_out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
     (void)end_trial(&x);
-    if (x.dialect == ADM_MARIADB && count_of(*facts_out, "loose") > 0) {
+    if (x.dialect == ADMIN_MARIADB && count_of(*facts_out, "loose") > 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the unique index on %s would hold only within each shard; add the shard key to it",
-            adm_at(json_object_get(*facts_out, "loose"), 0));
+            admin_at(json_object_get(*facts_out, "loose"), 0));
     }
     return refuse_flaw(*facts_out, NULL, err);
 }
@@ -169,19 +169,19 @@ static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
     return dr_fail(err, DR_REFUSED,
                    "the shard key %s decides where each row lives, so its values, type and "
                    "collation cannot be changed, and rows must be inserted through a front",
-                   adm_at(json_object_get(before, "key"), 0));
+                   admin_at(json_object_get(before, "key"), 0));
 }
 
-void adm_need_same_hash(struct adm_script *x, const json_t *before)
+void admin_need_same_hash(struct admin_script *x, const json_t *before)
 {
-    const json_t *now = adm_facts(x, x->id->name);
+    const json_t *now = admin_facts(x, x->id->name);
     if (x->rc == DR_OK &&
         !json_equal(json_object_get(before, "hash"), json_object_get(now, "hash"))) {
         x->rc = refuse_new_key(before, x->err);
     }
 }
 
-static enum dr_code judge_change(const struct adm_script *x, const json_t *before,
+static enum dr_code judge_change(const struct admin_script *x, const json_t *before,
                                  const json_t *after, bool is_alone)
 {
     if (!json_equal(json_object_get(before, "hash"), json_object_get(after, "hash"))) {
@@ -189,7 +189,7 @@ static enum dr_code judge_change(const struct adm_script *x, const json_t *befor
     }
     /* Spider goes on after the highest number of an existing column. */
     if (count_of(after, "numbered") > count_of(before, "numbered") &&
-        !(x->dialect == ADM_MARIADB && is_alone &&
+        !(x->dialect == ADMIN_MARIADB && is_alone &&
           count_of(after, "columns") == count_of(before, "columns"))) {
         return dr_fail(x->err, DR_REFUSED,
                        "every shard and front would number the column by itself and give out the "
@@ -202,29 +202,30 @@ static enum dr_code judge_change(const struct adm_script *x, const json_t *befor
 /* Runs the statement on a stand-in for the table, and describes that before and after. A front on
  * PostgreSQL has no rows to rewrite, so it stands in for itself. Leaves *before_out NULL if there
  * is no stand-in. */
-static const json_t *run_trial(struct adm_script *x, const char *statement,
+static const json_t *run_trial(struct admin_script *x, const char *statement,
                                const json_t **before_out)
 {
     const char *name = x->id->name;
-    const struct dr_sql_token table = adm_altered_table(statement, name);
-    if (x->dialect == ADM_POSTGRES && adm_is_front(x)) {
-        *before_out = adm_facts(x, name);
-        adm_change_postgres_front(x, statement);
-        return adm_facts(x, name);
+    const struct dr_sql_token table = admin_altered_table(statement, name);
+    if (x->dialect == ADMIN_POSTGRES && admin_is_front(x)) {
+        *before_out = admin_facts(x, name);
+        admin_change_postgres_front(x, statement);
+        return admin_facts(x, name);
     }
-    if (table.len == 0 || (x->dialect == ADM_MARIADB && adm_has_word(statement, "PARTITION"))) {
+    if (table.len == 0 || (x->dialect == ADMIN_MARIADB && admin_has_word(statement, "PARTITION"))) {
         return NULL;
     }
-    adm_run(x,
-            x->dialect == ADM_POSTGRES ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
-                                       : "CREATE TABLE " TRIAL " LIKE \"%s\"",
-            name);
-    const json_t *before = adm_facts(x, TRIAL);
+    admin_run(x,
+              x->dialect == ADMIN_POSTGRES ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
+                                           : "CREATE TABLE " TRIAL " LIKE \"%s\"",
+              name);
+    const json_t *before = admin_facts(x, TRIAL);
     *before_out = x->rc == DR_OK ? before : NULL;
-    const char *tried = adm_format(x, "%.*s" TRIAL "%s", (int)(table.at - statement), statement,
-                                   table.at + table.len);
-    adm_exec(x, x->dialect == ADM_MARIADB ? adm_in_strict_mode(x, tried, TRIAL_WAIT_S) : tried);
-    return adm_facts(x, TRIAL);
+    const char *tried = admin_format(x, "%.*s" TRIAL "%s", (int)(table.at - statement), statement,
+                                     table.at + table.len);
+    admin_exec(x,
+               x->dialect == ADMIN_MARIADB ? admin_in_strict_mode(x, tried, TRIAL_WAIT_S) : tried);
+    return admin_facts(x, TRIAL);
 }
 
 enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *id,
@@ -232,20 +233,21 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
 {
     static const char *const definitions[] = {"ALTER",  "CREATE",  "DROP", "GRANT",
                                               "REVOKE", "COMMENT", NULL};
-    struct adm_script x = adm_begin(s, id, err);
-    const bool is_front = adm_is_front(&x);
-    const char *text = adm_fill(&x, statement);
-    const json_t *now = adm_facts(&x, id->name);
-    if (x.rc == DR_OK && adm_writes_key(text, id->name, adm_at(json_object_get(now, "key"), 0))) {
+    struct admin_script x = admin_begin(s, id, err);
+    const bool is_front = admin_is_front(&x);
+    const char *text = admin_fill(&x, statement);
+    const json_t *now = admin_facts(&x, id->name);
+    if (x.rc == DR_OK &&
+        admin_writes_key(text, id->name, admin_at(json_object_get(now, "key"), 0))) {
         x.rc = refuse_new_key(now, err);
-    } else if (x.rc == DR_OK && adm_altered_table(text, id->name).len > 0 &&
-               adm_replaces_table(text, is_front && x.dialect == ADM_MARIADB)) {
+    } else if (x.rc == DR_OK && admin_altered_table(text, id->name).len > 0 &&
+               admin_replaces_table(text, is_front && x.dialect == ADMIN_MARIADB)) {
         x.rc = dr_fail(err, DR_REFUSED,
                        "the table's name, and the engine and partitions of a front, cannot be "
                        "changed; for options of the shards, add --on-fronts never");
     }
     if (x.rc != DR_OK || !dr_sql_begins_with(text, definitions)) {
-        return adm_end(&x);
+        return admin_end(&x);
     }
     const json_t *before = NULL;
     begin_trial(&x);
@@ -264,32 +266,32 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
 
 /* --- rows --- */
 
-static bool has_stray_row_postgres(struct adm_script *x, const char *key, size_t shard,
+static bool has_stray_row_postgres(struct admin_script *x, const char *key, size_t shard,
                                    const struct dr_front *f)
 {
-    return json_array_size(
-               adm_list(x,
-                        "SELECT 1 FROM (SELECT \"%s\" AS k FROM \"" ADM_PARTITION "%s\" LIMIT %d) "
-                        "x WHERE NOT satisfies_hash_partition('\"%s\"'::regclass, %zu, %zu, k)",
-                        adm_replace(x, key, "\"", "\"\""), adm_at(f->tables, shard), SAMPLE_ROWS,
-                        x->id->name, json_array_size(f->tables), shard)) > 0;
+    return json_array_size(admin_list(
+               x,
+               "SELECT 1 FROM (SELECT \"%s\" AS k FROM \"" ADMIN_PARTITION "%s\" LIMIT %d) "
+               "x WHERE NOT satisfies_hash_partition('\"%s\"'::regclass, %zu, %zu, k)",
+               admin_replace(x, key, "\"", "\"\""), admin_at(f->tables, shard), SAMPLE_ROWS,
+               x->id->name, json_array_size(f->tables), shard)) > 0;
 }
 
 /* Only a literal makes MariaDB ask one partition. A row that is deleted meanwhile is missing from
  * the second sample. */
-static bool has_stray_row_spider(struct adm_script *x, const char *key, size_t shard)
+static bool has_stray_row_spider(struct admin_script *x, const char *key, size_t shard)
 {
-    const char *name = adm_format(x, "\"%s\"", adm_replace(x, key, "\"", "\"\""));
-    const char *sample = adm_format(
+    const char *name = admin_format(x, "\"%s\"", admin_replace(x, key, "\"", "\"\""));
+    const char *sample = admin_format(
         x,
         "SELECT CONCAT('_', CHARSET(CONCAT(%s)), ' x''', HEX(CONCAT(%s)), '''') FROM \"%s\" "
         "PARTITION (s%zu) ORDER BY %s LIMIT %d",
         name, name, x->id->name, shard, name, SAMPLE_ROWS);
-    const json_t *keys = adm_query(x, sample);
+    const json_t *keys = admin_query(x, sample);
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        if (json_array_size(adm_list(x, "SELECT 1 FROM \"%s\" WHERE %s = %s LIMIT 1", x->id->name,
-                                     name, adm_at(keys, i))) == 0 &&
-            adm_lists(adm_query(x, sample), adm_at(keys, i))) {
+        if (json_array_size(admin_list(x, "SELECT 1 FROM \"%s\" WHERE %s = %s LIMIT 1", x->id->name,
+                                       name, admin_at(keys, i))) == 0 &&
+            admin_lists(admin_query(x, sample), admin_at(keys, i))) {
             return true;
         }
     }
@@ -298,16 +300,16 @@ static bool has_stray_row_spider(struct adm_script *x, const char *key, size_t s
 
 enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, &f->id, err);
-    const char *key = adm_at(json_object_get(adm_facts(&x, f->id.name), "key"), 0);
+    struct admin_script x = admin_begin(s, &f->id, err);
+    const char *key = admin_at(json_object_get(admin_facts(&x, f->id.name), "key"), 0);
     for (size_t shard = 0; x.rc == DR_OK && shard < json_array_size(f->tables); shard++) {
-        if (x.dialect == ADM_POSTGRES ? has_stray_row_postgres(&x, key, shard, f)
-                                      : has_stray_row_spider(&x, key, shard)) {
+        if (x.dialect == ADMIN_POSTGRES ? has_stray_row_postgres(&x, key, shard, f)
+                                        : has_stray_row_spider(&x, key, shard)) {
             x.rc = dr_fail(err, DR_REFUSED,
                            "this front would look for rows of %s in other shards: it hashes the "
                            "key %s differently from the front that wrote them",
-                           adm_at(f->tables, shard), key);
+                           admin_at(f->tables, shard), key);
         }
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }

@@ -34,7 +34,7 @@ static size_t secret_length(const char *value)
     return (size_t)(at - value) + (*at == '\0' ? 0 : 1);
 }
 
-unsigned long long adm_hash_of_url(const char *url)
+unsigned long long admin_hash_of_url(const char *url)
 {
     char text[URL_BYTES + sizeof "passphrase=***"];
     size_t used = 0;

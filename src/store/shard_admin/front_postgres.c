@@ -19,140 +19,143 @@
 
 enum { DEFAULT_PORT = 5432 };
 
-static void prepare(struct adm_script *x)
+static void prepare(struct admin_script *x)
 {
-    adm_exec(x, "CREATE EXTENSION IF NOT EXISTS postgres_fdw");
+    admin_exec(x, "CREATE EXTENSION IF NOT EXISTS postgres_fdw");
 }
 
-static const char *option(struct adm_script *x, const char *name, const char *value)
+static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? "" : adm_format(x, ", %s %s", name, adm_literal(x, value));
+    return value == NULL ? "" : admin_format(x, ", %s %s", name, admin_literal(x, value));
 }
 
 /* With several hosts, libpq tries one after the other until it finds the primary. */
-static const char *address(struct adm_script *x, const struct dr_sqldb_url *url,
+static const char *address(struct admin_script *x, const struct dr_sqldb_url *url,
                            struct dr_url_part rest)
 {
     const char *hosts = url->socket != NULL ? url->socket : url->host;
-    const char *ports = adm_format(x, "%u", url->port);
+    const char *ports = admin_format(x, "%u", url->port);
     (void)dr_url_next(&rest, ',');
     const char *wanted = rest.at == NULL ? NULL : "read-write";
     while (rest.at != NULL) {
         struct dr_url_part host = {"", 0};
         uint32_t port = DEFAULT_PORT;
         (void)dr_url_address(dr_url_next(&rest, ','), &host, &port); /* checked by the survey */
-        hosts = adm_format(x, "%s,%.*s", hosts, (int)host.len, host.at);
-        ports = adm_format(x, "%s,%u", ports, port);
+        hosts = admin_format(x, "%s,%.*s", hosts, (int)host.len, host.at);
+        ports = admin_format(x, "%s,%u", ports, port);
     }
-    return adm_format(x, "port '%s'%s%s", ports, option(x, "host", hosts),
-                      option(x, "target_session_attrs", wanted));
+    return admin_format(x, "port '%s'%s%s", ports, option(x, "host", hosts),
+                        option(x, "target_session_attrs", wanted));
 }
 
 /* The mapping is for PUBLIC, so that grants on the front decide who may use it. Only the server's
  * owner can read the password. A host that loses power closes no connection. Without the TCP
  * limits, statements would wait for it for hours, and keep drover from locking the front for a
  * failover. */
-static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
+static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
-    adm_exec(x, "BEGIN");
-    adm_run(x,
-            "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
-            "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
-            "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
-            name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
-            dr_sql_tls_name(url->tls), option(x, "dbname", url->database),
-            option(x, "sslrootcert", url->tls_ca));
-    adm_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
-            adm_literal(x, url->user == NULL ? "" : url->user),
-            option(x, "password", url->password));
-    adm_exec(x, "COMMIT");
+    admin_exec(x, "BEGIN");
+    admin_run(
+        x,
+        "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
+        "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
+        "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
+        name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
+        dr_sql_tls_name(url->tls), option(x, "dbname", url->database),
+        option(x, "sslrootcert", url->tls_ca));
+    admin_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
+              admin_literal(x, url->user == NULL ? "" : url->user),
+              option(x, "password", url->password));
+    admin_exec(x, "COMMIT");
 }
 
-static void set_password(struct adm_script *x, const char *server, const char *password)
+static void set_password(struct admin_script *x, const char *server, const char *password)
 {
-    adm_run(x, "ALTER USER MAPPING FOR PUBLIC SERVER %s OPTIONS (SET password %s)", server,
-            adm_literal(x, password));
+    admin_run(x, "ALTER USER MAPPING FOR PUBLIC SERVER %s OPTIONS (SET password %s)", server,
+              admin_literal(x, password));
 }
 
-static void ask_server(struct adm_script *x, const char *server)
+static void ask_server(struct admin_script *x, const char *server)
 {
-    adm_exec(x, "BEGIN");
-    adm_run(x,
-            "CREATE FOREIGN TABLE %s () SERVER %s OPTIONS (schema_name 'pg_catalog', table_name "
-            "'pg_am')",
-            server, server);
-    (void)adm_list(x, "SELECT 1 FROM %s LIMIT 1", server);
-    adm_exec(x, "ROLLBACK");
+    admin_exec(x, "BEGIN");
+    admin_run(x,
+              "CREATE FOREIGN TABLE %s () SERVER %s OPTIONS (schema_name 'pg_catalog', table_name "
+              "'pg_am')",
+              server, server);
+    (void)admin_list(x, "SELECT 1 FROM %s LIMIT 1", server);
+    admin_exec(x, "ROLLBACK");
 }
 
 /* Never with CASCADE: a failover may have pointed partitions at it a moment ago. */
-static void drop_server(struct adm_script *x, const char *server)
+static void drop_server(struct admin_script *x, const char *server)
 {
-    adm_run(
+    admin_run(
         x,
         "DO $$BEGIN DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER %s; DROP SERVER IF EXISTS %s; "
         "EXCEPTION WHEN dependent_objects_still_exist THEN END$$",
         server, server);
 }
 
-static void tune_servers(struct adm_script *x, const char *prefix)
+static void tune_servers(struct admin_script *x, const char *prefix)
 {
-    adm_exec(x, adm_replace(x, postgres_servers_sql, "{prefix}", prefix));
+    admin_exec(x, admin_replace(x, postgres_servers_sql, "{prefix}", prefix));
 }
 
-static void add_partition(struct adm_script *x, struct adm_layout layout, size_t shard,
+static void add_partition(struct admin_script *x, struct admin_layout layout, size_t shard,
                           const char *schema)
 {
-    const char *table = adm_at(layout.tables, shard);
-    adm_run(x,
-            "CREATE FOREIGN TABLE \"" ADM_PARTITION
-            "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
-            "OPTIONS (schema_name %s, table_name '%s')",
-            table, x->id->name, json_array_size(layout.servers), shard,
-            adm_at(layout.servers, shard), adm_literal(x, schema), table);
+    const char *table = admin_at(layout.tables, shard);
+    admin_run(x,
+              "CREATE FOREIGN TABLE \"" ADMIN_PARTITION
+              "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
+              "OPTIONS (schema_name %s, table_name '%s')",
+              table, x->id->name, json_array_size(layout.servers), shard,
+              admin_at(layout.servers, shard), admin_literal(x, schema), table);
 }
 
 /* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
  * trigger for each row would keep every UPDATE from being sent to the nodes whole. */
-static void guard_key(struct adm_script *x)
+static void guard_key(struct admin_script *x)
 {
     const char *table = x->id->name;
-    const char *key = adm_text(
+    const char *key = admin_text(
         x,
         "SELECT quote_ident(attname) FROM pg_partitioned_table JOIN pg_attribute ON (attrelid, "
         "attnum) = (partrelid, partattrs[0]) WHERE partrelid = '\"%s\"'::regclass",
         table);
-    adm_run(x,
-            "CREATE OR REPLACE FUNCTION \"" KEY_GUARD
-            "%s\"() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE feature_not_supported USING "
-            "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
-            "and insert it again'; END$$",
-            x->id->table);
-    adm_run(x,
-            "CREATE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION \"" KEY_GUARD
-            "%s\"()",
-            key, table, x->id->table);
+    admin_run(
+        x,
+        "CREATE OR REPLACE FUNCTION \"" KEY_GUARD
+        "%s\"() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE feature_not_supported USING "
+        "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
+        "and insert it again'; END$$",
+        x->id->table);
+    admin_run(
+        x,
+        "CREATE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION \"" KEY_GUARD
+        "%s\"()",
+        key, table, x->id->table);
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
  * index; the shards enforce the key. */
-static void declare_key(struct adm_script *x, struct adm_script *model)
+static void declare_key(struct admin_script *x, struct admin_script *model)
 {
-    const char *key = adm_text(model, PRIMARY_KEY, model->id->name);
-    if (key[0] != '\0' && strcmp(key, adm_text(x, PRIMARY_KEY, x->id->name)) != 0) {
-        adm_exec(x, "SET LOCAL drover.is_changing = on");
-        adm_run(x,
-                "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
-                "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
-                x->id->name, x->id->table, x->id->table, key);
+    const char *key = admin_text(model, PRIMARY_KEY, model->id->name);
+    if (key[0] != '\0' && strcmp(key, admin_text(x, PRIMARY_KEY, x->id->name)) != 0) {
+        admin_exec(x, "SET LOCAL drover.is_changing = on");
+        admin_run(x,
+                  "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
+                  "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
+                  x->id->name, x->id->table, x->id->table, key);
     }
 }
 
-static void make(struct adm_script *x, struct adm_script *model, struct adm_layout layout)
+static void make(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
 {
-    const char *schema = adm_text(model, "SELECT current_schema()");
-    const char *shape = adm_at(adm_query(model, adm_fill(model, postgres_front_sql)), 0);
+    const char *schema = admin_text(model, "SELECT current_schema()");
+    const char *shape = admin_at(admin_query(model, admin_fill(model, postgres_front_sql)), 0);
     if (model->rc != DR_OK) {
         return;
     }
@@ -161,36 +164,36 @@ static void make(struct adm_script *x, struct adm_script *model, struct adm_layo
                         "a front numbers the rows itself; write GENERATED BY DEFAULT instead of "
                         "GENERATED ALWAYS AS IDENTITY");
     }
-    adm_exec(x, "BEGIN");
-    adm_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
-    adm_run(x, "COMMENT ON TABLE \"%s\" IS '" DR_SHARD_STAMP "%s'", x->id->name, x->id->owner);
+    admin_exec(x, "BEGIN");
+    admin_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
+    admin_run(x, "COMMENT ON TABLE \"%s\" IS '" DR_SHARD_STAMP "%s'", x->id->name, x->id->owner);
     guard_key(x);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
     }
     declare_key(x, model);
-    adm_exec(x, postgres_guard_sql);
-    adm_exec_all(x, adm_query(x, adm_fill(x, postgres_numbers_sql)));
-    adm_exec(x, "COMMIT");
+    admin_exec(x, postgres_guard_sql);
+    admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
+    admin_exec(x, "COMMIT");
 }
 
-static void update(struct adm_script *x, struct adm_script *model)
+static void update(struct admin_script *x, struct admin_script *model)
 {
-    adm_exec(x, "BEGIN");
-    adm_run(x, "SET LOCAL lock_timeout = '%ds'", ADM_UPDATE_WAIT_S);
+    admin_exec(x, "BEGIN");
+    admin_run(x, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
     declare_key(x, model);
-    adm_exec(x, postgres_guard_sql);
-    adm_exec(x, "COMMIT");
+    admin_exec(x, postgres_guard_sql);
+    admin_exec(x, "COMMIT");
 }
 
 /* Readers wait too: a transaction that has read a node would keep its old snapshot there. */
-static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
+static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
-    adm_exec(x, "BEGIN");
-    adm_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
-    adm_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
-    adm_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
-    const char *user = adm_text(
+    admin_exec(x, "BEGIN");
+    admin_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
+    admin_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
+    admin_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
+    const char *user = admin_text(
         x,
         "SELECT pg_describe_object(classid, objid, 0) FROM pg_constraint k JOIN pg_depend ON "
         "(refclassid, refobjid, deptype) = (k.tableoid, k.oid, 'n') WHERE conrelid = "
@@ -207,57 +210,57 @@ static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
     }
 }
 
-static void unlock(struct adm_script *x)
+static void unlock(struct admin_script *x)
 {
-    adm_exec(x, "ROLLBACK");
+    admin_exec(x, "ROLLBACK");
 }
 
-static const json_t *unbinding(struct adm_script *x, const char *places)
+static const json_t *unbinding(struct admin_script *x, const char *places)
 {
-    return adm_query(x, adm_replace(x, adm_fill(x, postgres_unbind_sql), "{places}", places));
+    return admin_query(x, admin_replace(x, admin_fill(x, postgres_unbind_sql), "{places}", places));
 }
 
 /* PostgreSQL converts no column of a foreign table with USING, and rebuilds no primary key above
  * one. The partitions hold no rows, so they are taken away meanwhile. */
-void adm_change_postgres_front(struct adm_script *x, const char *statement)
+void admin_change_postgres_front(struct admin_script *x, const char *statement)
 {
     const json_t *put_back = NULL;
-    adm_exec(x, "SET LOCAL drover.is_changing = on");
-    if (adm_altered_table(statement, x->id->name).len > 0 && adm_has_word(statement, "TYPE") &&
-        !adm_has_word(statement, "RENAME")) {
-        adm_run(x, "LOCK TABLE \"%s\"", x->id->name);
+    admin_exec(x, "SET LOCAL drover.is_changing = on");
+    if (admin_altered_table(statement, x->id->name).len > 0 && admin_has_word(statement, "TYPE") &&
+        !admin_has_word(statement, "RENAME")) {
+        admin_run(x, "LOCK TABLE \"%s\"", x->id->name);
         put_back = unbinding(x, "2, 1");
-        adm_exec_all(x, unbinding(x, "-1, -2"));
+        admin_exec_all(x, unbinding(x, "-1, -2"));
     }
-    adm_exec(x, statement);
-    adm_exec_all(x, put_back);
+    admin_exec(x, statement);
+    admin_exec_all(x, put_back);
 }
 
 /* A foreign table cannot change its server, so it is replaced. PostgreSQL adds none to a table that
  * has a primary key. */
-static void point(struct adm_script *x, struct adm_layout layout)
+static void point(struct admin_script *x, struct admin_layout layout)
 {
     const size_t count = json_array_size(layout.servers);
-    const char *partitions = adm_fill(
+    const char *partitions = admin_fill(
         x,
         "pg_inherits JOIN pg_class c ON c.oid = inhrelid AND inhparent = '\"{shard}\"'::regclass "
         "JOIN pg_foreign_table ON ftrelid = c.oid JOIN pg_foreign_server s ON s.oid = ftserver");
-    const char *schema = adm_text(x,
-                                  "SELECT option_value FROM %s, pg_options_to_table(ftoptions) "
-                                  "WHERE option_name = 'schema_name' LIMIT 1",
-                                  partitions);
-    const json_t *found = adm_list(
+    const char *schema = admin_text(x,
+                                    "SELECT option_value FROM %s, pg_options_to_table(ftoptions) "
+                                    "WHERE option_name = 'schema_name' LIMIT 1",
+                                    partitions);
+    const json_t *found = admin_list(
         x, "SELECT concat_ws(' ', c.relname, srvname, pg_get_expr(relpartbound, c.oid)) FROM %s",
         partitions);
-    json_t *outdated = adm_keep(x, json_object());
-    json_t *missing = adm_keep(x, json_array());
+    json_t *outdated = admin_keep(x, json_object());
+    json_t *missing = admin_keep(x, json_array());
     for (size_t i = 0; i < json_array_size(found); i++) {
-        adm_put(x, outdated, adm_at(found, i), json_true());
+        admin_put(x, outdated, admin_at(found, i), json_true());
     }
     for (size_t shard = 0; shard < count; shard++) {
-        const char *wanted =
-            adm_format(x, ADM_PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
-                       adm_at(layout.tables, shard), adm_at(layout.servers, shard), count, shard);
+        const char *wanted = admin_format(
+            x, ADMIN_PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
+            admin_at(layout.tables, shard), admin_at(layout.servers, shard), count, shard);
         if (json_object_del(outdated, wanted) != 0 &&
             json_array_append_new(missing, json_integer((json_int_t)shard)) != 0) {
             x->rc = dr_fail_nomem(x->err);
@@ -266,22 +269,22 @@ static void point(struct adm_script *x, struct adm_layout layout)
     const json_t *put_back = NULL;
     if (json_array_size(missing) > 0) {
         put_back = unbinding(x, "1");
-        adm_exec_all(x, unbinding(x, "-1"));
+        admin_exec_all(x, unbinding(x, "-1"));
     }
     const char *line;
     const json_t *unused;
     json_object_foreach(outdated, line, unused)
     {
-        adm_run(x, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
+        admin_run(x, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
     }
     for (size_t i = 0; i < json_array_size(missing); i++) {
         add_partition(x, layout, (size_t)json_integer_value(json_array_get(missing, i)), schema);
     }
-    adm_exec_all(x, put_back);
-    adm_exec(x, "COMMIT");
+    admin_exec_all(x, put_back);
+    admin_exec(x, "COMMIT");
 }
 
-const struct adm_front adm_front_postgres = {
+const struct admin_front admin_front_postgres = {
     .list_servers = "SELECT srvname FROM pg_foreign_server",
     .drop = postgres_drop_sql,
     .prepare = prepare,

@@ -11,9 +11,9 @@
 
 enum { COUNTER_WAIT_S = 2 };
 
-static void prepare(struct adm_script *x)
+static void prepare(struct admin_script *x)
 {
-    const json_t *found = adm_query(
+    const json_t *found = admin_query(
         x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
     if (x->rc == DR_OK && json_array_size(found) == 0) {
         x->rc = dr_fail(x->err, DR_REFUSED,
@@ -21,12 +21,12 @@ static void prepare(struct adm_script *x)
     }
 }
 
-static const char *option(struct adm_script *x, const char *name, const char *value)
+static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? "" : adm_format(x, ", %s %s", name, adm_literal(x, value));
+    return value == NULL ? "" : admin_format(x, ", %s %s", name, admin_literal(x, value));
 }
 
-static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
+static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
     (void)hosts; /* Spider knows one address, which `table node failover` changes */
@@ -34,38 +34,38 @@ static void add_server(struct adm_script *x, const char *name, const struct dr_s
         x->rc = dr_fail(x->err, DR_REFUSED,
                         "a node's URL requires TLS, but a Spider front connects without it");
     }
-    adm_run(x,
-            "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
-            name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
-            option(x, "DATABASE", url->database), option(x, "USER", url->user),
-            option(x, "PASSWORD", url->password));
+    admin_run(
+        x, "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
+        name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
+        option(x, "DATABASE", url->database), option(x, "USER", url->user),
+        option(x, "PASSWORD", url->password));
 }
 
 /* Spider reads it when the front is pointed again. */
-static void set_password(struct adm_script *x, const char *server, const char *password)
+static void set_password(struct admin_script *x, const char *server, const char *password)
 {
-    adm_run(x, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server, adm_literal(x, password));
+    admin_run(x, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server, admin_literal(x, password));
 }
 
-static void ask_server(struct adm_script *x, const char *server)
+static void ask_server(struct admin_script *x, const char *server)
 {
-    (void)adm_list(x, "SELECT spider_direct_sql('DO 0', '', 'srv \"%s\"')", server);
+    (void)admin_list(x, "SELECT spider_direct_sql('DO 0', '', 'srv \"%s\"')", server);
 }
 
-static void drop_server(struct adm_script *x, const char *server)
+static void drop_server(struct admin_script *x, const char *server)
 {
-    adm_run(x, "DROP SERVER IF EXISTS %s", server);
+    admin_run(x, "DROP SERVER IF EXISTS %s", server);
 }
 
-static const char *place_of(struct adm_script *x, struct adm_layout layout, size_t shard)
+static const char *place_of(struct admin_script *x, struct admin_layout layout, size_t shard)
 {
-    return adm_format(x, "srv \"%s\", table \"%s\"", adm_at(layout.servers, shard),
-                      adm_at(layout.tables, shard));
+    return admin_format(x, "srv \"%s\", table \"%s\"", admin_at(layout.servers, shard),
+                        admin_at(layout.tables, shard));
 }
 
 /* In mode 1 the front counts by itself. By default, every insert would lock the last row of every
  * shard, and two inserts would wait for each other on different nodes. */
-static const char *partitioning(struct adm_script *x, const char *key, struct adm_layout layout)
+static const char *partitioning(struct admin_script *x, const char *key, struct admin_layout layout)
 {
     struct dr_str out;
     dr_str_init(&out);
@@ -75,13 +75,13 @@ static const char *partitioning(struct adm_script *x, const char *key, struct ad
                     shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
     }
     dr_str_addc(&out, ')');
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }
 
 /* Repeats the mode, because reading the partitions' comments would make Spider ask the nodes. */
-static const char *comment(struct adm_script *x)
+static const char *comment(struct admin_script *x)
 {
-    return adm_format(x, "COMMENT = '%s, " OWN_COUNTER "'", adm_stamp(x));
+    return admin_format(x, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
 }
 
 static bool begins(const char *text, const char *with)
@@ -91,30 +91,30 @@ static bool begins(const char *text, const char *with)
 
 /* Spider would send the value of a generated column, which the shard refuses. So the front has an
  * ordinary column, which it only reads. The comment keeps a rollback from writing it. */
-static const char *without_expression(struct adm_script *x, const char *line)
+static const char *without_expression(struct admin_script *x, const char *line)
 {
     const char *from = begins(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
     if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
         return line;
     }
-    return adm_format(x, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
-                      strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
+    return admin_format(x, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
+                        strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
 }
 
 /* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
  * unique key without the shard key becomes a plain one. */
-static const char *front_columns(struct adm_script *x, const char *from, const char *upto,
+static const char *front_columns(struct admin_script *x, const char *from, const char *upto,
                                  const char *key)
 {
     static const char unique[] = "  UNIQUE";
     /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
-    const char *quoted = adm_format(x, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
+    const char *quoted = admin_format(x, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
     const char *comma = "(";
     struct dr_str out;
     dr_str_init(&out);
     for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
         const size_t bytes = strcspn(at + 1, "\n");
-        const char *line = adm_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+        const char *line = admin_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
         const char *list = strstr(line, "\" (");
         if (begins(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
             line += strlen(unique);
@@ -124,123 +124,126 @@ static const char *front_columns(struct adm_script *x, const char *from, const c
             comma = ",";
         }
     }
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }
 
 /* A DELETE that Spider sends to the nodes whole reports that it has deleted nothing, which an ORM
  * takes for a stale row. With a trigger, the server deletes row by row and counts. A front whose
  * account may not create triggers stays without. */
-static void count_deletes(struct adm_script *x)
+static void count_deletes(struct admin_script *x)
 {
     if (x->rc != DR_OK ||
-        json_array_size(adm_list(
+        json_array_size(admin_list(
             x,
             "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
             "AND EVENT_OBJECT_TABLE = '%s' AND EVENT_MANIPULATION = 'DELETE'",
             x->id->name)) > 0) {
         return;
     }
-    adm_run(x,
-            "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER \"drover_deletes_%s\" BEFORE "
-            "DELETE ON \"%s\" FOR EACH ROW BEGIN END",
-            ADM_UPDATE_WAIT_S, x->id->owner, x->id->name);
+    admin_run(
+        x,
+        "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER \"drover_deletes_%s\" BEFORE "
+        "DELETE ON \"%s\" FOR EACH ROW BEGIN END",
+        ADMIN_UPDATE_WAIT_S, x->id->owner, x->id->name);
     if (x->rc != DR_OK && dr_code_retry(x->rc) == DR_RETRY_NEVER) {
         x->rc = DR_OK;
         dr_err_clear(x->err);
     }
 }
 
-static void make(struct adm_script *x, struct adm_script *model, struct adm_layout layout)
+static void make(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
 {
     const char *shard = model->id->name;
-    const char *key = adm_text(model,
-                               "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
-                               "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
-                               "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
-                               shard);
-    const char *collation = adm_text(model,
-                                     "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE "
-                                     "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '%s'",
-                                     shard);
-    const char *from = strchr(adm_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
+    const char *key =
+        admin_text(model,
+                   "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
+                   "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
+                   "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
+                   shard);
+    const char *collation =
+        admin_text(model,
+                   "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE "
+                   "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '%s'",
+                   shard);
+    const char *from = strchr(admin_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
     const char *upto = from == NULL ? NULL : strstr(from, "\n)");
     if (upto != NULL && key[0] != '\0') {
-        adm_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
-                front_columns(x, from, upto, key), collation, comment(x),
-                partitioning(x, key, layout));
+        admin_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
+                  front_columns(x, from, upto, key), collation, comment(x),
+                  partitioning(x, key, layout));
         count_deletes(x);
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
 }
 
-void adm_plain_spider_columns(struct adm_script *x, uint32_t wait_s)
+void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s)
 {
-    const char *statement = adm_at(adm_query(x, adm_fill(x, mariadb_generated_sql)), 0);
+    const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
     if (statement[0] != '\0') {
-        adm_exec(x, adm_in_strict_mode(x, statement, wait_s));
+        admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
     }
 }
 
-static void update(struct adm_script *x, struct adm_script *model)
+static void update(struct admin_script *x, struct admin_script *model)
 {
     (void)model;
-    adm_plain_spider_columns(x, ADM_UPDATE_WAIT_S);
+    admin_plain_spider_columns(x, ADMIN_UPDATE_WAIT_S);
     count_deletes(x);
 }
 
 /* By default Spider would lock the shards as well, and drover could not fence them. */
-static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
+static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
-    adm_run(x, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u", silence_ms / 1000);
-    adm_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
-            wait_ms / 1000, wait_ms % 1000, x->id->name);
+    admin_run(x, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u", silence_ms / 1000);
+    admin_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
+              wait_ms / 1000, wait_ms % 1000, x->id->name);
 }
 
-static void unlock(struct adm_script *x)
+static void unlock(struct admin_script *x)
 {
-    adm_exec(x, "UNLOCK TABLES");
-    adm_exec(x, "SET SESSION wait_timeout = DEFAULT");
+    admin_exec(x, "UNLOCK TABLES");
+    admin_exec(x, "SET SESSION wait_timeout = DEFAULT");
 }
 
 /* A front starts counting from the shards' counters. Those of new copies know nothing of rows that
  * were deleted before they were copied. */
-static void hand_over_counter(struct adm_script *x, const char *definition,
-                              struct adm_layout layout)
+static void hand_over_counter(struct admin_script *x, const char *definition,
+                              struct admin_layout layout)
 {
     static const char before[] = "\n) ENGINE=SPIDER AUTO_INCREMENT=";
     const char *next = strstr(definition, before);
     for (size_t shard = 0; next != NULL && shard < json_array_size(layout.servers); shard++) {
         if (strstr(definition, place_of(x, layout, shard)) == NULL) {
             const char *digits = next + strlen(before);
-            (void)adm_list(x,
-                           "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
-                           "%.*s', '', 'srv \"%s\"')",
-                           adm_at(layout.tables, shard), COUNTER_WAIT_S,
-                           (int)strspn(digits, "0123456789"), digits,
-                           adm_at(layout.servers, shard));
+            (void)admin_list(x,
+                             "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
+                             "%.*s', '', 'srv \"%s\"')",
+                             admin_at(layout.tables, shard), COUNTER_WAIT_S,
+                             (int)strspn(digits, "0123456789"), digits,
+                             admin_at(layout.servers, shard));
         }
     }
 }
 
-static void point(struct adm_script *x, struct adm_layout layout)
+static void point(struct admin_script *x, struct admin_layout layout)
 {
     static const char before[] = "\n PARTITION BY KEY (";
-    const char *definition = adm_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
+    const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
     const char *from = strstr(definition, before);
     if (from != NULL) {
         hand_over_counter(x, definition, layout);
         from += strlen(before);
-        const char *key = adm_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
-        adm_run(x, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
-                partitioning(x, key, layout));
+        const char *key = admin_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
+        admin_run(x, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
+                  partitioning(x, key, layout));
     } else if (x->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
                         x->id->name);
     }
 }
 
-const struct adm_front adm_front_spider = {
+const struct admin_front admin_front_spider = {
     .list_servers = "SELECT Server_name FROM mysql.servers",
     .drop = "DROP TABLE \"{shard}\"",
     .prepare = prepare,

@@ -18,7 +18,7 @@ struct search {
     struct dr_err first_failure;
 };
 
-char *adm_url_at(const char *url, struct dr_url_part host, const char *option)
+char *admin_url_at(const char *url, struct dr_url_part host, const char *option)
 {
     const struct dr_url parts = dr_url_split(url, true);
     const char *separator = parts.options.at == NULL ? "?" : "&";
@@ -46,7 +46,7 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
     struct dr_err why = {0};
     /* A dead standby must not hold up the work for long, unless the URL sets a limit of its own. */
     bool is_patient = s->primary == NULL || strstr(s->url, "connect_timeout=") != NULL;
-    char *url = adm_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
+    char *url = admin_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
     enum dr_code rc = url == NULL ? dr_fail_nomem(&why) : dr_store_open(url, &store, &why);
     dr_free(url);
     if (rc == DR_OK) {

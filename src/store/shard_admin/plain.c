@@ -17,8 +17,8 @@
 
 static const struct {
     const char *obstacles, *columns, *key, *rows, *schema, *index_count;
-} dialects[ADM_DIALECTS] = {
-    [ADM_MARIADB] =
+} dialects[ADMIN_DIALECTS] = {
+    [ADMIN_MARIADB] =
         {
             .obstacles = mariadb_obstacles_sql,
             .columns = "SELECT GROUP_CONCAT(COLUMN_NAME, ' ', COLUMN_TYPE, IFNULL(CONCAT(' COLLATE "
@@ -31,7 +31,7 @@ static const struct {
             .index_count =
                 "SELECT COUNT(DISTINCT INDEX_NAME) FROM information_schema.STATISTICS" THIS_TABLE,
         },
-    [ADM_POSTGRES] =
+    [ADMIN_POSTGRES] =
         {
             .obstacles = postgres_obstacles_sql,
             /* Whether a type is named with its schema depends on the search path. */
@@ -58,26 +58,27 @@ bool dr_plain_is_named(const struct dr_shard_id *id)
            (id->name[bytes] == '\0' || strcmp(id->name + bytes, DR_PARKED_PLAIN) == 0);
 }
 
-static const char *ask(struct adm_script *x, const char *query)
+static const char *ask(struct admin_script *x, const char *query)
 {
-    return adm_at(adm_query(x, adm_fill(x, query)), 0);
+    return admin_at(admin_query(x, admin_fill(x, query)), 0);
 }
 
-static enum dr_code end_with(struct adm_script *x, json_t *result, json_t **out)
+static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **out)
 {
     *out = x->rc == DR_OK ? json_incref(result) : NULL;
-    return adm_end(x);
+    return admin_end(x);
 }
 
 enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                 struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    json_t *all = adm_keep(&x, json_array());
-    const json_t *rows = adm_query(&x, adm_fill(&x, dialects[x.dialect].obstacles));
+    struct admin_script x = admin_begin(s, id, err);
+    json_t *all = admin_keep(&x, json_array());
+    const json_t *rows = admin_query(&x, admin_fill(&x, dialects[x.dialect].obstacles));
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(rows); i++) {
         json_t *one = NULL;
-        x.rc = dr_json_parse("an obstacle", adm_at(rows, i), strlen(adm_at(rows, i)), &one, err);
+        x.rc =
+            dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one, err);
         if (x.rc == DR_OK && json_array_append_new(all, one) != 0) {
             x.rc = dr_fail_nomem(err);
         }
@@ -88,8 +89,8 @@ enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id
 enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    if (json_array_size(adm_comment(&x, id->name)) == 0 && x.rc == DR_OK) {
+    struct admin_script x = admin_begin(s, id, err);
+    if (json_array_size(admin_comment(&x, id->name)) == 0 && x.rc == DR_OK) {
         x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s in %s", id->name,
                        ask(&x, dialects[x.dialect].schema));
     }
@@ -100,80 +101,80 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
     json_t *facts =
         json_pack("{s:s,s:s,s:s,s:I,s:[s,s]}", "schema", schema, "columns", columns, "key", key,
                   "rows", rows, "shape", columns, ask(&x, dialects[x.dialect].index_count));
-    return end_with(&x, adm_keep(&x, facts), out);
+    return end_with(&x, admin_keep(&x, facts), out);
 }
 
 enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_err *err)
 {
-    static const char *const flaws[ADM_DIALECTS][2] = {
-        [ADM_MARIADB] =
+    static const char *const flaws[ADMIN_DIALECTS][2] = {
+        [ADMIN_MARIADB] =
             {"SELECT 'this needs MariaDB' FROM DUAL WHERE @@version NOT LIKE '%MariaDB%'",
              "SELECT 'a front needs MariaDB with mariadb-plugin-spider' FROM DUAL WHERE NOT EXISTS "
              "(SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> "
              "'NO')"},
-        [ADM_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
-                          "current_setting('server_version_num')::int < 140000",
-                          "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
-                          "USAGE on its wrapper' "
-                          "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
-                          "FROM pg_foreign_data_wrapper "
-                          "WHERE fdwname = 'postgres_fdw' AND "
-                          "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
+        [ADMIN_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
+                            "current_setting('server_version_num')::int < 140000",
+                            "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
+                            "USAGE on its wrapper' "
+                            "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
+                            "FROM pg_foreign_data_wrapper "
+                            "WHERE fdwname = 'postgres_fdw' AND "
+                            "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
     };
-    struct adm_script x = adm_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, NULL, err);
     for (int i = 0; i < (is_front ? 2 : 1); i++) {
-        const char *flaw = adm_at(adm_query(&x, flaws[x.dialect][i]), 0);
+        const char *flaw = admin_at(admin_query(&x, flaws[x.dialect][i]), 0);
         if (flaw[0] != '\0') {
             x.rc = dr_fail(err, DR_REFUSED, "%s", flaw);
         }
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
                                  const char *suffix, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    const char *name = adm_format(&x, "%s%s", id->table, suffix);
-    if (json_array_size(adm_comment(&x, name)) > 0) {
+    struct admin_script x = admin_begin(s, id, err);
+    const char *name = admin_format(&x, "%s%s", id->table, suffix);
+    if (json_array_size(admin_comment(&x, name)) > 0) {
         x.rc = dr_fail(err, DR_EXISTS, "the name %s is needed, and a table has it; rename that one",
                        name);
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 /* --- definitions --- */
 
 /* `stem` is what the names of the indexes begin with; "." matches none. */
-static json_t *ask_about_indexes(struct adm_script *x, const char *query, const char *stem,
+static json_t *ask_about_indexes(struct admin_script *x, const char *query, const char *stem,
                                  const char *name)
 {
-    const char *text = adm_fill(x, adm_format(x, "%s%s", postgres_indexes_named_sql, query));
-    text = adm_replace(x, adm_replace(x, text, "{stem}", stem), "{new}", name);
-    return adm_query(x, adm_replace(x, text, "{table}", x->id->table));
+    const char *text = admin_fill(x, admin_format(x, "%s%s", postgres_indexes_named_sql, query));
+    text = admin_replace(x, admin_replace(x, text, "{stem}", stem), "{new}", name);
+    return admin_query(x, admin_replace(x, text, "{table}", x->id->table));
 }
 
 /* SHOW CREATE TABLE has a line for each column and constraint, and then one for the options. Of two
  * comments the last one counts. */
-static const char *mariadb_likeness(struct adm_script *x, const char *name, const char *stamp)
+static const char *mariadb_likeness(struct admin_script *x, const char *name, const char *stamp)
 {
     const char *line = strchr(ask(x, "SHOW CREATE TABLE \"{shard}\""), '\n');
-    const char *comment = adm_at(adm_comment(x, x->id->name), 0);
-    const char *of_shard = adm_format(x, " \"%s_", x->id->name); /* begins names of indexes */
-    const char *of_table = adm_format(x, " \"%s_", x->id->table);
+    const char *comment = admin_at(admin_comment(x, x->id->name), 0);
+    const char *of_shard = admin_format(x, " \"%s_", x->id->name); /* begins names of indexes */
+    const char *of_table = admin_format(x, " \"%s_", x->id->table);
     const char *separator = "";
     struct dr_str out;
     dr_str_init(&out);
     dr_str_addf(&out, "CREATE TABLE \"%s\" (", name);
     for (; line != NULL && line[1] == ' '; line = strchr(line + 1, '\n')) {
         int bytes = (int)strcspn(line + 1, "\n");
-        const char *text = adm_format(x, "%.*s", bytes - (line[bytes] == ','), line + 1);
+        const char *text = admin_format(x, "%.*s", bytes - (line[bytes] == ','), line + 1);
         const char *name_end = strstr(text, "\" ");
         if (strstr(text, "  CONSTRAINT ") != text || name_end == NULL ||
             strstr(name_end, "\" FOREIGN KEY (") != name_end) {
             const bool is_column = strstr(text, "  \"") == text;
             dr_str_addf(&out, "%s\n%s", separator,
-                        is_column ? text : adm_replace(x, text, of_shard, of_table));
+                        is_column ? text : admin_replace(x, text, of_shard, of_table));
             separator = ",";
         }
     }
@@ -182,23 +183,24 @@ static const char *mariadb_likeness(struct adm_script *x, const char *name, cons
         comment += *comment == ' ';
     }
     comment =
-        adm_format(x, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "", comment);
+        admin_format(x, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "", comment);
     if (line != NULL) {
         int bytes = 1 + (int)strcspn(line + 1, "\n");
-        dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, adm_literal(x, comment), line + bytes);
+        dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, admin_literal(x, comment),
+                    line + bytes);
     }
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }
 
 enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *id, const char *name,
                                  json_t **out, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
+    struct admin_script x = admin_begin(s, id, err);
     bool is_shard = dr_plain_is_named(id);
-    const char *stamp = is_shard ? adm_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
-    if (x.dialect == ADM_MARIADB) {
+    const char *stamp = is_shard ? admin_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
+    if (x.dialect == ADMIN_MARIADB) {
         const char *create = mariadb_likeness(&x, name, stamp);
-        return end_with(&x, adm_keep(&x, json_pack("[s]", create)), out);
+        return end_with(&x, admin_keep(&x, json_pack("[s]", create)), out);
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
     if (x.rc == DR_OK && is_shard &&
@@ -209,16 +211,16 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
 }
 
 /* Spider checks this only now and then, so a front may work at first. */
-static void check_link(struct adm_script *node, struct dr_store *front)
+static void check_link(struct admin_script *node, struct dr_store *front)
 {
-    struct adm_script x = adm_begin(front, NULL, node->err);
+    struct admin_script x = admin_begin(front, NULL, node->err);
     const char *server = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@datadir) FROM DUAL";
-    const char *own = adm_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
-    if (x.rc == DR_OK && own[0] != '\0' && strcmp(own, adm_text(node, "%s", server)) == 0) {
+    const char *own = admin_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
+    if (x.rc == DR_OK && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
         x.rc = dr_fail(x.err, DR_REFUSED,
                        "it is the front's own server; set spider_same_server_link = 1 there");
     }
-    if (adm_end(&x) != DR_OK) {
+    if (admin_end(&x) != DR_OK) {
         node->rc = x.rc;
     }
 }
@@ -226,15 +228,15 @@ static void check_link(struct adm_script *node, struct dr_store *front)
 enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
                                  const json_t *definition, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, NULL, err);
-    if (x.dialect == ADM_POSTGRES) {
-        adm_exec(&x, "BEGIN");
-        adm_exec_all(&x, definition);
-        adm_exec(&x, "ROLLBACK");
+    struct admin_script x = admin_begin(s, NULL, err);
+    if (x.dialect == ADMIN_POSTGRES) {
+        admin_exec(&x, "BEGIN");
+        admin_exec_all(&x, definition);
+        admin_exec(&x, "ROLLBACK");
     } else {
         check_link(&x, front);
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id *id,
@@ -244,17 +246,17 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
         "SELECT format('DO %L', format('BEGIN COMMENT ON INDEX %1$I IS NULL; ALTER INDEX %1$I "
         "RENAME TO %2$I; END', relname, original)) FROM i WHERE to_regclass(quote_ident(original)) "
         "IS NULL";
-    struct adm_script x = adm_begin(s, id, err);
-    if (x.dialect == ADM_POSTGRES) {
-        const char *stem = adm_format(&x, "%s" DR_PARKED_PLAIN, id->table);
-        adm_exec_all(&x, ask_about_indexes(&x, renames, stem, ""));
+    struct admin_script x = admin_begin(s, id, err);
+    if (x.dialect == ADMIN_POSTGRES) {
+        const char *stem = admin_format(&x, "%s" DR_PARKED_PLAIN, id->table);
+        admin_exec_all(&x, ask_about_indexes(&x, renames, stem, ""));
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 /* --- obstacles that were accepted --- */
 
-static void run_briefly(struct adm_script *x, const json_t *obstacle, const char *key)
+static void run_briefly(struct admin_script *x, const json_t *obstacle, const char *key)
 {
     const char *statement = json_string_value(json_object_get(obstacle, key));
     const char *mode = json_string_value(json_object_get(obstacle, "sql_mode"));
@@ -262,26 +264,27 @@ static void run_briefly(struct adm_script *x, const json_t *obstacle, const char
     if (statement == NULL || statement[0] == '\0') {
         return;
     }
-    if (x->dialect == ADM_POSTGRES) {
-        adm_run(x, "SET LOCAL lock_timeout = %u", ms);
-        adm_exec(x, statement);
+    if (x->dialect == ADMIN_POSTGRES) {
+        admin_run(x, "SET LOCAL lock_timeout = %u", ms);
+        admin_exec(x, statement);
     } else { /* without foreign_key_checks, a key is added without copying the table */
-        adm_run(x,
-                "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, sql_mode = %s "
-                "FOR EXECUTE IMMEDIATE %s",
-                ms / 1000, ms % 1000, adm_literal(x, mode == NULL ? "" : mode),
-                adm_literal(x, statement));
+        admin_run(
+            x,
+            "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, sql_mode = %s "
+            "FOR EXECUTE IMMEDIATE %s",
+            ms / 1000, ms % 1000, admin_literal(x, mode == NULL ? "" : mode),
+            admin_literal(x, statement));
     }
 }
 
 /* Rows that were written while a foreign key was gone may violate it. It then stays NOT VALID. */
-static void validate(struct adm_script *x, const json_t *obstacle)
+static void validate(struct admin_script *x, const json_t *obstacle)
 {
-    struct adm_script attempt = adm_begin(x->store, x->id, NULL);
-    adm_exec(&attempt, "BEGIN");
+    struct admin_script attempt = admin_begin(x->store, x->id, NULL);
+    admin_exec(&attempt, "BEGIN");
     run_briefly(&attempt, obstacle, "check");
-    adm_exec(&attempt, "COMMIT");
-    if (adm_end(&attempt) == DR_BUSY) {
+    admin_exec(&attempt, "COMMIT");
+    if (admin_end(&attempt) == DR_BUSY) {
         x->rc = dr_fail(x->err, DR_BUSY, "a lock keeps %s from being validated",
                         json_string_value(json_object_get(obstacle, "name")));
     }
@@ -290,18 +293,18 @@ static void validate(struct adm_script *x, const json_t *obstacle)
 enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                              const json_t *obstacles, bool is_on, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
+    struct admin_script x = admin_begin(s, id, err);
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
-        adm_exec(&x, "BEGIN");
+        admin_exec(&x, "BEGIN");
         run_briefly(&x, one, "off");
         if (is_on) {
             run_briefly(&x, one, "on");
         }
-        adm_exec(&x, "COMMIT");
+        admin_exec(&x, "COMMIT");
         if (is_on && x.rc == DR_OK) {
             validate(&x, one);
         }
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }

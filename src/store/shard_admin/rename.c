@@ -17,7 +17,7 @@ static const char sqlite_other_names[] =
     "AND instr(lower(name), lower('{shard}')) = 0";
 
 /* PostgreSQL folds the name where `table exec` has put it without quotes. */
-static const char *rename_in(struct adm_script *x, const char *text, const char *name)
+static const char *rename_in(struct admin_script *x, const char *text, const char *name)
 {
     const size_t bytes = strlen(x->id->name);
     struct dr_str out = {0};
@@ -29,7 +29,7 @@ static const char *rename_in(struct adm_script *x, const char *text, const char 
         }
     }
     dr_str_add(&out, text);
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }
 
 enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id *id,
@@ -41,23 +41,23 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
     if (rc != DR_OK) {
         return rc;
     }
-    struct adm_script x = adm_begin(s, id, err);
-    (void)adm_keep(&x, definition);
+    struct admin_script x = admin_begin(s, id, err);
+    (void)admin_keep(&x, definition);
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(definition); i++) {
-        const char *renamed = rename_in(&x, adm_at(definition, i), name);
+        const char *renamed = rename_in(&x, admin_at(definition, i), name);
         if (json_array_set_new(definition, i, json_string_nocheck(renamed)) != 0) {
             x.rc = dr_fail_nomem(err);
         }
     }
     *out = x.rc == DR_OK ? json_incref(definition) : NULL;
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 enum dr_code dr_shard_fixed_names(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                   struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    const char *query = x.dialect == ADM_POSTGRES ? postgres_other_names : sqlite_other_names;
-    *out = x.dialect == ADM_MARIADB ? NULL : json_incref(adm_query(&x, adm_fill(&x, query)));
-    return adm_end(&x);
+    struct admin_script x = admin_begin(s, id, err);
+    const char *query = x.dialect == ADMIN_POSTGRES ? postgres_other_names : sqlite_other_names;
+    *out = x.dialect == ADMIN_MARIADB ? NULL : json_incref(admin_query(&x, admin_fill(&x, query)));
+    return admin_end(&x);
 }

@@ -15,8 +15,8 @@ static const struct {
     const char *definition[4]; /* queries that give statements; ends with NULL */
     const char *attachments, *analyze;
     const char *read_only; /* gives a row if so */
-} dialects[ADM_DIALECTS] = {
-    [ADM_SQLITE] =
+} dialects[ADMIN_DIALECTS] = {
+    [ADMIN_SQLITE] =
         {
             .definition = {"SELECT sql FROM sqlite_master WHERE tbl_name = '{shard}' COLLATE "
                            "NOCASE AND type IN ('table', 'index') ORDER BY type DESC, name"},
@@ -26,14 +26,14 @@ static const struct {
             .analyze = "ANALYZE \"{shard}\"",
             .read_only = "SELECT 1 FROM pragma_query_only WHERE query_only",
         },
-    [ADM_MARIADB] =
+    [ADMIN_MARIADB] =
         {
             .definition = {"SHOW CREATE TABLE \"{shard}\"", mariadb_grants_sql},
             .attachments = mariadb_attachments_sql,
             .analyze = "ANALYZE TABLE \"{shard}\"",
             .read_only = "SELECT 1 FROM DUAL WHERE @@read_only",
         },
-    [ADM_POSTGRES] =
+    [ADMIN_POSTGRES] =
         {
             .definition = {postgres_table_sql, postgres_details_sql, postgres_grants_sql},
             .attachments = postgres_attachments_sql,
@@ -42,19 +42,19 @@ static const struct {
         },
 };
 
-const json_t *adm_grants(struct adm_script *x)
+const json_t *admin_grants(struct admin_script *x)
 {
-    return adm_query(
-        x, adm_fill(x, x->dialect == ADM_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
+    return admin_query(
+        x, admin_fill(x, x->dialect == ADMIN_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
 }
 
 enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                  struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    json_t *all = adm_keep(&x, json_array());
+    struct admin_script x = admin_begin(s, id, err);
+    json_t *all = admin_keep(&x, json_array());
     for (const char *const *query = dialects[x.dialect].definition; *query != NULL; query++) {
-        if (json_array_extend(all, adm_query(&x, adm_fill(&x, *query))) != 0 && x.rc == DR_OK) {
+        if (json_array_extend(all, admin_query(&x, admin_fill(&x, *query))) != 0 && x.rc == DR_OK) {
             x.rc = dr_fail_nomem(err);
         }
     }
@@ -62,41 +62,41 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
         x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", id->name);
     }
     *out = x.rc == DR_OK ? json_incref(all) : NULL;
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns)
 {
-    struct adm_script x = adm_begin(s, id, NULL);
-    const char *text = adm_own_names(&x, columns);
+    struct admin_script x = admin_begin(s, id, NULL);
+    const char *text = admin_own_names(&x, columns);
     char *copy = x.rc == DR_OK ? dr_strdup(text) : NULL;
-    (void)adm_end(&x);
+    (void)admin_end(&x);
     return copy;
 }
 
 enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                   struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    *out = json_incref(adm_query(&x, adm_fill(&x, dialects[x.dialect].attachments)));
-    return adm_end(&x);
+    struct admin_script x = admin_begin(s, id, err);
+    *out = json_incref(admin_query(&x, admin_fill(&x, dialects[x.dialect].attachments)));
+    return admin_end(&x);
 }
 
 enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
+    struct admin_script x = admin_begin(s, id, err);
     /* SQLite keeps statistics only in files whose user has asked for them. */
-    if (x.dialect != ADM_SQLITE || json_array_size(adm_comment(&x, "sqlite_stat1")) > 0) {
-        (void)adm_query(&x, adm_fill(&x, dialects[x.dialect].analyze));
+    if (x.dialect != ADMIN_SQLITE || json_array_size(admin_comment(&x, "sqlite_stat1")) > 0) {
+        (void)admin_query(&x, admin_fill(&x, dialects[x.dialect].analyze));
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
 enum dr_code dr_shard_check_writable(struct dr_store *s, struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, NULL, err);
-    if (json_array_size(adm_query(&x, dialects[x.dialect].read_only)) > 0) {
+    struct admin_script x = admin_begin(s, NULL, err);
+    if (json_array_size(admin_query(&x, dialects[x.dialect].read_only)) > 0) {
         x.rc = dr_fail(err, DR_READONLY, "it is read-only; use the URL of the primary");
     }
-    return adm_end(&x);
+    return admin_end(&x);
 }

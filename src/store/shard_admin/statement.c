@@ -51,7 +51,7 @@ static struct dr_sql_token unqualified(struct dr_sql_token t)
     return t;
 }
 
-struct dr_sql_token adm_altered_table(const char *statement, const char *table)
+struct dr_sql_token admin_altered_table(const char *statement, const char *table)
 {
     struct dr_sql_token t = first(statement);
     const bool is_alter = dr_sql_token_is(t, "ALTER");
@@ -66,7 +66,7 @@ struct dr_sql_token adm_altered_table(const char *statement, const char *table)
     return is_name(t, table) ? t : (struct dr_sql_token){statement, 0};
 }
 
-bool adm_has_word(const char *statement, const char *words)
+bool admin_has_word(const char *statement, const char *words)
 {
     struct dr_sql_token t = first(statement);
     while (t.len > 0 && !dr_sql_token_is(t, words)) {
@@ -75,7 +75,7 @@ bool adm_has_word(const char *statement, const char *words)
     return t.len > 0;
 }
 
-bool adm_replaces_table(const char *statement, bool is_spider)
+bool admin_replaces_table(const char *statement, bool is_spider)
 {
     for (struct dr_sql_token t = first(statement); t.len > 0; t = after(t)) {
         const struct dr_sql_token next = after(t);
@@ -109,9 +109,9 @@ static bool assigns(struct dr_sql_token t, const char *column)
     return false;
 }
 
-bool adm_writes_key(const char *statement, const char *table, const char *key)
+bool admin_writes_key(const char *statement, const char *table, const char *key)
 {
-    const bool is_update = adm_has_word(statement, "UPDATE");
+    const bool is_update = admin_has_word(statement, "UPDATE");
     for (struct dr_sql_token t = first(statement); t.len > 0; t = after(t)) {
         const struct dr_sql_token object =
             unqualified(skip(after(t), "LOW_PRIORITY IGNORE INTO COLUMN"));
@@ -119,19 +119,19 @@ bool adm_writes_key(const char *statement, const char *table, const char *key)
             (is_update && dr_sql_token_is(t, "SET") && assigns(after(t), key)) ||
             (dr_sql_token_is(t, "ALTER") && is_name(object, key) &&
              dr_sql_token_is(skip(after(object), "SET DATA"), "TYPE") &&
-             adm_has_word(object.at, "USING"))) {
+             admin_has_word(object.at, "USING"))) {
             return true;
         }
     }
     return false;
 }
 
-const char *adm_own_names(struct adm_script *x, const char *columns)
+const char *admin_own_names(struct admin_script *x, const char *columns)
 {
-    const char *rest = adm_fill(x, columns);
+    const char *rest = admin_fill(x, columns);
     struct dr_str out;
     dr_str_init(&out);
-    for (struct dr_sql_token t = first(rest); x->dialect == ADM_POSTGRES && t.len > 0;
+    for (struct dr_sql_token t = first(rest); x->dialect == ADMIN_POSTGRES && t.len > 0;
          t = after(t)) {
         const struct dr_sql_token name = after(t);
         if (dr_sql_token_is(t, "CONSTRAINT") &&
@@ -143,5 +143,5 @@ const char *adm_own_names(struct adm_script *x, const char *columns)
         }
     }
     dr_str_add(&out, rest);
-    return adm_take(x, &out);
+    return admin_take(x, &out);
 }

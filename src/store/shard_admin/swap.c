@@ -33,40 +33,40 @@ enum {
  * that one first. */
 struct exchange {
     const struct dr_swap *swap;
-    struct adm_script lock; /* on the connection that holds the lock */
-    struct adm_script free; /* on the other one */
-    const char *coming;     /* the parked table; NULL: none */
-    const char *leaving;    /* what the table in use will be called; NULL: there is none */
+    struct admin_script lock; /* on the connection that holds the lock */
+    struct admin_script free; /* on the other one */
+    const char *coming;       /* the parked table; NULL: none */
+    const char *leaving;      /* what the table in use will be called; NULL: there is none */
 };
 
-static bool is_sentry(struct adm_script *x, const char *name)
+static bool is_sentry(struct admin_script *x, const char *name)
 {
-    return strcmp(adm_at(adm_comment(x, name), 0), SENTRY) == 0;
+    return strcmp(admin_at(admin_comment(x, name), 0), SENTRY) == 0;
 }
 
-static void drop_sentries(struct adm_script *x)
+static void drop_sentries(struct admin_script *x)
 {
     static const char *const suffixes[] = {DR_PARKED_PLAIN, DR_FRONT_SPARE};
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        const char *name = adm_format(x, "%s%s", x->id->table, suffixes[i]);
+        const char *name = admin_format(x, "%s%s", x->id->table, suffixes[i]);
         if (is_sentry(x, name)) {
-            adm_run(x, "DROP TABLE \"%s\"", name);
+            admin_run(x, "DROP TABLE \"%s\"", name);
         }
     }
 }
 
 /* The connection that renames holds this lock, and a dead client's holds it to its last statement.
  * PostgreSQL needs an open transaction. */
-static void take_turn(struct adm_script *x)
+static void take_turn(struct admin_script *x)
 {
-    if (x->dialect == ADM_POSTGRES) {
-        adm_run(x, "SET LOCAL lock_timeout = %d", VACUUM_WAIT_MS);
-        (void)adm_list(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover swap %s'))",
-                       x->id->owner);
+    if (x->dialect == ADMIN_POSTGRES) {
+        admin_run(x, "SET LOCAL lock_timeout = %d", VACUUM_WAIT_MS);
+        (void)admin_list(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover swap %s'))",
+                         x->id->owner);
         return;
     }
     const char *got =
-        adm_text(x, "SELECT GET_LOCK('drover swap %s', %d)", x->id->owner, RENAME_WAIT_S);
+        admin_text(x, "SELECT GET_LOCK('drover swap %s', %d)", x->id->owner, RENAME_WAIT_S);
     if (x->rc == DR_OK && strcmp(got, "1") != 0) {
         x->rc = dr_fail(x->err, DR_BUSY, "an earlier try is still switching %s", x->id->table);
     }
@@ -74,26 +74,26 @@ static void take_turn(struct adm_script *x)
 }
 
 /* Ends what take_turn and the locks began, whatever has failed. */
-static void release(const struct adm_script *x)
+static void release(const struct admin_script *x)
 {
-    struct adm_script end = adm_begin(x->store, x->id, NULL);
-    adm_exec(&end, "DISCLOSE");
-    adm_exec(&end, "ROLLBACK");
-    if (x->dialect == ADM_MARIADB) {
-        adm_exec(&end, "UNLOCK TABLES");
-        adm_exec(&end, "SET SESSION wait_timeout = DEFAULT");
-        adm_run(&end, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
+    struct admin_script end = admin_begin(x->store, x->id, NULL);
+    admin_exec(&end, "DISCLOSE");
+    admin_exec(&end, "ROLLBACK");
+    if (x->dialect == ADMIN_MARIADB) {
+        admin_exec(&end, "UNLOCK TABLES");
+        admin_exec(&end, "SET SESSION wait_timeout = DEFAULT");
+        admin_run(&end, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
     }
-    (void)adm_end(&end); /* a lost connection releases them too */
+    (void)admin_end(&end); /* a lost connection releases them too */
 }
 
-static bool is_plain(struct adm_script *x)
+static bool is_plain(struct admin_script *x)
 {
-    if (json_array_size(adm_comment(x, x->id->name)) == 0 || adm_is_stamped(x)) {
+    if (json_array_size(admin_comment(x, x->id->name)) == 0 || admin_is_stamped(x)) {
         return false;
     }
-    const char *parked = adm_format(x, "%s" DR_PARKED_PLAIN, x->id->table);
-    if (json_array_size(adm_comment(x, parked)) > 0) {
+    const char *parked = admin_format(x, "%s" DR_PARKED_PLAIN, x->id->table);
+    if (json_array_size(admin_comment(x, parked)) > 0) {
         x->rc = dr_fail(x->err, DR_CONFLICT, "another table has taken the name %s; rename it",
                         x->id->name);
     }
@@ -103,23 +103,23 @@ static bool is_plain(struct adm_script *x)
 enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, bool *out,
                               struct dr_err *err)
 {
-    struct adm_script x = adm_begin(s, id, err);
-    adm_exec(&x, "ENCLOSE");
+    struct admin_script x = admin_begin(s, id, err);
+    admin_exec(&x, "ENCLOSE");
     take_turn(&x);
     *out = is_plain(&x);
-    if (x.dialect == ADM_POSTGRES && /* a failed swap has left its mirror */
-        adm_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", id->table)[0] != '\0') {
-        adm_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
-        adm_run(&x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
-        adm_run(&x, "DROP FUNCTION " MIRROR " CASCADE", id->table);
-        adm_exec(&x, "DISCLOSE");
-        adm_exec(&x, "COMMIT");
+    if (x.dialect == ADMIN_POSTGRES && /* a failed swap has left its mirror */
+        admin_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", id->table)[0] != '\0') {
+        admin_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
+        admin_run(&x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
+        admin_run(&x, "DROP FUNCTION " MIRROR " CASCADE", id->table);
+        admin_exec(&x, "DISCLOSE");
+        admin_exec(&x, "COMMIT");
     }
     release(&x);
-    return adm_end(&x);
+    return admin_end(&x);
 }
 
-static void check_turn(const struct exchange *e, struct adm_script *x)
+static void check_turn(const struct exchange *e, struct admin_script *x)
 {
     take_turn(x);
     if (is_plain(x) == e->swap->is_to_plain && x->rc == DR_OK) {
@@ -155,28 +155,28 @@ static void lock_postgres(struct exchange *e)
         "FROM pg_depend JOIN pg_rewrite r ON (r.tableoid, r.oid) = (classid, objid) JOIN pg_class "
         "v "
         "ON v.oid = ev_class AND relkind = 'v' WHERE refobjid = '\"{shard}\"'::regclass";
-    struct adm_script *x = &e->lock;
-    adm_run(x, "LOCK TABLE \"%s%s\" IN SHARE UPDATE EXCLUSIVE MODE", x->id->table,
-            e->swap->is_to_plain ? DR_PARKED_PLAIN : "");
-    adm_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", SILENCE_MS + x->id->lock_ms);
-    adm_run(x, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
+    struct admin_script *x = &e->lock;
+    admin_run(x, "LOCK TABLE \"%s%s\" IN SHARE UPDATE EXCLUSIVE MODE", x->id->table,
+              e->swap->is_to_plain ? DR_PARKED_PLAIN : "");
+    admin_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", SILENCE_MS + x->id->lock_ms);
+    admin_run(x, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
     if (e->leaving != NULL) {
-        adm_exec_all(x, adm_query(x, adm_fill(x, views)));
-        adm_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->table);
+        admin_exec_all(x, admin_query(x, admin_fill(x, views)));
+        admin_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->table);
     }
 }
 
 /* Gives transactions whose snapshot is older than `xid` a moment to end. */
-static void outwait_snapshots(struct adm_script *x, const char *xid)
+static void outwait_snapshots(struct admin_script *x, const char *xid)
 {
     const dr_mono_ms until = dr_mono_now() + x->id->lock_ms;
     while (dr_mono_now() < until &&
-           json_array_size(adm_list(x,
-                                    "SELECT 1 FROM pg_stat_activity WHERE datname = "
-                                    "current_database() AND backend_type = 'client backend' AND "
-                                    "pid <> pg_backend_pid() AND "
-                                    "age(backend_xmin) >= age('%s'::xid) LIMIT 1",
-                                    xid)) > 0) {
+           json_array_size(admin_list(x,
+                                      "SELECT 1 FROM pg_stat_activity WHERE datname = "
+                                      "current_database() AND backend_type = 'client backend' AND "
+                                      "pid <> pg_backend_pid() AND "
+                                      "age(backend_xmin) >= age('%s'::xid) LIMIT 1",
+                                      xid)) > 0) {
         (void)dr_wait_ms(SNAPSHOT_PAUSE_MS, NULL, NULL);
     }
 }
@@ -186,24 +186,24 @@ static void outwait_snapshots(struct adm_script *x, const char *xid)
  * statements go on through the front, and a trigger keeps the plain table equal until the swap. */
 static void drain_into_mirror(struct exchange *e)
 {
-    struct adm_script *x = &e->lock;
+    struct admin_script *x = &e->lock;
     check_turn(e, x);
     lock_postgres(e);
     drain(e);
-    adm_exec(x, "SET LOCAL drover.is_changing = on");
-    adm_exec_all(
-        x, adm_query(x, adm_fill(x, adm_replace(x, postgres_mirror_sql, "{new}", e->coming))));
-    const char *xid = adm_text(x, "SELECT pg_current_xact_id()::xid::text");
-    adm_exec(x, "DISCLOSE");
-    adm_exec(x, "COMMIT");
+    admin_exec(x, "SET LOCAL drover.is_changing = on");
+    admin_exec_all(x, admin_query(x, admin_fill(x, admin_replace(x, postgres_mirror_sql, "{new}",
+                                                                 e->coming))));
+    const char *xid = admin_text(x, "SELECT pg_current_xact_id()::xid::text");
+    admin_exec(x, "DISCLOSE");
+    admin_exec(x, "COMMIT");
     dr_fault_mark("fleet.swap.mirrored");
     outwait_snapshots(x, xid);
-    adm_exec(x, "ENCLOSE");
+    admin_exec(x, "ENCLOSE");
 }
 
 static void swap_postgres(struct exchange *e)
 {
-    struct adm_script *x = &e->lock;
+    struct admin_script *x = &e->lock;
     const bool has_mirror = e->swap->has_front && e->swap->is_to_plain;
     const json_t *handover = NULL;
     if (has_mirror) {
@@ -212,29 +212,29 @@ static void swap_postgres(struct exchange *e)
     check_turn(e, x);
     lock_postgres(e);
     if (has_mirror) { /* without IF EXISTS: another try may have removed it */
-        adm_run(x, "DROP FUNCTION " MIRROR " CASCADE", x->id->table);
+        admin_run(x, "DROP FUNCTION " MIRROR " CASCADE", x->id->table);
     } else {
         drain(e);
     }
     if (e->swap->has_front) {
-        const char *query = adm_replace(x, postgres_handover_sql, "{new}", e->coming);
-        handover = adm_query(x, adm_fill(x, adm_replace(x, query, "{old}", e->leaving)));
+        const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
+        handover = admin_query(x, admin_fill(x, admin_replace(x, query, "{old}", e->leaving)));
     }
-    adm_run(x, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
-    adm_exec(x, "SET LOCAL drover.is_changing = on");
+    admin_run(x, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
+    admin_exec(x, "SET LOCAL drover.is_changing = on");
     if (e->leaving != NULL) {
-        adm_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", x->id->table, e->leaving);
+        admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", x->id->table, e->leaving);
     }
     if (e->coming != NULL) {
-        adm_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
+        admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
-    adm_exec_all(x, handover);
+    admin_exec_all(x, handover);
     if (!e->swap->has_front && e->swap->is_to_plain) {
-        adm_exec_all(x, adm_query(x, adm_fill(x, postgres_numbers_sql)));
+        admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
     }
     dr_fault_mark("fleet.swap.renaming");
-    adm_exec(x, "DISCLOSE");
-    adm_exec(x, "COMMIT");
+    admin_exec(x, "DISCLOSE");
+    admin_exec(x, "COMMIT");
 }
 
 /* --- MariaDB --- */
@@ -243,21 +243,21 @@ static void swap_postgres(struct exchange *e)
  * it with a deadlock. So this first looks for a moment in which nobody uses the table. */
 static void lock_mariadb(struct exchange *e)
 {
-    struct adm_script *x = &e->lock;
-    const char *tables =
-        adm_fill(x, e->swap->is_to_plain
-                        ? "\"{shard}\" WRITE"
-                        : "\"{shard}\" WRITE, \"{shard}\" AS t READ, \"drover_log_{shard}\" WRITE, "
-                          "\"drover_log_{shard}\" AS l WRITE, drover_shards READ");
-    const char *lock = adm_format(x, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
+    struct admin_script *x = &e->lock;
+    const char *tables = admin_fill(
+        x, e->swap->is_to_plain
+               ? "\"{shard}\" WRITE"
+               : "\"{shard}\" WRITE, \"{shard}\" AS t READ, \"drover_log_{shard}\" WRITE, "
+                 "\"drover_log_{shard}\" AS l WRITE, drover_shards READ");
+    const char *lock = admin_format(x, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
     uint32_t ms = x->id->lock_ms;
-    adm_run(x, "CREATE TABLE \"%s\" (n INT) COMMENT = '" SENTRY "'", e->leaving);
-    adm_run(x, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
+    admin_run(x, "CREATE TABLE \"%s\" (n INT) COMMENT = '" SENTRY "'", e->leaving);
+    admin_run(x, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
     if (e->swap->is_to_plain) { /* or Spider would lock the shards as well */
-        adm_exec(x, "SET SESSION spider_local_lock_table = 1");
+        admin_exec(x, "SET SESSION spider_local_lock_table = 1");
     }
     for (dr_mono_ms until = dr_mono_now() + ms; x->rc == DR_OK && dr_mono_now() < until;) {
-        adm_run(x, "%s NOWAIT", lock);
+        admin_run(x, "%s NOWAIT", lock);
         if (x->rc != DR_BUSY) {
             return;
         }
@@ -265,7 +265,7 @@ static void lock_mariadb(struct exchange *e)
         dr_err_clear(x->err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
-    adm_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000, lock);
+    admin_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000, lock);
 }
 
 /* A front starts counting from the counters of its shards. */
@@ -274,23 +274,23 @@ static void hand_over_counter(struct exchange *e)
     static const char before[] = " AUTO_INCREMENT=";
     const struct dr_swap *w = e->swap;
     const char *options =
-        strstr(adm_text(&e->lock, "SHOW CREATE TABLE \"%s\"", w->id.table), "\n) ENGINE=");
+        strstr(admin_text(&e->lock, "SHOW CREATE TABLE \"%s\"", w->id.table), "\n) ENGINE=");
     const char *digits = options == NULL ? NULL : strchr(options + strlen("\n) "), ' ');
     if (digits == NULL || strncmp(digits, before, strlen(before)) != 0) {
         return;
     }
     digits += strlen(before);
-    struct adm_script to = adm_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.err);
-    adm_run(
+    struct admin_script to = admin_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.err);
+    admin_run(
         &to,
         "SET STATEMENT max_statement_time = %u.%03u FOR ALTER TABLE \"%s\" AUTO_INCREMENT = %.*s",
         w->id.lock_ms / 1000, w->id.lock_ms % 1000, w->is_to_plain ? e->coming : w->model_name,
         (int)strspn(digits, "0123456789"), digits);
-    e->lock.rc = adm_end(&to);
+    e->lock.rc = admin_end(&to);
 }
 
 struct renaming {
-    struct adm_script *script;
+    struct admin_script *script;
     const char *statement;
     atomic_bool is_over;
 };
@@ -298,14 +298,15 @@ struct renaming {
 static void *rename_main(void *arg)
 {
     struct renaming *r = arg;
-    adm_exec(r->script, r->statement);
+    admin_exec(r->script, r->statement);
     atomic_store(&r->is_over, true);
     return NULL;
 }
 
-static void wait_for_rename(struct adm_script *x, const struct renaming *r, const char *connection)
+static void wait_for_rename(struct admin_script *x, const struct renaming *r,
+                            const char *connection)
 {
-    while (x->rc == DR_OK && json_array_size(adm_list(
+    while (x->rc == DR_OK && json_array_size(admin_list(
                                  x,
                                  "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %s AND "
                                  "STATE = 'Waiting for table metadata lock'",
@@ -320,15 +321,15 @@ static void wait_for_rename(struct adm_script *x, const struct renaming *r, cons
 /* The RENAME's result counts, whatever became of the lock. */
 static void rename_mariadb(struct exchange *e)
 {
-    struct adm_script *x = &e->free;
+    struct admin_script *x = &e->free;
     const char *name = x->id->table;
-    const char *connection = adm_text(x, "SELECT CONNECTION_ID()");
+    const char *connection = admin_text(x, "SELECT CONNECTION_ID()");
     const char *second =
-        e->coming == NULL ? "" : adm_format(x, ", \"%s\" TO \"%s\"", e->coming, name);
+        e->coming == NULL ? "" : admin_format(x, ", \"%s\" TO \"%s\"", e->coming, name);
     uint32_t ms = 2 * x->id->lock_ms;
     struct renaming r = {
         .script = x,
-        .statement = adm_format(
+        .statement = admin_format(
             x, "SET STATEMENT max_statement_time = %u.%03u FOR RENAME TABLE \"%s\" TO \"%s\"%s",
             ms / 1000, ms % 1000, name, e->leaving, second)};
     pthread_t thread;
@@ -338,7 +339,7 @@ static void rename_mariadb(struct exchange *e)
     }
     wait_for_rename(&e->lock, &r, connection);
     dr_fault_mark("fleet.swap.queued");
-    adm_run(&e->lock, "DROP TABLE \"%s\"", e->leaving);
+    admin_run(&e->lock, "DROP TABLE \"%s\"", e->leaving);
     dr_fault_mark("fleet.swap.renaming");
     release(&e->lock);
     (void)pthread_join(thread, NULL);
@@ -351,7 +352,7 @@ static void rename_mariadb(struct exchange *e)
 
 static void swap_mariadb(struct exchange *e)
 {
-    adm_exec(&e->free, "ENCLOSE");
+    admin_exec(&e->free, "ENCLOSE");
     check_turn(e, &e->free);
     if (e->free.rc != DR_OK) {
         return;
@@ -359,7 +360,7 @@ static void swap_mariadb(struct exchange *e)
     if (e->leaving == NULL) {
         drain(e);
         e->free.rc = e->lock.rc;
-        adm_run(&e->free, "RENAME TABLE \"%s\" TO \"%s\"", e->coming, e->swap->id.table);
+        admin_run(&e->free, "RENAME TABLE \"%s\" TO \"%s\"", e->coming, e->swap->id.table);
         return;
     }
     lock_mariadb(e);
@@ -374,39 +375,40 @@ enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
 {
     struct dr_err free_err = {0};
     struct exchange e = {.swap = w,
-                         .lock = adm_begin(w->is_to_plain ? w->second : w->store, &w->id, err),
+                         .lock = admin_begin(w->is_to_plain ? w->second : w->store, &w->id, err),
                          .free =
-                             adm_begin(w->is_to_plain ? w->store : w->second, &w->id, &free_err)};
-    const char *plain = adm_format(&e.lock, "%s" DR_PARKED_PLAIN, w->id.table);
-    const char *front = w->has_front ? adm_format(&e.lock, "%s" DR_FRONT_SPARE, w->id.table) : NULL;
+                             admin_begin(w->is_to_plain ? w->store : w->second, &w->id, &free_err)};
+    const char *plain = admin_format(&e.lock, "%s" DR_PARKED_PLAIN, w->id.table);
+    const char *front =
+        w->has_front ? admin_format(&e.lock, "%s" DR_FRONT_SPARE, w->id.table) : NULL;
     e.coming = w->is_to_plain ? plain : front;
     e.leaving = w->is_to_plain ? front : plain;
-    adm_exec(&e.lock, "ENCLOSE");
-    if (e.lock.dialect == ADM_POSTGRES) {
+    admin_exec(&e.lock, "ENCLOSE");
+    if (e.lock.dialect == ADMIN_POSTGRES) {
         swap_postgres(&e);
     } else {
         swap_mariadb(&e);
     }
     release(&e.lock);
     release(&e.free);
-    if (adm_end(&e.free) != DR_OK && e.lock.rc == DR_OK) {
+    if (admin_end(&e.free) != DR_OK && e.lock.rc == DR_OK) {
         e.lock.rc = dr_fail(err, e.free.rc, "%s", free_err.msg);
     }
-    return adm_end(&e.lock);
+    return admin_end(&e.lock);
 }
 
 enum dr_code dr_swap_copy_grants(const struct dr_swap *w, struct dr_err *err)
 {
     struct dr_shard_id shard = w->id;
     shard.name = w->model_name;
-    struct adm_script model = adm_begin(w->model, &shard, err);
-    const json_t *grants = adm_grants(&model);
+    struct admin_script model = admin_begin(w->model, &shard, err);
+    const json_t *grants = admin_grants(&model);
     for (size_t i = 0; model.rc == DR_OK && i < json_array_size(grants); i++) {
-        struct adm_script x = adm_begin(w->store, &w->id, err);
-        adm_exec(&x, adm_replace(&x, adm_at(grants, i), shard.name, w->id.table));
-        if (dr_code_retry(adm_end(&x)) != DR_RETRY_NEVER) {
+        struct admin_script x = admin_begin(w->store, &w->id, err);
+        admin_exec(&x, admin_replace(&x, admin_at(grants, i), shard.name, w->id.table));
+        if (dr_code_retry(admin_end(&x)) != DR_RETRY_NEVER) {
             model.rc = x.rc;
         }
     }
-    return adm_end(&model);
+    return admin_end(&model);
 }
