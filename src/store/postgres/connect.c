@@ -161,9 +161,9 @@ static enum dr_code connect_one(struct pg_conn *c, uint32_t limit_s, struct dr_e
     (void)PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE);
     while (status != PGRES_POLLING_OK) {
         if (status == PGRES_POLLING_FAILED) {
-            return pg_fail_connect(c, err);
+            return postgres_fail_connect(c, err);
         }
-        if (!pg_wait(c->pq, status == PGRES_POLLING_WRITING, until)) {
+        if (!postgres_wait(c->pq, status == PGRES_POLLING_WRITING, until)) {
             return dr_fail(err, DR_UNREACHABLE, "connect: %s: no answer within %u s", c->shown,
                            limit_s);
         }
@@ -201,13 +201,13 @@ static enum dr_code connect_target(struct pg_conn *c, struct target *t,
         return dr_fail_nomem(err);
     }
     (void)PQsetNoticeReceiver(c->pq, take_notice, c);
-    enum dr_code rc = PQstatus(c->pq) == CONNECTION_BAD ? pg_fail_connect(c, err)
+    enum dr_code rc = PQstatus(c->pq) == CONNECTION_BAD ? postgres_fail_connect(c, err)
                       : has_several                     ? DR_OK
                                                         : connect_one(c, limit_s, err);
-    return rc != DR_OK || PQsetnonblocking(c->pq, 1) == 0 ? rc : pg_fail_conn(c, err);
+    return rc != DR_OK || PQsetnonblocking(c->pq, 1) == 0 ? rc : postgres_fail_conn(c, err);
 }
 
-enum dr_code pg_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
+enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
     struct target t = {0};
     enum dr_code rc = resolve(u, &t, err);
@@ -272,7 +272,7 @@ static enum dr_code add_keywords(const char *text, struct dr_str *options, struc
     return DR_OK;
 }
 
-enum dr_code pg_complete(const char *url, struct dr_str *options, struct dr_err *err)
+enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
     struct dr_sqldb_url u = {0};
     struct target t = {0};

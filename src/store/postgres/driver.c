@@ -55,23 +55,24 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
         dr_str_addf(&sql, ";\nSET search_path = %s", u->search_path);
     }
     enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : pg_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0,
-                                            &affected, note_pooler, c, err);
+                                   : postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0,
+                                                  &affected, note_pooler, c, err);
     if (rc == DR_OK) {
-        rc = pg_run(c, sql.data, NULL, 0, &affected, NULL, NULL, err);
+        rc = postgres_run(c, sql.data, NULL, 0, &affected, NULL, NULL, err);
     }
     /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
      * that, which is harmless. */
     if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
-        enum dr_code checked = pg_run(c, "SET client_connection_check_interval = '5s'", NULL, 0,
-                                      &affected, NULL, NULL, NULL);
+        enum dr_code checked = postgres_run(c, "SET client_connection_check_interval = '5s'", NULL,
+                                            0, &affected, NULL, NULL, NULL);
         (void)checked;
     }
     if (rc == DR_OK) {
-        rc = pg_run(c,
-                    "SELECT current_database()::text, current_schema()::text, pg_is_in_recovery() "
-                    "OR current_setting('transaction_read_only')::bool",
-                    NULL, 0, &affected, note_facts, c, err);
+        rc = postgres_run(
+            c,
+            "SELECT current_database()::text, current_schema()::text, pg_is_in_recovery() "
+            "OR current_setting('transaction_read_only')::bool",
+            NULL, 0, &affected, note_facts, c, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
@@ -114,7 +115,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     }
     c->read_ms = (int64_t)u.read_s * 1000;
     c->is_pooled = u.is_pooled;
-    rc = pg_connect(c, &u, err);
+    rc = postgres_connect(c, &u, err);
     if (rc == DR_OK) {
         rc = set_session(c, &u, err);
     }
@@ -165,13 +166,13 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
     static const struct dr_sqldb_driver driver = {
         .open = open_conn,
         .close = close_conn,
-        .run = pg_run,
+        .run = postgres_run,
         .is_alive = is_conn_alive,
-        .pipe = pg_pipe,
-        .feed = pg_feed,
+        .pipe = postgres_pipe,
+        .feed = postgres_feed,
         .refusal = last_refusal,
-        .complete = pg_complete,
-        .send = pg_send,
+        .complete = postgres_complete,
+        .send = postgres_send,
     };
     return &driver;
 }

@@ -82,7 +82,7 @@ static void copy_message(char *buf, size_t buf_bytes, const char *text)
     }
 }
 
-enum dr_code pg_fail_conn(struct pg_conn *c, struct dr_err *err)
+enum dr_code postgres_fail_conn(struct pg_conn *c, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
     copy_message(message, sizeof message, PQerrorMessage(c->pq));
@@ -133,14 +133,14 @@ static void note_refusal(struct pg_conn *c, const PGresult *result, const char *
     dr_copy_text(c->refusal.name, sizeof c->refusal.name, name == NULL ? "" : name);
 }
 
-enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
+enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
     const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     const char *primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
     if (state == NULL) {
-        return pg_fail_conn(c, err); /* from libpq itself: the connection broke */
+        return postgres_fail_conn(c, err); /* from libpq itself: the connection broke */
     }
     copy_message(message, sizeof message, primary);
     note_refusal(c, result, state);
@@ -185,7 +185,7 @@ static const struct {
     {"for connection option", DR_INPUT}, {"invalid port number", DR_INPUT},
 };
 
-enum dr_code pg_fail_connect(struct pg_conn *c, struct dr_err *err)
+enum dr_code postgres_fail_connect(struct pg_conn *c, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
     const char *text = PQerrorMessage(c->pq);

@@ -14,14 +14,14 @@ static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusTyp
 {
     PGresult *result = NULL;
     if (PQsendQuery(c->pq, sql) == 0) {
-        return pg_fail_conn(c, err);
+        return postgres_fail_conn(c, err);
     }
-    enum dr_code rc = pg_flush_sent(c, err);
+    enum dr_code rc = postgres_flush_sent(c, err);
     if (rc == DR_OK) {
-        rc = pg_next_result(c, &result, err);
+        rc = postgres_next_result(c, &result, err);
     }
     if (rc == DR_OK && PQresultStatus(result) != wanted) {
-        rc = result == NULL ? pg_fail_conn(c, err) : pg_fail_result(c, result, err);
+        rc = result == NULL ? postgres_fail_conn(c, err) : postgres_fail_result(c, result, err);
     }
     PQclear(result);
     return rc;
@@ -33,7 +33,7 @@ static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err
     enum dr_code rc = DR_OK;
     for (;;) {
         PGresult *result = NULL;
-        enum dr_code got = pg_next_result(c, &result, rc == DR_OK ? err : NULL);
+        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : NULL);
         if (got != DR_OK) {
             return rc == DR_OK ? got : rc;
         }
@@ -49,14 +49,14 @@ static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err
             return rc == DR_OK ? dr_fail(err, DR_INTERNAL, "%s: COPY is out of step", c->shown)
                                : rc;
         } else if (rc == DR_OK) {
-            rc = pg_fail_result(c, result, err);
+            rc = postgres_fail_result(c, result, err);
         }
         PQclear(result);
     }
     if (PQstatus(c->pq) != CONNECTION_OK) {
         c->is_lost = true;
         if (rc == DR_OK) {
-            rc = pg_fail_conn(c, err);
+            rc = postgres_fail_conn(c, err);
         }
     }
     return rc;
@@ -68,18 +68,18 @@ static enum dr_code next_row(struct pg_conn *c, char **row, int *bytes, struct d
     for (;;) {
         *bytes = PQgetCopyData(c->pq, row, 1);
         if (*bytes == -2) {
-            return pg_fail_conn(c, err);
+            return postgres_fail_conn(c, err);
         }
         if (*bytes != 0) {
             return DR_OK;
         }
-        if (!pg_wait(c->pq, false, dr_mono_now() + c->read_ms)) {
+        if (!postgres_wait(c->pq, false, dr_mono_now() + c->read_ms)) {
             c->is_lost = true;
             return dr_fail(err, DR_UNREACHABLE, "%s: no row within %lld s", c->shown,
                            (long long)(c->read_ms / 1000));
         }
         if (PQconsumeInput(c->pq) == 0) {
-            return pg_fail_conn(c, err);
+            return postgres_fail_conn(c, err);
         }
     }
 }
@@ -102,7 +102,7 @@ static enum dr_code send_row(struct stream *s, const char *row, int bytes, struc
     }
     for (uint32_t i = 0; i < s->target_count; i++) {
         if (PQputCopyData(s->target[i]->pq, row, bytes) != 1) {
-            return pg_fail_conn(s->target[i], err);
+            return postgres_fail_conn(s->target[i], err);
         }
     }
     return DR_OK;
@@ -130,7 +130,7 @@ static enum dr_code pass_rows(struct stream *s, uint64_t bytes_max, struct dr_sq
             break;
         }
         for (uint32_t i = 0; unsent >= FLUSH_BYTES && rc == DR_OK && i < s->target_count; i++) {
-            rc = pg_flush_sent(s->target[i], err);
+            rc = postgres_flush_sent(s->target[i], err);
         }
         unsent = unsent >= FLUSH_BYTES ? 0 : unsent;
     }
@@ -146,7 +146,7 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
     if (s->is_source_begun && !s->is_source_read && !s->source->is_lost) {
         char *row = NULL;
         int bytes = 0;
-        pg_stop_server(s->source);
+        postgres_stop_server(s->source);
         while (next_row(s->source, &row, &bytes, NULL) == DR_OK && bytes > 0) {
             PQfreemem(row);
         }
@@ -164,17 +164,18 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
         if (c->is_lost) {
             continue;
         }
-        enum dr_code got = PQputCopyEnd(c->pq, why) == 1 ? pg_flush_sent(c, is_told ? err : NULL)
-                                                         : pg_fail_conn(c, is_told ? err : NULL);
+        enum dr_code got = PQputCopyEnd(c->pq, why) == 1
+                               ? postgres_flush_sent(c, is_told ? err : NULL)
+                               : postgres_fail_conn(c, is_told ? err : NULL);
         got = got == DR_OK ? finish_copy(c, &out->rows, is_told ? err : NULL) : got;
         rc = is_told ? got : rc;
     }
     return rc;
 }
 
-enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
-                     uint32_t target_count, const struct dr_sqldb_pipe *pipe,
-                     struct dr_sqldb_piped *out, struct dr_err *err)
+enum dr_code postgres_pipe(void *source, void *const *target, const char *const *into,
+                           uint32_t target_count, const struct dr_sqldb_pipe *pipe,
+                           struct dr_sqldb_piped *out, struct dr_err *err)
 {
     struct stream s = {.source = source, .lines = pipe->lines, .target_count = target_count};
     struct dr_str text;
@@ -219,16 +220,17 @@ static enum dr_code send_input(struct pg_conn *c, const struct dr_sqldb_input *i
         }
         for (size_t at = 0; rc == DR_OK && at < piece.len; at += FLUSH_BYTES) {
             size_t bytes = piece.len - at < FLUSH_BYTES ? piece.len - at : FLUSH_BYTES;
-            rc = PQputCopyData(c->pq, piece.data + at, (int)bytes) == 1 ? pg_flush_sent(c, err)
-                                                                        : pg_fail_conn(c, err);
+            rc = PQputCopyData(c->pq, piece.data + at, (int)bytes) == 1
+                     ? postgres_flush_sent(c, err)
+                     : postgres_fail_conn(c, err);
         }
     } while (rc == DR_OK && piece.len > 0);
     dr_str_fini(&piece);
     return rc;
 }
 
-enum dr_code pg_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
-                     uint64_t *affected, struct dr_err *err)
+enum dr_code postgres_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
+                           uint64_t *affected, struct dr_err *err)
 {
     struct pg_conn *c = impl;
     enum dr_code rc = begin_copy(c, sql, PGRES_COPY_IN, err);
@@ -244,8 +246,8 @@ enum dr_code pg_feed(void *impl, const char *sql, const struct dr_sqldb_input *i
     }
     struct dr_err *told = rc == DR_OK ? err : NULL;
     enum dr_code ended = PQputCopyEnd(c->pq, rc == DR_OK ? NULL : "drover: given up") == 1
-                             ? pg_flush_sent(c, told)
-                             : pg_fail_conn(c, told);
+                             ? postgres_flush_sent(c, told)
+                             : postgres_fail_conn(c, told);
     if (ended == DR_OK) {
         ended = finish_copy(c, affected, told);
     }

@@ -94,8 +94,8 @@ static const char *skip_thing(const char *sql, const char *at)
     return at + 1;
 }
 
-enum dr_code pg_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out,
-                        struct dr_err *err)
+enum dr_code postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out,
+                              struct dr_err *err)
 {
     uint32_t count = 0;
     for (const char *at = sql; *at != '\0';) {

@@ -117,7 +117,7 @@ static enum dr_code make_params(struct params *p, const struct dr_value *param, 
 
 /* ---- waiting ---- */
 
-bool pg_wait(PGconn *pq, bool for_write, dr_mono_ms until)
+bool postgres_wait(PGconn *pq, bool for_write, dr_mono_ms until)
 {
     for (;;) {
         struct pollfd fd = {.fd = PQsocket(pq), .events = for_write ? POLLIN | POLLOUT : POLLIN};
@@ -144,7 +144,7 @@ static enum dr_code fail_silent(struct pg_conn *c, struct dr_err *err)
                    c->shown, (long long)(c->read_ms / 1000));
 }
 
-enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err)
+enum dr_code postgres_flush_sent(struct pg_conn *c, struct dr_err *err)
 {
     for (;;) {
         int left = PQflush(c->pq);
@@ -152,7 +152,7 @@ enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err)
             /* The result reports a failed write, with the server's reason if it sent one. */
             return DR_OK;
         }
-        if (!pg_wait(c->pq, true, dr_mono_now() + c->read_ms)) {
+        if (!postgres_wait(c->pq, true, dr_mono_now() + c->read_ms)) {
             return fail_silent(c, err);
         }
         (void)PQconsumeInput(c->pq);
@@ -160,11 +160,11 @@ enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err)
 }
 
 /* The next result, NULL in *out at the end of the statement. */
-enum dr_code pg_next_result(struct pg_conn *c, PGresult **out, struct dr_err *err)
+enum dr_code postgres_next_result(struct pg_conn *c, PGresult **out, struct dr_err *err)
 {
     *out = NULL;
     while (PQisBusy(c->pq)) {
-        if (!pg_wait(c->pq, false, dr_mono_now() + c->read_ms)) {
+        if (!postgres_wait(c->pq, false, dr_mono_now() + c->read_ms)) {
             return fail_silent(c, err);
         }
         if (PQconsumeInput(c->pq) == 0 && PQstatus(c->pq) != CONNECTION_OK) {
@@ -271,7 +271,7 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
     return rc;
 }
 
-void pg_stop_server(struct pg_conn *c)
+void postgres_stop_server(struct pg_conn *c)
 {
     char message[256];
     PGcancel *cancel = PQgetCancel(c->pq);
@@ -297,7 +297,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
     case PGRES_SINGLE_TUPLE:
         if (rc != DR_OK || r->row == NULL) {
             if (rc != DR_OK && ++r->dropped == DROPPED_ROWS_MAX) {
-                pg_stop_server(c);
+                postgres_stop_server(c);
             }
             return rc;
         }
@@ -321,7 +321,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
     case PGRES_BAD_RESPONSE:
     case PGRES_NONFATAL_ERROR:
     case PGRES_FATAL_ERROR: {
-        enum dr_code failed = pg_fail_result(c, result, rc == DR_OK ? err : NULL);
+        enum dr_code failed = postgres_fail_result(c, result, rc == DR_OK ? err : NULL);
         return rc == DR_OK ? failed : rc;
     }
     case PGRES_COPY_OUT:
@@ -349,7 +349,7 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_c
     (void)PQsetSingleRowMode(c->pq);
     for (;;) {
         PGresult *result = NULL;
-        enum dr_code got = pg_next_result(c, &result, rc == DR_OK ? err : NULL);
+        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : NULL);
         if (got != DR_OK) {
             return rc == DR_OK ? got : rc;
         }
@@ -365,7 +365,7 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_c
     if (PQstatus(c->pq) != CONNECTION_OK) {
         c->is_lost = true;
         if (rc == DR_OK) {
-            return pg_fail_conn(c, err);
+            return postgres_fail_conn(c, err);
         }
     }
     return rc;
@@ -374,17 +374,17 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_c
 static enum dr_code end_pipeline(struct pg_conn *c, struct dr_err *err)
 {
     PGresult *result = NULL;
-    enum dr_code rc = pg_next_result(c, &result, err);
+    enum dr_code rc = postgres_next_result(c, &result, err);
     if (rc == DR_OK &&
         (PQresultStatus(result) != PGRES_PIPELINE_SYNC || PQexitPipelineMode(c->pq) == 0)) {
-        rc = pg_fail_conn(c, err);
+        rc = postgres_fail_conn(c, err);
     }
     PQclear(result);
     return rc;
 }
 
-static enum dr_code run_batch(struct pg_conn *c, const struct pg_batch *b, const struct params *p,
-                              struct reading *r, struct dr_err *err)
+static enum dr_code run_batch(struct pg_conn *c, const struct postgres_batch *b,
+                              const struct params *p, struct reading *r, struct dr_err *err)
 {
     const char *list = b->list.data;
     const bool is_pipeline = strlen(list) + 1 < b->list.len;
@@ -395,9 +395,9 @@ static enum dr_code run_batch(struct pg_conn *c, const struct pg_batch *b, const
                                     p->text, p->bytes, p->format, 0) != 0;
     }
     if (!is_sent || (is_pipeline && PQpipelineSync(c->pq) == 0)) {
-        return pg_fail_conn(c, err);
+        return postgres_fail_conn(c, err);
     }
-    enum dr_code rc = pg_flush_sent(c, err);
+    enum dr_code rc = postgres_flush_sent(c, err);
     for (size_t at = 0; !c->is_lost && at < b->list.len; at += strlen(list + at) + 1) {
         uint64_t ignored = 0;
         rc =
@@ -409,21 +409,21 @@ static enum dr_code run_batch(struct pg_conn *c, const struct pg_batch *b, const
             rc = ended;
         }
     }
-    return rc == DR_OK && c->is_lost ? pg_fail_conn(c, err) : rc;
+    return rc == DR_OK && c->is_lost ? postgres_fail_conn(c, err) : rc;
 }
 
 static enum dr_code run_alone(struct pg_conn *c, const char *sql, const struct params *p,
                               struct reading *r, struct dr_err *err)
 {
-    const struct pg_batch b = {.list = {.data = (char *)sql, .len = strlen(sql) + 1}};
+    const struct postgres_batch b = {.list = {.data = (char *)sql, .len = strlen(sql) + 1}};
     return run_batch(c, &b, p, r, err);
 }
 
 static enum dr_code run_in_session(struct pg_conn *c, const char *sql, const struct params *p,
                                    struct reading *r, struct dr_err *err)
 {
-    struct pg_batch b;
-    enum dr_code rc = pg_session_batch(c, sql, &b, err);
+    struct postgres_batch b;
+    enum dr_code rc = postgres_session_batch(c, sql, &b, err);
     if (rc == DR_OK) {
         rc = run_batch(c, &b, p, r, err);
     }
@@ -437,13 +437,14 @@ static enum dr_code run_in_session(struct pg_conn *c, const char *sql, const str
             rc = run_alone(c, sql, p, r, err);
         }
     }
-    pg_session_note(c, sql, &b, rc == DR_OK);
+    postgres_session_note(c, sql, &b, rc == DR_OK);
     dr_str_fini(&b.list);
     return rc;
 }
 
-enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param, uint32_t param_count,
-                    uint64_t *affected, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code postgres_run(void *impl, const char *sql, const struct dr_value *param,
+                          uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row, void *arg,
+                          struct dr_err *err)
 {
     struct pg_conn *c = impl;
     struct params p = {0};
@@ -453,7 +454,7 @@ enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param, u
         .affected = affected, .row = row, .arg = arg, .is_commit = strcmp(sql, "COMMIT") == 0};
     dr_str_init(&text);
     *affected = 0;
-    enum dr_code rc = pg_rewrite(sql, &text, &count, err);
+    enum dr_code rc = postgres_rewrite(sql, &text, &count, err);
     if (rc != DR_OK) {
         goto out;
     }
@@ -482,7 +483,7 @@ static enum dr_code send_call(struct pg_conn *c, const struct dr_sqldb_call *cal
     enum dr_code rc = make_params(&p, call->param, call->param_count, err);
     if (rc == DR_OK && PQsendQueryParams(c->pq, call->sql, (int)p.count, p.type, p.text, p.bytes,
                                          p.format, 0) == 0) {
-        rc = pg_fail_conn(c, err);
+        rc = postgres_fail_conn(c, err);
     }
     free_params(&p);
     return rc;
@@ -491,15 +492,16 @@ static enum dr_code send_call(struct pg_conn *c, const struct dr_sqldb_call *cal
 static enum dr_code send_calls(struct pg_conn *c, struct dr_sqldb_call *call, size_t count,
                                struct dr_err *err)
 {
-    enum dr_code rc = c->is_lost || PQenterPipelineMode(c->pq) == 0 ? pg_fail_conn(c, err) : DR_OK;
+    enum dr_code rc =
+        c->is_lost || PQenterPipelineMode(c->pq) == 0 ? postgres_fail_conn(c, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = send_call(c, &call[i], err);
     }
     if (rc != DR_OK || PQpipelineSync(c->pq) == 0) {
         c->is_lost = true; /* a part may have been sent */
-        return rc != DR_OK ? rc : pg_fail_conn(c, err);
+        return rc != DR_OK ? rc : postgres_fail_conn(c, err);
     }
-    rc = pg_flush_sent(c, err);
+    rc = postgres_flush_sent(c, err);
     for (size_t i = 0; !c->is_lost && i < count; i++) {
         struct reading r = {.affected = &call[i].affected,
                             .row = call[i].row,
@@ -513,10 +515,10 @@ static enum dr_code send_calls(struct pg_conn *c, struct dr_sqldb_call *call, si
     if (rc != DR_OK) {
         return rc;
     }
-    return ended == DR_OK && c->is_lost ? pg_fail_conn(c, err) : ended;
+    return ended == DR_OK && c->is_lost ? postgres_fail_conn(c, err) : ended;
 }
 
-enum dr_code pg_send(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err)
+enum dr_code postgres_send(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err)
 {
     struct pg_conn *c = impl;
     const int64_t usual_ms = c->read_ms;

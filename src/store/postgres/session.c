@@ -88,13 +88,13 @@ static void remember(struct dr_str *list, const char *line)
     }
 }
 
-static void add_own(struct pg_batch *b, const char *sql)
+static void add_own(struct postgres_batch *b, const char *sql)
 {
     b->own_at = b->list.len;
     add(&b->list, sql);
 }
 
-static void add_pooled(struct pg_conn *c, const char *sql, struct pg_batch *b)
+static void add_pooled(struct pg_conn *c, const char *sql, struct postgres_batch *b)
 {
     const bool is_idle = b->status == PQTRANS_IDLE;
     if (is_idle && (after(sql, "START TRANSACTION") != NULL || after(sql, "BEGIN") != NULL)) {
@@ -124,10 +124,10 @@ static void add_pooled(struct pg_conn *c, const char *sql, struct pg_batch *b)
     }
 }
 
-enum dr_code pg_session_batch(struct pg_conn *c, const char *sql, struct pg_batch *out,
-                              struct dr_err *err)
+enum dr_code postgres_session_batch(struct pg_conn *c, const char *sql, struct postgres_batch *out,
+                                    struct dr_err *err)
 {
-    *out = (struct pg_batch){.own_at = SIZE_MAX, .status = PQtransactionStatus(c->pq)};
+    *out = (struct postgres_batch){.own_at = SIZE_MAX, .status = PQtransactionStatus(c->pq)};
     if (c->is_pooled && after(sql, "CREATE TEMP") != NULL) {
         if (out->status == PQTRANS_IDLE) {
             return dr_fail(err, DR_UNSUPPORTED,
@@ -149,7 +149,8 @@ enum dr_code pg_session_batch(struct pg_conn *c, const char *sql, struct pg_batc
     return out->list.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-void pg_session_note(struct pg_conn *c, const char *sql, const struct pg_batch *b, bool is_done)
+void postgres_session_note(struct pg_conn *c, const char *sql, const struct postgres_batch *b,
+                           bool is_done)
 {
     if (!c->is_pooled) {
         return;
