@@ -316,7 +316,8 @@ static void fill_login(struct filling *f, const struct settings *s, struct dr_sq
     }
 }
 
-enum dr_code md_fill_url(struct dr_sqldb_url *u, struct dr_str *options, struct dr_err *err)
+enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *options,
+                                   struct dr_err *err)
 {
     struct settings s = {.arena = dr_arena_create(BLOCK_BYTES), .group = u->client_group};
     struct filling f = {.options = options};
@@ -343,12 +344,12 @@ enum dr_code md_fill_url(struct dr_sqldb_url *u, struct dr_str *options, struct 
     return rc == DR_OK && f.is_short ? dr_fail_nomem(err) : rc;
 }
 
-enum dr_code md_complete(const char *url, struct dr_str *options, struct dr_err *err)
+enum dr_code mariadb_link_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
     struct dr_sqldb_url u;
     enum dr_code rc = dr_sqldb_url_read(url, &u, err);
     if (rc == DR_OK) {
-        rc = md_fill_url(&u, options, err);
+        rc = mariadb_link_fill_url(&u, options, err);
     }
     dr_sqldb_url_fini(&u);
     return rc;

@@ -24,7 +24,8 @@ static const char session_setup[] =
 static const char mysql_setup[] = "/*!50708 SET SESSION max_execution_time = 0 */"
                                   "/*!80003 , information_schema_stats_expiry = 0 */";
 
-static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
+static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
+                                struct dr_err *err)
 {
     unsigned on = 1;
     /* Otherwise "localhost" would mean the default socket, whatever the port. */
@@ -46,11 +47,11 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
     }
     is_ok = is_ok && mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verifies) == 0;
     /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
-    md_refuse_local(c->mysql);
+    mariadb_link_refuse_local(c->mysql);
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
 }
 
-static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url *u,
+static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                    struct dr_err *err)
 {
     c->mysql = mysql_init(NULL);
@@ -63,7 +64,7 @@ static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url 
     if (mysql_real_connect(c->mysql, u->socket != NULL ? NULL : u->host, u->user,
                            u->password == NULL ? "" : u->password, u->database, u->port, u->socket,
                            CLIENT_FOUND_ROWS) == NULL) {
-        rc = md_fail_conn(c, err);
+        rc = mariadb_link_fail_conn(c, err);
         dr_wrap(err, "connect");
         return rc;
     }
@@ -76,10 +77,10 @@ static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url 
     return DR_OK;
 }
 
-static enum dr_code log_in(struct md_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
+static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
 {
     const bool names_password = u->password != NULL;
-    enum dr_code rc = md_fill_url(u, NULL, err);
+    enum dr_code rc = mariadb_link_fill_url(u, NULL, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -115,19 +116,20 @@ static enum dr_code note_flag(void *arg, const struct dr_value *value, uint32_t 
 /* A time limit would end the same statement on every try; the URL's read_timeout applies instead.
  * InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
  * works, and plans are refused with the reason. */
-static enum dr_code override_defaults(struct md_conn *c, struct dr_err *err)
+static enum dr_code override_defaults(struct mariadb_link_conn *c, struct dr_err *err)
 {
     uint64_t affected = 0;
     bool logs_statements = false;
-    enum dr_code rc = md_run_text(
+    enum dr_code rc = mariadb_link_run_text(
         c, mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0" : mysql_setup,
         &affected, NULL, NULL, err);
     if (rc == DR_OK) {
-        rc = md_run_text(c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'", &affected,
-                         note_flag, &logs_statements, err);
+        rc = mariadb_link_run_text(c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'",
+                                   &affected, note_flag, &logs_statements, err);
     }
     if (rc == DR_OK && logs_statements) {
-        rc = md_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL, err);
+        rc = mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL,
+                                   err);
     }
     if (rc == DR_DENIED) {
         dr_err_clear(err);
@@ -136,24 +138,24 @@ static enum dr_code override_defaults(struct md_conn *c, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code set_session(struct md_conn *c, const struct dr_sqldb_url *u,
+static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                 struct dr_sqldb_info *info, struct dr_err *err)
 {
     char sql[sizeof session_setup + 32];
     uint64_t affected = 0;
     uint32_t lock_s = dr_sqldb_url_lock_s(u);
     (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s);
-    enum dr_code rc = md_run_text(c, sql, &affected, NULL, NULL, err);
+    enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
     if (rc == DR_OK) {
         rc = override_defaults(c, err);
     }
     if (rc == DR_OK) {
-        rc = md_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", &affected,
-                         NULL, NULL, err);
+        rc = mariadb_link_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
+                                   &affected, NULL, NULL, err);
     }
     if (rc == DR_OK) {
-        rc = md_run_text(c, "SELECT @@global.read_only", &affected, note_flag, &info->is_read_only,
-                         err);
+        rc = mariadb_link_run_text(c, "SELECT @@global.read_only", &affected, note_flag,
+                                   &info->is_read_only, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
@@ -163,11 +165,11 @@ static enum dr_code set_session(struct md_conn *c, const struct dr_sqldb_url *u,
 
 static void close_conn(void *impl)
 {
-    struct md_conn *c = impl;
+    struct mariadb_link_conn *c = impl;
     if (c == NULL) {
         return;
     }
-    md_statements_close(c);
+    mariadb_link_statements_close(c);
     if (c->mysql != NULL) {
         mysql_close(c->mysql);
     }
@@ -179,7 +181,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
                               struct dr_err *err)
 {
     struct dr_sqldb_url u;
-    struct md_conn *c = NULL;
+    struct mariadb_link_conn *c = NULL;
     *impl = NULL;
     enum dr_code rc = dr_sqldb_url_parse(url, &u, err);
     if (rc != DR_OK) {
@@ -210,7 +212,7 @@ out:
  * ticket, so a ping decides. */
 static bool is_conn_alive(void *impl)
 {
-    struct md_conn *c = impl;
+    struct mariadb_link_conn *c = impl;
     char byte;
     if (c->is_lost) {
         return false;
@@ -226,7 +228,7 @@ static bool is_conn_alive(void *impl)
 
 static struct dr_sqldb_refusal *last_refusal(void *impl)
 {
-    return &((struct md_conn *)impl)->refusal;
+    return &((struct mariadb_link_conn *)impl)->refusal;
 }
 
 const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
@@ -234,12 +236,12 @@ const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
     static const struct dr_sqldb_driver driver = {
         .open = open_conn,
         .close = close_conn,
-        .run = md_run,
+        .run = mariadb_link_run,
         .is_alive = is_conn_alive,
-        .pipe = md_pipe,
-        .feed = md_feed,
+        .pipe = mariadb_link_pipe,
+        .feed = mariadb_link_feed,
         .refusal = last_refusal,
-        .complete = md_complete,
+        .complete = mariadb_link_complete,
     };
     return &driver;
 }

@@ -231,8 +231,8 @@ static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, co
     return refusal;
 }
 
-enum dr_code md_fail(struct md_conn *c, unsigned number, const char *state, const char *text,
-                     struct dr_err *err)
+enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, const char *state,
+                               const char *text, struct dr_err *err)
 {
     enum dr_code code = code_of(number, state, text);
     c->refusal = refusal_of(number, state, text);
@@ -242,22 +242,24 @@ enum dr_code md_fail(struct md_conn *c, unsigned number, const char *state, cons
     return dr_fail(err, code, "%s: %s (error %u)", c->shown, text, number);
 }
 
-enum dr_code md_fail_conn(struct md_conn *c, struct dr_err *err)
+enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *err)
 {
     if (mysql_errno(c->mysql) == 0) {
         c->is_lost = true;
         return dr_fail(err, DR_UNREACHABLE, "%s: the answer ended early without an error",
                        c->shown);
     }
-    return md_fail(c, mysql_errno(c->mysql), mysql_sqlstate(c->mysql), mysql_error(c->mysql), err);
+    return mariadb_link_fail(c, mysql_errno(c->mysql), mysql_sqlstate(c->mysql),
+                             mysql_error(c->mysql), err);
 }
 
-enum dr_code md_fail_stmt(struct md_conn *c, MYSQL_STMT *stmt, struct dr_err *err)
+enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
+                                    struct dr_err *err)
 {
     /* An error in the middle of a result is recorded only on the connection. */
     if (mysql_stmt_errno(stmt) == 0) {
-        return md_fail_conn(c, err);
+        return mariadb_link_fail_conn(c, err);
     }
-    return md_fail(c, mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt), mysql_stmt_error(stmt),
-                   err);
+    return mariadb_link_fail(c, mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt),
+                             mysql_stmt_error(stmt), err);
 }

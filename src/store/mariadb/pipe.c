@@ -22,7 +22,7 @@ enum {
 
 struct feed {
     const struct dr_sqldb_input *input; /* instead of a source */
-    struct md_conn *source;
+    struct mariadb_link_conn *source;
     MYSQL_RES *result;
     const MYSQL_FIELD *field;
     unsigned columns;
@@ -88,7 +88,7 @@ static MYSQL_ROW read_row(struct feed *f, const unsigned long **bytes)
     f->is_end = true;
     f->out->is_over = f->out->bytes > f->bytes_max;
     if (!f->out->is_over && mysql_errno(f->source->mysql) != 0) {
-        f->rc = md_fail_conn(f->source, f->err);
+        f->rc = mariadb_link_fail_conn(f->source, f->err);
     }
     return NULL;
 }
@@ -155,14 +155,14 @@ static int tell_feed(void *state, char *buf, unsigned bytes)
     return ER_NOT_ALLOWED;
 }
 
-void md_refuse_local(MYSQL *mysql)
+void mariadb_link_refuse_local(MYSQL *mysql)
 {
     mysql_set_local_infile_handler(mysql, begin_feed, read_feed, end_feed, tell_feed, NULL);
 }
 
 /* ---- targets ---- */
 
-static bool is_local_refused(struct md_conn *c)
+static bool is_local_refused(struct mariadb_link_conn *c)
 {
     unsigned number = mysql_errno(c->mysql);
     return number == ER_NOT_ALLOWED || number == ER_LOCAL_DISABLED_MYSQL ||
@@ -181,7 +181,8 @@ static enum dr_code note_warning(void *arg, const struct dr_value *value, uint32
 }
 
 /* A warning means that something else was stored than what was sent. */
-static enum dr_code check_warnings(struct md_conn *c, uint64_t expected, struct dr_err *err)
+static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expected,
+                                   struct dr_err *err)
 {
     struct dr_str text;
     uint64_t affected = 0;
@@ -189,7 +190,8 @@ static enum dr_code check_warnings(struct md_conn *c, uint64_t expected, struct 
         return DR_OK;
     }
     dr_str_init(&text);
-    enum dr_code rc = md_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err);
+    enum dr_code rc =
+        mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err);
     if (rc == DR_OK) {
         rc = dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
                      c->shown, dr_str_text(&text));
@@ -199,8 +201,8 @@ static enum dr_code check_warnings(struct md_conn *c, uint64_t expected, struct 
 }
 
 /* *is_refused_out: the server takes no LOCAL, and nothing was read for it. */
-static enum dr_code load(struct md_conn *c, const char *into, const char *columns, struct feed *f,
-                         bool *is_refused_out, struct dr_err *err)
+static enum dr_code load(struct mariadb_link_conn *c, const char *into, const char *columns,
+                         struct feed *f, bool *is_refused_out, struct dr_err *err)
 {
     uint64_t affected = 0;
     enum dr_code rc = DR_OK;
@@ -213,8 +215,8 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     }
     f->taken = 0;
     mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, f);
-    rc = md_run_text(c, sql, &affected, NULL, NULL, err);
-    md_refuse_local(c->mysql);
+    rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+    mariadb_link_refuse_local(c->mysql);
     dr_free(sql);
     *is_refused_out = rc != DR_OK && !c->is_lost && is_local_refused(c);
     c->is_local_off = c->is_local_off || *is_refused_out;
@@ -224,16 +226,16 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     return rc == DR_OK ? check_warnings(c, f->out->warnings_max, err) : rc;
 }
 
-enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
-                     uint64_t *affected, struct dr_err *err)
+enum dr_code mariadb_link_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
+                               uint64_t *affected, struct dr_err *err)
 {
-    struct md_conn *c = impl;
+    struct mariadb_link_conn *c = impl;
     struct feed f = {.input = input, .is_end = true, .err = err};
     enum dr_code rc = DR_OK;
     if (!c->is_local_off) {
         mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, &f);
-        rc = md_run_text(c, sql, affected, NULL, NULL, err);
-        md_refuse_local(c->mysql);
+        rc = mariadb_link_run_text(c, sql, affected, NULL, NULL, err);
+        mariadb_link_refuse_local(c->mysql);
         c->is_local_off = rc != DR_OK && !c->is_lost && is_local_refused(c);
     }
     dr_str_fini(&f.text);
@@ -288,7 +290,7 @@ static void add_literal(struct dr_str *to, const MYSQL_FIELD *f, const char *dat
     }
 }
 
-static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
+static enum dr_code replace_rows(struct feed *f, struct mariadb_link_conn *const *target,
                                  const char *const *into, uint32_t target_count,
                                  const char *columns, const char *values, struct dr_err *err)
 {
@@ -299,7 +301,7 @@ static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
             dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
                         f->out->warnings_max > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
         rc = sql == NULL ? dr_fail_nomem(err)
-                         : md_run_text(target[i], sql, &affected, NULL, NULL, err);
+                         : mariadb_link_run_text(target[i], sql, &affected, NULL, NULL, err);
         if (rc == DR_OK) {
             rc = check_warnings(target[i], f->out->warnings_max, err);
         }
@@ -309,7 +311,7 @@ static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
     return rc;
 }
 
-static enum dr_code pass_literals(struct feed *f, struct md_conn *const *target,
+static enum dr_code pass_literals(struct feed *f, struct mariadb_link_conn *const *target,
                                   const char *const *into, uint32_t target_count,
                                   const char *columns, struct dr_err *err)
 {
@@ -341,7 +343,7 @@ static enum dr_code pass_literals(struct feed *f, struct md_conn *const *target,
 
 /* ---- the pipe ---- */
 
-static enum dr_code pass_rows(struct feed *f, struct md_conn *const *target,
+static enum dr_code pass_rows(struct feed *f, struct mariadb_link_conn *const *target,
                               const char *const *into, uint32_t target_count, const char *columns,
                               struct dr_err *err)
 {
@@ -369,24 +371,24 @@ static enum dr_code pass_rows(struct feed *f, struct md_conn *const *target,
 }
 
 /* Turns the conversion of results to utf8mb4 off or on. */
-static enum dr_code set_results(struct md_conn *c, bool is_raw, struct dr_err *err)
+static enum dr_code set_results(struct mariadb_link_conn *c, bool is_raw, struct dr_err *err)
 {
     uint64_t affected = 0;
-    enum dr_code rc = md_run_text(c,
-                                  is_raw ? "SET SESSION character_set_results = NULL"
-                                         : "SET SESSION character_set_results = utf8mb4",
-                                  &affected, NULL, NULL, err);
+    enum dr_code rc = mariadb_link_run_text(c,
+                                            is_raw ? "SET SESSION character_set_results = NULL"
+                                                   : "SET SESSION character_set_results = utf8mb4",
+                                            &affected, NULL, NULL, err);
     if (rc != DR_OK && !is_raw) {
         c->is_lost = true; /* nobody may read with the wrong setting */
     }
     return rc;
 }
 
-enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
-                     uint32_t target_count, const struct dr_sqldb_pipe *pipe,
-                     struct dr_sqldb_piped *out, struct dr_err *err)
+enum dr_code mariadb_link_pipe(void *source, void *const *target, const char *const *into,
+                               uint32_t target_count, const struct dr_sqldb_pipe *pipe,
+                               struct dr_sqldb_piped *out, struct dr_err *err)
 {
-    struct md_conn *to[DR_SQLDB_PIPE_MAX];
+    struct mariadb_link_conn *to[DR_SQLDB_PIPE_MAX];
     struct feed f = {.source = source,
                      .bytes_max = pipe->bytes_max,
                      .out = out,
@@ -404,7 +406,7 @@ enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
     dr_str_init(&f.text);
     if (mysql_real_query(f.source->mysql, pipe->select, (unsigned long)strlen(pipe->select)) != 0 ||
         (f.result = mysql_use_result(f.source->mysql)) == NULL) {
-        rc = md_fail_conn(f.source, err);
+        rc = mariadb_link_fail_conn(f.source, err);
         goto out;
     }
     f.field = mysql_fetch_fields(f.result);

@@ -37,7 +37,7 @@ struct column {
     my_bool is_cut;
 };
 
-bool md_is_binary(const MYSQL_FIELD *f)
+bool mariadb_link_is_binary(const MYSQL_FIELD *f)
 {
     switch (f->type) {
     case MYSQL_TYPE_BIT:
@@ -74,7 +74,7 @@ static enum enum_field_types wanted_type(const MYSQL_FIELD *f)
     case MYSQL_TYPE_TIMESTAMP:
         return f->type;
     default: /* the library keeps adding types */
-        return md_is_binary(f) ? MYSQL_TYPE_BLOB : MYSQL_TYPE_STRING;
+        return mariadb_link_is_binary(f) ? MYSQL_TYPE_BLOB : MYSQL_TYPE_STRING;
     }
 }
 
@@ -102,7 +102,7 @@ static enum dr_code prepare_columns(MYSQL_RES *meta, struct column *column, MYSQ
         struct column *c = &column[i];
         c->type = wanted_type(&field[i]);
         c->is_unsigned = (field[i].flags & UNSIGNED_FLAG) != 0;
-        c->is_blob = md_is_binary(&field[i]);
+        c->is_blob = mariadb_link_is_binary(&field[i]);
         c->decimals = field[i].decimals;
         if (is_sized(c->type)) {
             c->data = dr_malloc(COLUMN_BYTES_FIRST);
@@ -181,7 +181,7 @@ static void read_value(struct column *c, struct dr_value *out)
 
 /* Grows the buffer of a truncated value and fetches the value again. Later rows reuse the
  * buffer. */
-static enum dr_code fetch_whole(struct md_conn *conn, MYSQL_STMT *stmt, struct column *c,
+static enum dr_code fetch_whole(struct mariadb_link_conn *conn, MYSQL_STMT *stmt, struct column *c,
                                 MYSQL_BIND *b, unsigned index, struct dr_err *err)
 {
     if (c->is_null || !is_sized(c->type) || c->bytes <= c->room) {
@@ -195,7 +195,7 @@ static enum dr_code fetch_whole(struct md_conn *conn, MYSQL_STMT *stmt, struct c
     c->room = c->bytes;
     bind_column(c, b);
     if (mysql_stmt_fetch_column(stmt, b, index, 0) != 0) {
-        return md_fail_stmt(conn, stmt, err);
+        return mariadb_link_fail_stmt(conn, stmt, err);
     }
     return DR_OK;
 }
@@ -203,12 +203,13 @@ static enum dr_code fetch_whole(struct md_conn *conn, MYSQL_STMT *stmt, struct c
 /* *must_bind is set while the library has not seen the present buffers. Binding comes before the
  * fetch, because Connector/C 3.3.19 and 3.4.9 set the lengths of the current row to 0 when they
  * bind (CONC-821). */
-static enum dr_code fetch_row(struct md_conn *conn, MYSQL_STMT *stmt, struct column *column,
-                              MYSQL_BIND *bind, bool *must_bind, bool *end_out, struct dr_err *err)
+static enum dr_code fetch_row(struct mariadb_link_conn *conn, MYSQL_STMT *stmt,
+                              struct column *column, MYSQL_BIND *bind, bool *must_bind,
+                              bool *end_out, struct dr_err *err)
 {
     *end_out = false;
     if (*must_bind && mysql_stmt_bind_result(stmt, bind) != 0) {
-        return md_fail_stmt(conn, stmt, err);
+        return mariadb_link_fail_stmt(conn, stmt, err);
     }
     *must_bind = false;
     int fetched = mysql_stmt_fetch(stmt);
@@ -217,7 +218,7 @@ static enum dr_code fetch_row(struct md_conn *conn, MYSQL_STMT *stmt, struct col
         return DR_OK;
     }
     if (fetched != 0 && fetched != MYSQL_DATA_TRUNCATED) {
-        return md_fail_stmt(conn, stmt, err);
+        return mariadb_link_fail_stmt(conn, stmt, err);
     }
     const unsigned count = mysql_stmt_field_count(stmt);
     for (unsigned i = 0; i < count; i++) {
@@ -231,8 +232,8 @@ static enum dr_code fetch_row(struct md_conn *conn, MYSQL_STMT *stmt, struct col
     return DR_OK;
 }
 
-enum dr_code md_read_rows(struct md_conn *c, MYSQL_STMT *stmt, dr_sqldb_row_fn row, void *arg,
-                          struct dr_err *err)
+enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
+                                    dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     unsigned count = mysql_stmt_field_count(stmt);
     MYSQL_RES *meta = mysql_stmt_result_metadata(stmt);

@@ -17,25 +17,25 @@ enum {
 
 /* ---- prepared statements ---- */
 
-static void forget_statement(struct md_statement *s)
+static void forget_statement(struct mariadb_link_statement *s)
 {
     if (s->stmt != NULL) {
         (void)mysql_stmt_close(s->stmt);
     }
     dr_free(s->sql);
-    *s = (struct md_statement){0};
+    *s = (struct mariadb_link_statement){0};
 }
 
-void md_statements_close(struct md_conn *c)
+void mariadb_link_statements_close(struct mariadb_link_conn *c)
 {
-    for (size_t i = 0; i < MD_STATEMENTS_MAX; i++) {
+    for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
         forget_statement(&c->statement[i]);
     }
 }
 
-static struct md_statement *find_statement(struct md_conn *c, const char *sql)
+static struct mariadb_link_statement *find_statement(struct mariadb_link_conn *c, const char *sql)
 {
-    for (size_t i = 0; i < MD_STATEMENTS_MAX; i++) {
+    for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
         if (c->statement[i].sql != NULL && strcmp(c->statement[i].sql, sql) == 0) {
             return &c->statement[i];
         }
@@ -44,10 +44,10 @@ static struct md_statement *find_statement(struct md_conn *c, const char *sql)
 }
 
 /* Frees the slot of the least recently used statement. */
-static struct md_statement *take_place(struct md_conn *c)
+static struct mariadb_link_statement *take_place(struct mariadb_link_conn *c)
 {
-    struct md_statement *oldest = &c->statement[0];
-    for (size_t i = 0; i < MD_STATEMENTS_MAX; i++) {
+    struct mariadb_link_statement *oldest = &c->statement[0];
+    for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
         if (c->statement[i].used_at < oldest->used_at) {
             oldest = &c->statement[i];
         }
@@ -56,10 +56,10 @@ static struct md_statement *take_place(struct md_conn *c)
     return oldest;
 }
 
-static enum dr_code prepare(struct md_conn *c, const char *sql, struct md_statement **out,
-                            struct dr_err *err)
+static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
+                            struct mariadb_link_statement **out, struct dr_err *err)
 {
-    struct md_statement *s = find_statement(c, sql);
+    struct mariadb_link_statement *s = find_statement(c, sql);
     *out = NULL;
     if (s == NULL) {
         s = take_place(c);
@@ -70,11 +70,11 @@ static enum dr_code prepare(struct md_conn *c, const char *sql, struct md_statem
             return dr_fail_nomem(err);
         }
         if (mysql_stmt_prepare(s->stmt, sql, (unsigned long)strlen(sql)) != 0) {
-            enum dr_code rc = md_fail_stmt(c, s->stmt, err);
+            enum dr_code rc = mariadb_link_fail_stmt(c, s->stmt, err);
             unsigned number = mysql_stmt_errno(s->stmt);
             forget_statement(s);
             if (number == ER_PREPARED_TOO_MANY) {
-                md_statements_close(c); /* so that the next try may succeed */
+                mariadb_link_statements_close(c); /* so that the next try may succeed */
             }
             return rc;
         }
@@ -116,7 +116,7 @@ static enum dr_code bind_one(const struct dr_value *v, uint32_t index, MYSQL_BIN
 }
 
 /* Long values go in pieces, so that max_allowed_packet limits each value and not their sum. */
-static enum dr_code send_long_values(struct md_conn *c, MYSQL_STMT *stmt,
+static enum dr_code send_long_values(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
                                      const struct dr_value *param, uint32_t count,
                                      struct dr_err *err)
 {
@@ -126,15 +126,15 @@ static enum dr_code send_long_values(struct md_conn *c, MYSQL_STMT *stmt,
         for (size_t at = 0; is_long && at < v->len; at += PIECE_BYTES) {
             size_t bytes = v->len - at < PIECE_BYTES ? v->len - at : PIECE_BYTES;
             if (mysql_stmt_send_long_data(stmt, i, (const char *)v->data + at, bytes) != 0) {
-                return md_fail_stmt(c, stmt, err);
+                return mariadb_link_fail_stmt(c, stmt, err);
             }
         }
     }
     return DR_OK;
 }
 
-static enum dr_code bind_params(struct md_conn *c, MYSQL_STMT *stmt, const struct dr_value *param,
-                                uint32_t count, struct dr_err *err)
+static enum dr_code bind_params(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
+                                const struct dr_value *param, uint32_t count, struct dr_err *err)
 {
     if (mysql_stmt_param_count(stmt) != count) {
         return dr_fail(err, DR_INPUT, "the statement has %lu parameters, %u values were given",
@@ -153,63 +153,66 @@ static enum dr_code bind_params(struct md_conn *c, MYSQL_STMT *stmt, const struc
     }
     /* The library copies the array, not what it points to. */
     if (rc == DR_OK && mysql_stmt_bind_param(stmt, bind) != 0) {
-        rc = md_fail_stmt(c, stmt, err);
+        rc = mariadb_link_fail_stmt(c, stmt, err);
     }
     dr_free(bind);
     return rc == DR_OK ? send_long_values(c, stmt, param, count, err) : rc;
 }
 
 /* Discards any further results, as from CALL, to keep the protocol in sync. */
-static enum dr_code finish_statement(struct md_conn *c, MYSQL_STMT *stmt, struct dr_err *err)
+static enum dr_code finish_statement(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
+                                     struct dr_err *err)
 {
     (void)mysql_stmt_free_result(stmt);
     while (mysql_stmt_more_results(stmt)) {
         if (mysql_stmt_next_result(stmt) > 0) {
-            return md_fail_stmt(c, stmt, err);
+            return mariadb_link_fail_stmt(c, stmt, err);
         }
         (void)mysql_stmt_free_result(stmt);
     }
     return DR_OK;
 }
 
-static enum dr_code run_prepared(struct md_conn *c, MYSQL_STMT *stmt, const struct dr_value *param,
-                                 uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
-                                 void *arg, struct dr_err *err)
+static enum dr_code run_prepared(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
+                                 const struct dr_value *param, uint32_t param_count,
+                                 uint64_t *affected, dr_sqldb_row_fn row, void *arg,
+                                 struct dr_err *err)
 {
     enum dr_code rc = bind_params(c, stmt, param, param_count, err);
     if (rc != DR_OK) {
         return rc;
     }
     if (mysql_stmt_execute(stmt) != 0) {
-        return md_fail_stmt(c, stmt, err);
+        return mariadb_link_fail_stmt(c, stmt, err);
     }
     /* A DELETE ... RETURNING whose range is empty sends no result, while the statement keeps the
      * columns of its last run. */
     if (mysql_stmt_field_count(stmt) == 0 || mysql_field_count(c->mysql) == 0) {
         *affected = mysql_stmt_affected_rows(stmt);
     } else if (row != NULL) {
-        rc = md_read_rows(c, stmt, row, arg, err);
+        rc = mariadb_link_read_rows(c, stmt, row, arg, err);
     }
     enum dr_code finished = finish_statement(c, stmt, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? finished : rc;
 }
 
-enum dr_code md_run(void *impl, const char *sql, const struct dr_value *param, uint32_t param_count,
-                    uint64_t *affected, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value *param,
+                              uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
+                              void *arg, struct dr_err *err)
 {
-    struct md_conn *c = impl;
-    struct md_statement *s = NULL;
+    struct mariadb_link_conn *c = impl;
+    struct mariadb_link_statement *s = NULL;
     *affected = 0;
     if (param_count > PARAMS_MAX) {
         return dr_fail(err, DR_INPUT, "%u parameters; a statement can have %d", param_count,
                        PARAMS_MAX);
     }
     if (row == NULL && param_count == 0) {
-        return md_run_text(c, sql, affected, NULL, NULL, err);
+        return mariadb_link_run_text(c, sql, affected, NULL, NULL, err);
     }
     enum dr_code rc = prepare(c, sql, &s, err);
     if (rc == DR_UNSUPPORTED && param_count == 0) {
-        return md_run_text(c, sql, affected, row, arg, err); /* some SHOW of MySQL */
+        return mariadb_link_run_text(c, sql, affected, row, arg, err); /* some SHOW of MySQL */
     }
     if (rc != DR_OK) {
         return rc;
@@ -231,7 +234,7 @@ static void read_text_value(const MYSQL_FIELD *f, const char *text, unsigned lon
     if (text == NULL) {
         return;
     }
-    out->type = md_is_binary(f) ? DR_V_BLOB : DR_V_TEXT;
+    out->type = mariadb_link_is_binary(f) ? DR_V_BLOB : DR_V_TEXT;
     out->data = text;
     out->len = bytes;
     if (f->type == MYSQL_TYPE_FLOAT || f->type == MYSQL_TYPE_DOUBLE) {
@@ -247,8 +250,8 @@ static void read_text_value(const MYSQL_FIELD *f, const char *text, unsigned lon
     }
 }
 
-static enum dr_code read_text_rows(struct md_conn *c, MYSQL_RES *result, dr_sqldb_row_fn row,
-                                   void *arg, struct dr_err *err)
+static enum dr_code read_text_rows(struct mariadb_link_conn *c, MYSQL_RES *result,
+                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     unsigned count = mysql_num_fields(result);
     const MYSQL_FIELD *field = mysql_fetch_fields(result);
@@ -260,7 +263,7 @@ static enum dr_code read_text_rows(struct md_conn *c, MYSQL_RES *result, dr_sqld
     while (rc == DR_OK) {
         MYSQL_ROW text = mysql_fetch_row(result);
         if (text == NULL) {
-            rc = mysql_errno(c->mysql) != 0 ? md_fail_conn(c, err) : DR_OK;
+            rc = mysql_errno(c->mysql) != 0 ? mariadb_link_fail_conn(c, err) : DR_OK;
             break;
         }
         const unsigned long *bytes = mysql_fetch_lengths(result);
@@ -273,13 +276,13 @@ static enum dr_code read_text_rows(struct md_conn *c, MYSQL_RES *result, dr_sqld
     return rc;
 }
 
-enum dr_code md_run_text(struct md_conn *c, const char *sql, uint64_t *affected,
-                         dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code mariadb_link_run_text(struct mariadb_link_conn *c, const char *sql, uint64_t *affected,
+                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     int more = -1;
     if (mysql_real_query(c->mysql, sql, (unsigned long)strlen(sql)) != 0) {
-        return md_fail_conn(c, err);
+        return mariadb_link_fail_conn(c, err);
     }
     do {
         MYSQL_RES *result = mysql_use_result(c->mysql);
@@ -290,13 +293,13 @@ enum dr_code md_run_text(struct md_conn *c, const char *sql, uint64_t *affected,
             }
             mysql_free_result(result); /* reads what is left */
         } else if (mysql_errno(c->mysql) != 0) {
-            return md_fail_conn(c, err);
+            return mariadb_link_fail_conn(c, err);
         } else {
             *affected = mysql_affected_rows(c->mysql);
         }
         more = mysql_next_result(c->mysql);
         if (more > 0) {
-            return rc == DR_OK ? md_fail_conn(c, err) : rc;
+            return rc == DR_OK ? mariadb_link_fail_conn(c, err) : rc;
         }
     } while (more == 0);
     return rc;
