@@ -9,9 +9,9 @@
 #include "tables/manticore/site_private.h"
 
 /* "OPERATION HASH" */
-static struct ms_name fingerprint(const struct dr_copies_command *c, const json_t *definition)
+static struct site_name fingerprint(const struct dr_copies_command *c, const json_t *definition)
 {
-    struct ms_name out;
+    struct site_name out;
     const char *columns = dr_record_text(definition, "columns");
     const char *options = dr_record_text(definition, "options");
     uint64_t hash =
@@ -20,9 +20,9 @@ static struct ms_name fingerprint(const struct dr_copies_command *c, const json_
     return out;
 }
 
-static struct ms_name key_of(size_t shard, bool is_undo)
+static struct site_name key_of(size_t shard, bool is_undo)
 {
-    struct ms_name key;
+    struct site_name key;
     (void)snprintf(key.text, sizeof key.text, "shard %zu before %s", shard,
                    is_undo ? "undo" : "do");
     return key;
@@ -33,38 +33,39 @@ static bool has_run(const struct dr_copies_command *c, const char *before, const
     return strncmp(before, c->operation, strlen(c->operation)) == 0 && strcmp(before, now) != 0;
 }
 
-static enum dr_code alter_once(struct ms_site *s, const struct dr_copies_command *c, size_t shard,
-                               struct dr_err *err)
+static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_command *c,
+                               size_t shard, struct dr_err *err)
 {
-    struct ms_node *n = ms_find(s, c->source);
+    struct site_node *n = site_find(s, c->source);
     json_t *definition = NULL;
-    enum dr_code rc = ms_ask(n, "definition_of", ms_shard(s, shard).text, &definition, err);
-    const struct ms_name now = fingerprint(c, definition);
+    enum dr_code rc = site_ask(n, "definition_of", site_shard(s, shard).text, &definition, err);
+    const struct site_name now = fingerprint(c, definition);
     json_decref(definition);
-    if (rc != DR_OK || has_run(c, ms_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
-        (c->is_undo && !has_run(c, ms_noted(s, n, key_of(shard, false).text), now.text))) {
+    if (rc != DR_OK || has_run(c, site_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
+        (c->is_undo && !has_run(c, site_noted(s, n, key_of(shard, false).text), now.text))) {
         return rc;
     }
-    rc = ms_note(s, n, key_of(shard, c->is_undo).text, now.text, err);
-    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_ALTER_TABLE,
-                                 .table = ms_shard(s, shard).text, .options = c->change)
+    rc = site_note(s, n, key_of(shard, c->is_undo).text, now.text, err);
+    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_ALTER_TABLE,
+                                   .table = site_shard(s, shard).text, .options = c->change)
                        : rc;
 }
 
-enum dr_code ms_alter(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_alter(struct manticore_site *s, const struct dr_copies_command *c,
+                        struct dr_err *err)
 {
     json_t *definition = NULL;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(c->shards); i++) {
-        rc = alter_once(s, c, ms_number_at(c->shards, i), err);
+        rc = alter_once(s, c, site_number_at(c->shards, i), err);
     }
     if (rc == DR_OK) {
-        rc = ms_ask(ms_find(s, c->source), "definition_of",
-                    ms_shard(s, ms_number_at(c->shards, 0)).text, &definition, err);
+        rc = site_ask(site_find(s, c->source), "definition_of",
+                      site_shard(s, site_number_at(c->shards, 0)).text, &definition, err);
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) { /* for all later wrappers */
-        if (ms_is_serving(&s->node[i])) {
-            rc = ms_note(s, &s->node[i], "columns", dr_record_text(definition, "columns"), err);
+        if (site_is_serving(&s->node[i])) {
+            rc = site_note(s, &s->node[i], "columns", dr_record_text(definition, "columns"), err);
         }
     }
     json_decref(definition);

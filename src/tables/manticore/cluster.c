@@ -24,99 +24,101 @@ const char *dr_copies_cluster(const json_t *facts, const char *shard)
     return NULL;
 }
 
-struct ms_name ms_cluster_of(const struct ms_site *s, const struct ms_node *n, size_t shard)
+struct site_name site_cluster_of(const struct manticore_site *s, const struct site_node *n,
+                                 size_t shard)
 {
-    struct ms_name name = {""};
-    const char *found = dr_copies_cluster(n->facts, ms_shard(s, shard).text);
+    struct site_name name = {""};
+    const char *found = dr_copies_cluster(n->facts, site_shard(s, shard).text);
     dr_copy_text(name.text, sizeof name.text, found == NULL ? "" : found);
     return name;
 }
 
-const json_t *ms_cluster(const struct ms_node *n, const char *name)
+const json_t *site_cluster(const struct site_node *n, const char *name)
 {
     return json_object_get(json_object_get(n->facts, "clusters"), name);
 }
 
-bool ms_has_status(const json_t *cluster, const char *status)
+bool site_has_status(const json_t *cluster, const char *status)
 {
     return strcmp(dr_record_text(cluster, "status"), status) == 0;
 }
 
-size_t ms_count(const json_t *cluster, const char *list)
+size_t site_count(const json_t *cluster, const char *list)
 {
     return json_array_size(json_object_get(cluster, list));
 }
 
 /* Members are matched by their views, because a node's address there may differ from ours. */
-bool ms_is_one_component(const json_t *a, const json_t *b)
+bool site_is_one_component(const json_t *a, const json_t *b)
 {
-    return ms_has_status(a, "primary") && ms_has_status(b, "primary") &&
+    return site_has_status(a, "primary") && site_has_status(b, "primary") &&
            json_equal(json_object_get(a, "nodes_view"), json_object_get(b, "nodes_view"));
 }
 
-bool ms_in_one_cluster(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
-                       size_t shard)
+bool site_in_one_cluster(const struct manticore_site *s, const struct site_node *a,
+                         const struct site_node *b, size_t shard)
 {
-    const struct ms_name name = ms_cluster_of(s, a, shard);
-    return strcmp(name.text, ms_cluster_of(s, b, shard).text) == 0 &&
-           ms_is_one_component(ms_cluster(a, name.text), ms_cluster(b, name.text));
+    const struct site_name name = site_cluster_of(s, a, shard);
+    return strcmp(name.text, site_cluster_of(s, b, shard).text) == 0 &&
+           site_is_one_component(site_cluster(a, name.text), site_cluster(b, name.text));
 }
 
-bool ms_in_sync(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
-                size_t shard)
+bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
+                  const struct site_node *b, size_t shard)
 {
-    const struct ms_name name = ms_cluster_of(s, a, shard);
-    return ms_in_one_cluster(s, a, b, shard) &&
-           strcmp(dr_record_text(ms_cluster(a, name.text), "node_state"), "joining") != 0 &&
-           strcmp(dr_record_text(ms_cluster(b, name.text), "node_state"), "joining") != 0;
+    const struct site_name name = site_cluster_of(s, a, shard);
+    return site_in_one_cluster(s, a, b, shard) &&
+           strcmp(dr_record_text(site_cluster(a, name.text), "node_state"), "joining") != 0 &&
+           strcmp(dr_record_text(site_cluster(b, name.text), "node_state"), "joining") != 0;
 }
 
-bool ms_misses_member(const struct ms_site *s, const struct ms_node *n, const char *cluster)
+bool site_misses_member(const struct manticore_site *s, const struct site_node *n,
+                        const char *cluster)
 {
     size_t answering = 0;
     for (size_t i = 0; i < s->node_count; i++) {
-        answering += ms_cluster(&s->node[i], cluster) != NULL;
+        answering += site_cluster(&s->node[i], cluster) != NULL;
     }
-    return answering < ms_count(ms_cluster(n, cluster), "nodes_view");
+    return answering < site_count(site_cluster(n, cluster), "nodes_view");
 }
 
 /* --- quorum --- */
 
 /* Whether the members that `n` misses can only be nodes that were declared down. */
-static bool misses_only_down_nodes(const struct ms_site *s, const struct ms_node *n,
+static bool misses_only_down_nodes(const struct manticore_site *s, const struct site_node *n,
                                    const char *cluster)
 {
     json_int_t members = 0;
     bool has_down = false;
     for (size_t i = 0; i < s->node_count; i++) {
-        const struct ms_node *other = &s->node[i];
+        const struct site_node *other = &s->node[i];
         if (other->facts == NULL && !other->is_down) {
             return false;
         }
         has_down = has_down || other->is_down;
-        members += !other->is_down && ms_cluster(other, cluster) != NULL;
+        members += !other->is_down && site_cluster(other, cluster) != NULL;
     }
     return has_down &&
            (members == 1 ||
-            members == json_integer_value(json_object_get(ms_cluster(n, cluster), "size")));
+            members == json_integer_value(json_object_get(site_cluster(n, cluster), "size")));
 }
 
-enum dr_code ms_need_quorum(struct ms_site *s, struct ms_node *n, const char *cluster,
-                            struct dr_err *err)
+enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, const char *cluster,
+                              struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    if (ms_has_status(ms_cluster(n, cluster), "non-primary")) {
-        rc = ms_send(n, err,
-                     .verb = misses_only_down_nodes(s, n, cluster) ? DR_MC_BOOTSTRAP : DR_MC_REVIVE,
-                     .cluster = cluster);
+    if (site_has_status(site_cluster(n, cluster), "non-primary")) {
+        rc = site_send(
+            n, err, .verb = misses_only_down_nodes(s, n, cluster) ? DR_MC_BOOTSTRAP : DR_MC_REVIVE,
+            .cluster = cluster);
         for (int i = 0; rc == DR_OK && i < QUORUM_LOOKS &&
-                        ms_has_status(ms_cluster(n, cluster), "non-primary");
+                        site_has_status(site_cluster(n, cluster), "non-primary");
              i++) {
             (void)dr_wait_ms(i == 0 ? 0 : QUORUM_STEP_MS, NULL, NULL);
-            rc = ms_refresh(s, err);
+            rc = site_refresh(s, err);
         }
     }
-    if (rc != DR_OK || ms_has_status(ms_cluster(n, cluster), "primary")) {
+    if (rc != DR_OK || site_has_status(site_cluster(n, cluster), "primary")) {
         return rc;
     }
     return dr_fail(err, DR_BUSY, "cluster %s is not primary on %s; run drover health --recover",
@@ -125,47 +127,48 @@ enum dr_code ms_need_quorum(struct ms_site *s, struct ms_node *n, const char *cl
 
 /* --- leaving --- */
 
-enum dr_code ms_end_cluster(struct ms_site *s, struct ms_node *n, enum dr_manticore_verb verb,
-                            const char *cluster, struct dr_err *err)
+enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
+                              enum dr_manticore_verb verb, const char *cluster, struct dr_err *err)
 {
     const char *peer = NULL;
     for (size_t i = 0; i < s->node_count; i++) {
         if (&s->node[i] != n && s->node[i].facts != NULL) {
-            peer = ms_binary(&s->node[i]);
+            peer = site_binary(&s->node[i]);
         }
     }
-    return ms_send(n, err, .verb = verb, .cluster = cluster, .at = peer);
+    return site_send(n, err, .verb = verb, .cluster = cluster, .at = peer);
 }
 
-enum dr_code ms_detach(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
+enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t shard,
+                         struct dr_err *err)
 {
-    const struct ms_name cluster = ms_cluster_of(s, n, shard);
+    const struct site_name cluster = site_cluster_of(s, n, shard);
     if (cluster.text[0] == '\0') {
         return DR_OK;
     }
-    if (ms_has_status(ms_cluster(n, cluster.text), "recovery-required") &&
+    if (site_has_status(site_cluster(n, cluster.text), "recovery-required") &&
         misses_only_down_nodes(s, n, cluster.text)) {
-        return ms_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster.text, err);
+        return site_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster.text, err);
     }
-    enum dr_code rc = ms_need_quorum(s, n, cluster.text, err);
-    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
-                                 .table = ms_shard(s, shard).text)
+    enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
+    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
+                                   .table = site_shard(s, shard).text)
                        : rc;
 }
 
 /* Catalogs do not share clusters, because a recovery has to rebuild a cluster as a whole. */
-struct ms_name ms_cluster_prefix(const struct ms_site *s)
+struct site_name site_cluster_prefix(const struct manticore_site *s)
 {
-    struct ms_name name;
+    struct site_name name;
     const char *owner = strchr(s->identity.text, '+') != NULL ? "peers" : s->identity.text;
     (void)snprintf(name.text, sizeof name.text, DR_MC_CLUSTER_PREFIX "%06" PRIx64 "_",
                    dr_fnv1a(DR_FNV_START, owner, strlen(owner)) & 0xffffff);
     return name;
 }
 
-static bool is_ours(const struct ms_site *s, const char *cluster, const json_t *names)
+static bool is_ours(const struct manticore_site *s, const char *cluster, const json_t *names)
 {
-    const struct ms_name prefix = ms_cluster_prefix(s);
+    const struct site_name prefix = site_cluster_prefix(s);
     bool is = strncmp(cluster, prefix.text, strlen(prefix.text)) == 0;
     for (size_t i = 0; !is && i < json_array_size(names); i++) {
         is = strcmp(json_string_value(json_array_get(names, i)), cluster) == 0;
@@ -173,23 +176,23 @@ static bool is_ours(const struct ms_site *s, const char *cluster, const json_t *
     return is;
 }
 
-static bool is_empty(const struct ms_site *s, const char *cluster)
+static bool is_empty(const struct manticore_site *s, const char *cluster)
 {
     bool is = true;
     for (size_t i = 0; is && i < s->node_count; i++) {
-        is = ms_count(ms_cluster(&s->node[i], cluster), "tables") == 0;
+        is = site_count(site_cluster(&s->node[i], cluster), "tables") == 0;
     }
     return is;
 }
 
 /* The cluster that `n` was deleting when drover died, else its next empty one, else "". */
-static struct ms_name next_to_delete(const struct ms_site *s, const struct ms_node *n,
-                                     const json_t *names)
+static struct site_name next_to_delete(const struct manticore_site *s, const struct site_node *n,
+                                       const json_t *names)
 {
-    struct ms_name next = {""};
+    struct site_name next = {""};
     const char *name;
     json_t *cluster;
-    dr_copy_text(next.text, sizeof next.text, ms_noted(s, n, "deleting"));
+    dr_copy_text(next.text, sizeof next.text, site_noted(s, n, "deleting"));
     json_object_foreach(json_object_get(n->facts, "clusters"), name, cluster)
     {
         if (next.text[0] == '\0' && is_ours(s, name, names) && is_empty(s, name)) {
@@ -201,25 +204,25 @@ static struct ms_name next_to_delete(const struct ms_site *s, const struct ms_no
 
 /* Any node may have the cluster's files, even one whose JOIN failed. Once the cluster is gone, only
  * the note tells that they have yet to be removed. */
-static enum dr_code delete_everywhere(struct ms_site *s, struct ms_node *n, const char *cluster,
-                                      struct dr_err *err)
+static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node *n,
+                                      const char *cluster, struct dr_err *err)
 {
-    enum dr_code rc = ms_note(s, n, "deleting", cluster, err);
+    enum dr_code rc = site_note(s, n, "deleting", cluster, err);
     for (size_t i = 0; rc == DR_OK && i < s->node_count && is_empty(s, cluster); i++) {
         if (s->node[i].facts != NULL) {
-            rc = ms_end_cluster(s, &s->node[i], DR_MC_DELETE_CLUSTER, cluster, err);
+            rc = site_end_cluster(s, &s->node[i], DR_MC_DELETE_CLUSTER, cluster, err);
         }
     }
     if (rc == DR_OK) {
-        rc = ms_send(n, err, .verb = DR_MC_NOTE, .table = ms_notes_table(s->table.text).text,
-                     .key = "deleting", .value = "");
+        rc = site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,
+                       .key = "deleting", .value = "");
     }
-    return rc == DR_OK ? ms_refresh(s, err) : rc;
+    return rc == DR_OK ? site_refresh(s, err) : rc;
 }
 
 /* A cluster's folder is made by creating and dropping a table of the same name. A failure in
  * between leaves that table. */
-static enum dr_code drop_folder_tables(const struct ms_site *s, struct ms_node *n,
+static enum dr_code drop_folder_tables(const struct manticore_site *s, struct site_node *n,
                                        struct dr_err *err)
 {
     const json_t *tables = json_object_get(n->facts, "tables");
@@ -227,20 +230,20 @@ static enum dr_code drop_folder_tables(const struct ms_site *s, struct ms_node *
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
         if (is_ours(s, name, NULL)) {
-            rc = ms_send(n, err, .verb = DR_MC_DROP_TABLE, .table = name);
+            rc = site_send(n, err, .verb = DR_MC_DROP_TABLE, .table = name);
         }
     }
     return rc;
 }
 
-enum dr_code ms_prune(struct ms_site *s, const json_t *names, struct dr_err *err)
+enum dr_code site_prune(struct manticore_site *s, const json_t *names, struct dr_err *err)
 {
-    enum dr_code rc = ms_refresh(s, err);
+    enum dr_code rc = site_refresh(s, err);
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         size_t most = json_object_size(json_object_get(s->node[i].facts, "clusters")) + 1;
         rc = drop_folder_tables(s, &s->node[i], err);
         for (size_t k = 0; rc == DR_OK && k < most; k++) {
-            const struct ms_name next = next_to_delete(s, &s->node[i], names);
+            const struct site_name next = next_to_delete(s, &s->node[i], names);
             rc = next.text[0] == '\0' ? DR_OK : delete_everywhere(s, &s->node[i], next.text, err);
         }
     }

@@ -13,25 +13,25 @@ enum { FENCE_MS = DR_SHARD_FENCE_WAIT_MS };
 
 struct repair {
     json_t *records;
-    struct ms_site *site; /* one per record; without a record where there is nothing to do */
+    struct manticore_site *site; /* one per record; without a record where there is nothing to do */
     json_t *done;
 };
 
 /* --- quorums --- */
 
-static enum dr_code revive_copy(struct ms_site *s, struct ms_node *n, size_t shard, json_t *done,
-                                struct dr_err *err)
+static enum dr_code revive_copy(struct manticore_site *s, struct site_node *n, size_t shard,
+                                json_t *done, struct dr_err *err)
 {
-    const struct ms_name cluster = ms_cluster_of(s, n, shard);
-    if (n->is_down || !ms_has_status(ms_cluster(n, cluster.text), "non-primary") ||
-        !ms_misses_member(s, n, cluster.text)) {
+    const struct site_name cluster = site_cluster_of(s, n, shard);
+    if (n->is_down || !site_has_status(site_cluster(n, cluster.text), "non-primary") ||
+        !site_misses_member(s, n, cluster.text)) {
         return DR_OK;
     }
-    enum dr_code rc = ms_look(s, n, err);
-    if (rc != DR_OK || !ms_has_status(ms_cluster(n, cluster.text), "non-primary")) {
+    enum dr_code rc = site_look(s, n, err);
+    if (rc != DR_OK || !site_has_status(site_cluster(n, cluster.text), "non-primary")) {
         return rc;
     }
-    rc = ms_need_quorum(s, n, cluster.text, err);
+    rc = site_need_quorum(s, n, cluster.text, err);
     if (rc == DR_OK) {
         (void)json_array_append_new(
             done, json_sprintf("made cluster %s primary on %s", cluster.text, n->name));
@@ -39,66 +39,66 @@ static enum dr_code revive_copy(struct ms_site *s, struct ms_node *n, size_t sha
     return rc;
 }
 
-static enum dr_code revive_node(struct ms_site *s, struct ms_node *n, json_t *done,
+static enum dr_code revive_node(struct manticore_site *s, struct site_node *n, json_t *done,
                                 struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = revive_copy(s, n, shard, done, err);
     }
-    return rc == DR_OK ? ms_note_leads(s, n, err) : rc;
+    return rc == DR_OK ? site_note_leads(s, n, err) : rc;
 }
 
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
                       const json_t *nodes, json_t *done, json_t *failed)
 {
-    ms_mend_nodes(catalog, records, nodes, revive_node, done, failed);
+    site_mend_nodes(catalog, records, nodes, revive_node, done, failed);
 }
 
 /* --- the phases of a repair --- */
 
-static bool is_broken(const struct ms_site *s, size_t shard)
+static bool is_broken(const struct manticore_site *s, size_t shard)
 {
     bool is = false;
     for (size_t i = 0; !is && i < s->node_count; i++) {
-        is = ms_flaw(s, &s->node[i], shard) != NULL;
+        is = site_flaw(s, &s->node[i], shard) != NULL;
     }
     return is;
 }
 
 /* The copy that has been taking writes has the newest version of a row. */
-static int rank_of(const struct ms_site *s, const struct ms_node *n, size_t shard)
+static int rank_of(const struct manticore_site *s, const struct site_node *n, size_t shard)
 {
     uint32_t others = 0;
-    const struct ms_set routed = ms_routed(s, n, shard, &others);
-    const json_t *cluster = ms_cluster(n, ms_cluster_of(s, n, shard).text);
+    const struct site_set routed = site_routed(s, n, shard, &others);
+    const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
     if (routed.count == 1 && routed.node[0] == n && others == 0) {
         return 3; /* an earlier repair chose it */
     }
-    if (ms_is_behind(s, n, shard)) {
+    if (site_is_behind(s, n, shard)) {
         return 0;
     }
-    return 1 + (ms_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes"));
+    return 1 + (site_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes"));
 }
 
 /* Of equal copies the first node's is chosen, so that shards of one set are replicated together. */
-static enum dr_code choose_copy(struct ms_site *s, size_t shard, struct dr_err *err)
+static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct dr_err *err)
 {
-    const struct ms_set holders = ms_holders(s, shard);
+    const struct site_set holders = site_holders(s, shard);
     json_int_t most = -1;
     int best = -1;
     for (uint32_t i = 0; i < holders.count; i++) {
-        struct ms_node *n = holders.node[i];
-        const json_t *cluster = ms_cluster(n, ms_cluster_of(s, n, shard).text);
+        struct site_node *n = holders.node[i];
+        const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
         json_t *size = NULL;
-        if (ms_has_status(cluster, "primary") &&
+        if (site_has_status(cluster, "primary") &&
             strcmp(dr_record_text(cluster, "node_state"), "joining") == 0) {
             return dr_fail(err, DR_BUSY, "%s is still catching up; try again later", n->name);
         }
-        if (!ms_has_copy(s, n, shard)) {
+        if (!site_has_copy(s, n, shard)) {
             continue;
         }
-        enum dr_code rc = ms_ask(n, "size_of", ms_shard(s, shard).text, &size, err);
+        enum dr_code rc = site_ask(n, "size_of", site_shard(s, shard).text, &size, err);
         json_int_t rows = json_integer_value(json_object_get(size, "rows"));
         int rank = rank_of(s, n, shard);
         json_decref(size);
@@ -115,28 +115,28 @@ static enum dr_code choose_copy(struct ms_site *s, size_t shard, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code use_best_copies(struct repair *r, struct ms_site *s, struct dr_err *err)
+static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = ms_look_all(s, err);
+    enum dr_code rc = site_look_all(s, err);
     (void)r;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         /* The plans of older versions change wrappers ahead of the catalog, and write no notes. */
-        if (ms_is_serving(&s->node[i]) && ms_is_in_state(s, "changing") &&
-            ms_noted(s, &s->node[i], "uuid")[0] == '\0') {
+        if (site_is_serving(&s->node[i]) && site_is_in_state(s, "changing") &&
+            site_noted(s, &s->node[i], "uuid")[0] == '\0') {
             rc = dr_fail(err, DR_BUSY, "an operation holds it; finish that, or roll it back");
         }
     }
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = is_broken(s, shard) ? choose_copy(s, shard, err) : DR_OK;
     }
-    return rc == DR_OK ? ms_route(s, ms_is_in_state(s, "ready"), err) : rc;
+    return rc == DR_OK ? site_route(s, site_is_in_state(s, "ready"), err) : rc;
 }
 
 /* Whether writes to a shard of any table go to one copy at most. */
 static bool has_one_writer(const struct repair *r, const char *shard)
 {
     const json_t *entry = NULL;
-    const json_t *record = ms_record_of(r->records, shard, &entry);
+    const json_t *record = site_record_of(r->records, shard, &entry);
     for (size_t t = 0; record != NULL && t < json_array_size(r->records); t++) {
         if (r->site[t].record == record &&
             r->site[t].only[json_integer_value(json_object_get(entry, "shard"))] != NULL) {
@@ -148,21 +148,21 @@ static bool has_one_writer(const struct repair *r, const char *shard)
 }
 
 /* True when the copies that exist are fine, and others are only missing. */
-static bool only_lacks_copies(const struct ms_site *s, size_t shard)
+static bool only_lacks_copies(const struct manticore_site *s, size_t shard)
 {
-    const struct ms_set holders = ms_holders(s, shard);
+    const struct site_set holders = site_holders(s, shard);
     bool is_fine = true;
     for (uint32_t i = 0; is_fine && i < holders.count; i++) {
-        is_fine = !ms_has_copy(s, holders.node[i], shard) ||
-                  ms_in_sync(s, s->only[shard], holders.node[i], shard);
+        is_fine = !site_has_copy(s, holders.node[i], shard) ||
+                  site_in_sync(s, s->only[shard], holders.node[i], shard);
     }
     return is_fine;
 }
 
-static enum dr_code dissolve(struct repair *r, struct ms_site *s, struct ms_node *n,
+static enum dr_code dissolve(struct repair *r, struct manticore_site *s, struct site_node *n,
                              const char *cluster, struct dr_err *err)
 {
-    const json_t *tables = json_object_get(ms_cluster(n, cluster), "tables");
+    const json_t *tables = json_object_get(site_cluster(n, cluster), "tables");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const char *shard = json_string_value(json_array_get(tables, i));
         if (!has_one_writer(r, shard)) {
@@ -170,10 +170,11 @@ static enum dr_code dissolve(struct repair *r, struct ms_site *s, struct ms_node
                            shard);
         }
     }
-    return ms_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster, err);
+    return site_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster, err);
 }
 
-static enum dr_code dissolve_clusters(struct repair *r, struct ms_site *s, struct dr_err *err)
+static enum dr_code dissolve_clusters(struct repair *r, struct manticore_site *s,
+                                      struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
@@ -184,7 +185,7 @@ static enum dr_code dissolve_clusters(struct repair *r, struct ms_site *s, struc
             bool is_bad = false;
             for (size_t shard = 0; !is_bad && shard < s->shard_count; shard++) {
                 is_bad = s->only[shard] != NULL &&
-                         dr_record_lists(cluster, "tables", ms_shard(s, shard).text) &&
+                         dr_record_lists(cluster, "tables", site_shard(s, shard).text) &&
                          !only_lacks_copies(s, shard);
             }
             if (rc == DR_OK && is_bad) {
@@ -197,27 +198,28 @@ static enum dr_code dissolve_clusters(struct repair *r, struct ms_site *s, struc
 
 /* Goes by the facts from before the clusters were dissolved. The other copy is dropped at once, so
  * that no later repair brings back rows that were deleted since. */
-static enum dr_code absorb(struct ms_site *s, struct ms_node *other, size_t shard,
+static enum dr_code absorb(struct manticore_site *s, struct site_node *other, size_t shard,
                            struct dr_err *err)
 {
-    const struct ms_name table = ms_shard(s, shard);
+    const struct site_name table = site_shard(s, shard);
     enum dr_code rc = DR_OK;
-    if (!ms_in_sync(s, s->only[shard], other, shard)) {
-        rc = ms_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
-                     .node = dr_record_text(other->facts, "sql"), .aside = ms_aside(s, shard).text);
+    if (!site_in_sync(s, s->only[shard], other, shard)) {
+        rc = site_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
+                       .node = dr_record_text(other->facts, "sql"),
+                       .aside = site_aside(s, shard).text);
     }
-    return rc == DR_OK ? ms_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text) : rc;
+    return rc == DR_OK ? site_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text) : rc;
 }
 
-static enum dr_code merge_copies(struct repair *r, struct ms_site *s, struct dr_err *err)
+static enum dr_code merge_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     (void)r;
     for (size_t shard = 0; shard < s->shard_count; shard++) {
-        const struct ms_set holders = ms_holders(s, shard);
+        const struct site_set holders = site_holders(s, shard);
         bool is_needed = s->only[shard] != NULL && !only_lacks_copies(s, shard);
         for (uint32_t i = 0; rc == DR_OK && is_needed && i < holders.count; i++) {
-            if (holders.node[i] != s->only[shard] && ms_has_copy(s, holders.node[i], shard)) {
+            if (holders.node[i] != s->only[shard] && site_has_copy(s, holders.node[i], shard)) {
                 rc = absorb(s, holders.node[i], shard, err);
             }
         }
@@ -226,45 +228,45 @@ static enum dr_code merge_copies(struct repair *r, struct ms_site *s, struct dr_
 }
 
 /* Replicates `first` together with the later shards that have the same best copy and holders. */
-static enum dr_code spread_group(struct repair *r, struct ms_site *s, size_t first,
+static enum dr_code spread_group(struct repair *r, struct manticore_site *s, size_t first,
                                  struct dr_err *err)
 {
-    const struct ms_set members = ms_holders(s, first);
-    struct ms_node *source = s->only[first];
+    const struct site_set members = site_holders(s, first);
+    struct site_node *source = s->only[first];
     json_t *group = json_array();
     for (size_t shard = first; shard < s->shard_count; shard++) {
-        const struct ms_set holders = ms_holders(s, shard);
+        const struct site_set holders = site_holders(s, shard);
         bool is_alike = s->only[shard] == source && holders.count == members.count;
         for (uint32_t i = 0; is_alike && i < holders.count; i++) {
-            is_alike = ms_set_has(&members, holders.node[i]);
+            is_alike = site_set_has(&members, holders.node[i]);
         }
         if (is_alike) {
             dr_json_push(&group, json_integer((json_int_t)shard));
         }
     }
     enum dr_code rc = group == NULL ? dr_fail_nomem(err)
-                                    : ms_replicate(s, group, source, &members, FENCE_MS, err);
+                                    : site_replicate(s, group, source, &members, FENCE_MS, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(group); i++) {
-        size_t shard = ms_number_at(group, i);
+        size_t shard = site_number_at(group, i);
         s->only[shard] = NULL;
         (void)json_array_append_new(r->done, json_sprintf("replicated %s from its copy on %s",
-                                                          ms_shard(s, shard).text, source->name));
+                                                          site_shard(s, shard).text, source->name));
     }
     json_decref(group);
     return rc;
 }
 
-static enum dr_code spread_copies(struct repair *r, struct ms_site *s, struct dr_err *err)
+static enum dr_code spread_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = ms_look_all(s, err);
+    enum dr_code rc = site_look_all(s, err);
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = s->only[shard] == NULL ? DR_OK : spread_group(r, s, shard, err);
     }
     if (rc == DR_OK) {
-        rc = ms_route(s, ms_is_in_state(s, "ready"), err);
+        rc = site_route(s, site_is_in_state(s, "ready"), err);
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = ms_note_leads(s, &s->node[i], err);
+        rc = site_note_leads(s, &s->node[i], err);
     }
     if (rc == DR_OK) {
         (void)json_array_append_new(r->done,
@@ -277,7 +279,7 @@ static enum dr_code spread_copies(struct repair *r, struct ms_site *s, struct dr
 
 /* Whether the table needs a repair and can have it. The wrapper of a silent node could still write
  * to any copy. */
-static bool triage(struct ms_site *s)
+static bool triage(struct manticore_site *s)
 {
     bool is_flawed = false;
     bool is_complete = true;
@@ -285,10 +287,10 @@ static bool triage(struct ms_site *s)
         is_flawed = is_flawed || is_broken(s, shard);
     }
     for (size_t i = 0; i < s->node_count; i++) {
-        const struct ms_node *n = &s->node[i];
+        const struct site_node *n = &s->node[i];
         if (!n->is_down) {
             is_complete = is_complete && n->facts != NULL;
-            is_flawed = is_flawed || ms_wrapper_flaw(s, n) != NULL;
+            is_flawed = is_flawed || site_wrapper_flaw(s, n) != NULL;
         }
     }
     for (size_t i = 0; i < s->node_count; i++) {
@@ -301,11 +303,12 @@ static bool triage(struct ms_site *s)
 enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_t *nodes,
                               json_t *done, json_t *failed, struct dr_err *err)
 {
-    static enum dr_code (*const phases[])(struct repair *, struct ms_site *, struct dr_err *) = {
-        use_best_copies, dissolve_clusters, merge_copies, spread_copies};
+    static enum dr_code (*const phases[])(struct repair *, struct manticore_site *,
+                                          struct dr_err *) = {use_best_copies, dissolve_clusters,
+                                                              merge_copies, spread_copies};
     struct repair r = {.done = done};
     int lock = -1;
-    enum dr_code rc = ms_lock(catalog, &lock, err);
+    enum dr_code rc = site_lock(catalog, &lock, err);
     if (rc == DR_OK) {
         rc = catalog->list(catalog->arg, &r.records, err);
     }
@@ -316,22 +319,22 @@ enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_
         goto out;
     }
     for (size_t t = 0; t < count; t++) {
-        if (ms_init_seen(&r.site[t], catalog, json_array_get(r.records, t), nodes) != DR_OK ||
+        if (site_init_seen(&r.site[t], catalog, json_array_get(r.records, t), nodes) != DR_OK ||
             !triage(&r.site[t])) {
-            ms_fini(&r.site[t]);
+            site_fini(&r.site[t]);
         }
     }
     for (size_t p = 0; p < sizeof phases / sizeof phases[0]; p++) {
         for (size_t t = 0; t < count; t++) {
             struct dr_err why = {0};
             if (r.site[t].record != NULL && phases[p](&r, &r.site[t], &why) != DR_OK) {
-                ms_add_failure(failed, &r.site[t], &why);
-                ms_fini(&r.site[t]);
+                site_add_failure(failed, &r.site[t], &why);
+                site_fini(&r.site[t]);
             }
         }
     }
     for (size_t t = 0; t < count; t++) {
-        ms_fini(&r.site[t]);
+        site_fini(&r.site[t]);
     }
 out:
     if (lock >= 0) {

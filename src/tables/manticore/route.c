@@ -8,16 +8,16 @@
 
 enum { FAILURES_UNTIL_DEAD = 4 }; /* until then nodeads keeps choosing a dead mirror at random */
 
-const json_t *ms_wrapper(const struct ms_site *s, const struct ms_node *n)
+const json_t *site_wrapper(const struct manticore_site *s, const struct site_node *n)
 {
     return json_object_get(json_object_get(n->facts, "wrappers"), s->table.text);
 }
 
 /* "local=system.t_s0" or "agent=a:9312:system.t_s0|b:9312:system.t_s0[options]"; "" if missing. */
-static const char *part_of(const struct ms_site *s, const struct ms_node *n, size_t shard)
+static const char *part_of(const struct manticore_site *s, const struct site_node *n, size_t shard)
 {
-    const json_t *parts = ms_wrapper(s, n);
-    const struct ms_name table = ms_shard(s, shard);
+    const json_t *parts = site_wrapper(s, n);
+    const struct site_name table = site_shard(s, shard);
     for (size_t i = 0; i < json_array_size(parts); i++) {
         const char *part = json_string_value(json_array_get(parts, i));
         const char *at = strstr(part, table.text);
@@ -28,24 +28,24 @@ static const char *part_of(const struct ms_site *s, const struct ms_node *n, siz
     return "";
 }
 
-struct ms_set ms_routed(const struct ms_site *s, const struct ms_node *n, size_t shard,
-                        uint32_t *others_out)
+struct site_set site_routed(const struct manticore_site *s, const struct site_node *n, size_t shard,
+                            uint32_t *others_out)
 {
-    struct ms_set set = {0};
+    struct site_set set = {0};
     const char *part = part_of(s, n, shard);
     *others_out = 0;
     for (const char *at = strchr(part, '='); at != NULL; at = strchr(at, '|')) {
-        struct ms_node *found = NULL;
+        struct site_node *found = NULL;
         at++;
         for (size_t i = 0; i < s->node_count; i++) {
-            size_t bytes = strlen(ms_binary(&s->node[i]));
+            size_t bytes = strlen(site_binary(&s->node[i]));
             if (part[0] == 'l'
                     ? &s->node[i] == n
-                    : strncmp(at, ms_binary(&s->node[i]), bytes) == 0 && at[bytes] == ':') {
+                    : strncmp(at, site_binary(&s->node[i]), bytes) == 0 && at[bytes] == ':') {
                 found = &s->node[i];
             }
         }
-        if (found != NULL && set.count < MS_SET_MAX) {
+        if (found != NULL && set.count < SITE_SET_MAX) {
             set.node[set.count++] = found;
         } else {
             ++*others_out;
@@ -54,10 +54,10 @@ struct ms_set ms_routed(const struct ms_site *s, const struct ms_node *n, size_t
     return set;
 }
 
-const char *ms_altered_columns(const struct ms_site *s)
+const char *site_altered_columns(const struct manticore_site *s)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        const char *columns = ms_noted(s, &s->node[i], "columns");
+        const char *columns = site_noted(s, &s->node[i], "columns");
         if (!s->node[i].is_down && columns[0] != '\0') {
             return columns;
         }
@@ -67,28 +67,28 @@ const char *ms_altered_columns(const struct ms_site *s)
 
 /* Leaving a shard out would send its ids to other shards. So a shard without a holder that answers
  * is routed to a table that does not exist. */
-static void add_part(struct dr_str *out, const struct ms_site *s, const struct ms_node *n,
+static void add_part(struct dr_str *out, const struct manticore_site *s, const struct site_node *n,
                      size_t shard)
 {
-    const struct ms_name table = ms_shard(s, shard);
-    const struct ms_set holders =
-        s->only[shard] != NULL ? (struct ms_set){1, {s->only[shard]}} : ms_holders(s, shard);
+    const struct site_name table = site_shard(s, shard);
+    const struct site_set holders =
+        s->only[shard] != NULL ? (struct site_set){1, {s->only[shard]}} : site_holders(s, shard);
     uint32_t listed = 0;
     /* A local part must have exactly the wrapper's settings, which an ALTER may have changed. */
     if (holders.node[0] == n && json_integer_value(json_object_get(s->record, "rf")) == 1 &&
-        ms_altered_columns(s)[0] == '\0' && ms_has_copy(s, n, shard)) {
+        site_altered_columns(s)[0] == '\0' && site_has_copy(s, n, shard)) {
         dr_str_addf(out, " local='%s'", table.text);
         return;
     }
     dr_str_add(out, " agent='");
     for (size_t i = 0; i < s->node_count; i++) {
-        if (ms_set_has(&holders, &s->node[i]) && ms_is_serving(&s->node[i])) {
-            dr_str_addf(out, "%s%s:%s", listed++ > 0 ? "|" : "", ms_binary(&s->node[i]),
+        if (site_set_has(&holders, &s->node[i]) && site_is_serving(&s->node[i])) {
+            dr_str_addf(out, "%s%s:%s", listed++ > 0 ? "|" : "", site_binary(&s->node[i]),
                         table.text);
         }
     }
     if (listed == 0) {
-        dr_str_addf(out, "%s:system.drover_node_is_down_s%zu", ms_binary(n), shard);
+        dr_str_addf(out, "%s:system.drover_node_is_down_s%zu", site_binary(n), shard);
     }
     /* With noerrors, or with fewer tries, a search can leave out a shard that has a live copy. */
     if (listed > 1) {
@@ -99,10 +99,10 @@ static void add_part(struct dr_str *out, const struct ms_site *s, const struct m
 }
 
 /* Releases `parts`. */
-static enum dr_code publish(const struct ms_site *s, struct ms_node *n, const char *name,
+static enum dr_code publish(const struct manticore_site *s, struct site_node *n, const char *name,
                             struct dr_str *parts, struct dr_err *err)
 {
-    const char *altered = ms_altered_columns(s);
+    const char *altered = site_altered_columns(s);
     const char *extra = dr_record_text(s->record, "extra");
     char *options = parts->is_short ? NULL
                                     : dr_asprintf("type='shard'%s%s%s", dr_str_text(parts),
@@ -110,17 +110,17 @@ static enum dr_code publish(const struct ms_site *s, struct ms_node *n, const ch
     enum dr_code rc =
         options == NULL
             ? dr_fail_nomem(err)
-            : ms_send(n, err, .verb = DR_MC_PUBLISH, .table = name,
-                      .columns =
-                          altered[0] != '\0' ? altered : dr_record_text(s->record, "columns"),
-                      .options = options);
+            : site_send(n, err, .verb = DR_MC_PUBLISH, .table = name,
+                        .columns =
+                            altered[0] != '\0' ? altered : dr_record_text(s->record, "columns"),
+                        .options = options);
     dr_free(options);
     dr_str_fini(parts);
     return rc;
 }
 
-static enum dr_code publish_shards(const struct ms_site *s, struct ms_node *n, const char *name,
-                                   struct dr_err *err)
+static enum dr_code publish_shards(const struct manticore_site *s, struct site_node *n,
+                                   const char *name, struct dr_err *err)
 {
     struct dr_str parts;
     dr_str_init(&parts);
@@ -130,12 +130,12 @@ static enum dr_code publish_shards(const struct ms_site *s, struct ms_node *n, c
     return publish(s, n, name, &parts, err);
 }
 
-enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err)
+enum dr_code site_wait_unused(struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         if (s->node[i].facts != NULL) {
-            rc = ms_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
+            rc = site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
         }
     }
     return rc;
@@ -145,14 +145,14 @@ enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err)
 
 /* A wrapper passes searches on to another wrapper, but writes only to a real table. So a table is
  * read-only while its wrapper has a single part: the usual wrapper under this name. */
-static struct ms_name inner_wrapper(const struct ms_site *s)
+static struct site_name inner_wrapper(const struct manticore_site *s)
 {
-    struct ms_name name;
+    struct site_name name;
     (void)snprintf(name.text, sizeof name.text, "%.64s_drover_read_only_s0", s->table.text);
     return name;
 }
 
-static enum dr_code publish_read_only(const struct ms_site *s, struct ms_node *n,
+static enum dr_code publish_read_only(const struct manticore_site *s, struct site_node *n,
                                       struct dr_err *err)
 {
     struct dr_str part;
@@ -161,25 +161,25 @@ static enum dr_code publish_read_only(const struct ms_site *s, struct ms_node *n
         return rc;
     }
     dr_str_init(&part);
-    dr_str_addf(&part, " agent='%s:%s'", ms_binary(n), inner_wrapper(s).text);
+    dr_str_addf(&part, " agent='%s:%s'", site_binary(n), inner_wrapper(s).text);
     return publish(s, n, s->table.text, &part, err);
 }
 
-static bool has_wrapper_in_use(const struct ms_site *s, const struct ms_node *n)
+static bool has_wrapper_in_use(const struct manticore_site *s, const struct site_node *n)
 {
-    return ms_is_serving(n) && ms_wrapper(s, n) != NULL;
+    return site_is_serving(n) && site_wrapper(s, n) != NULL;
 }
 
-enum dr_code ms_refuse_writes(struct ms_site *s, struct dr_err *err)
+enum dr_code site_refuse_writes(struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         rc = has_wrapper_in_use(s, &s->node[i]) ? publish_read_only(s, &s->node[i], err) : DR_OK;
     }
-    return rc == DR_OK ? ms_wait_unused(s, err) : rc;
+    return rc == DR_OK ? site_wait_unused(s, err) : rc;
 }
 
-enum dr_code ms_accept_writes(struct ms_site *s, struct dr_err *err)
+enum dr_code site_accept_writes(struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
@@ -194,37 +194,38 @@ enum dr_code ms_accept_writes(struct ms_site *s, struct dr_err *err)
     return rc;
 }
 
-bool ms_has_inner_wrapper(const struct ms_site *s, const struct ms_node *n)
+bool site_has_inner_wrapper(const struct manticore_site *s, const struct site_node *n)
 {
     return dr_record_lists(n->facts, "tables", inner_wrapper(s).text);
 }
 
-static enum dr_code drop_inner_wrapper(const struct ms_site *s, struct ms_node *n,
+static enum dr_code drop_inner_wrapper(const struct manticore_site *s, struct site_node *n,
                                        struct dr_err *err)
 {
-    return ms_has_inner_wrapper(s, n)
-               ? ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = inner_wrapper(s).text)
+    return site_has_inner_wrapper(s, n)
+               ? site_send(n, err, .verb = DR_MC_WITHDRAW, .table = inner_wrapper(s).text)
                : DR_OK;
 }
 
-enum dr_code ms_withdraw(const struct ms_site *s, struct ms_node *n, struct dr_err *err)
+enum dr_code site_withdraw(const struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text);
+    enum dr_code rc = site_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text);
     return rc == DR_OK ? drop_inner_wrapper(s, n, err) : rc;
 }
 
 /* --- the usual wrappers --- */
 
-enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err)
+enum dr_code site_route(struct manticore_site *s, bool adds_missing, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        if (ms_is_serving(&s->node[i]) && (adds_missing || ms_wrapper(s, &s->node[i]) != NULL)) {
+        if (site_is_serving(&s->node[i]) &&
+            (adds_missing || site_wrapper(s, &s->node[i]) != NULL)) {
             rc = publish_shards(s, &s->node[i], s->table.text, err);
         }
     }
     if (rc == DR_OK) {
-        rc = ms_wait_unused(s, err);
+        rc = site_wait_unused(s, err);
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         rc = s->node[i].is_down ? DR_OK : drop_inner_wrapper(s, &s->node[i], err);

@@ -8,52 +8,54 @@
 #include "base/json_build.h"
 #include "tables/manticore/site_private.h"
 
-static struct ms_set serving(const struct ms_site *s, const json_t *names)
+static struct site_set serving(const struct manticore_site *s, const json_t *names)
 {
-    const struct ms_set all = ms_set_of(s, names);
-    struct ms_set set = {0};
+    const struct site_set all = site_set_of(s, names);
+    struct site_set set = {0};
     for (uint32_t i = 0; i < all.count; i++) {
-        if (ms_is_serving(all.node[i])) {
+        if (site_is_serving(all.node[i])) {
             set.node[set.count++] = all.node[i];
         }
     }
     return set;
 }
 
-static enum dr_code replicate(struct ms_site *s, const struct dr_copies_command *c,
+static enum dr_code replicate(struct manticore_site *s, const struct dr_copies_command *c,
                               struct dr_err *err)
 {
-    const struct ms_set members = serving(s, c->nodes);
-    const struct ms_set spare = serving(s, c->drop);
-    enum dr_code rc = ms_replicate(s, c->shards, ms_find(s, c->source), &members, c->fence_ms, err);
+    const struct site_set members = serving(s, c->nodes);
+    const struct site_set spare = serving(s, c->drop);
+    enum dr_code rc =
+        site_replicate(s, c->shards, site_find(s, c->source), &members, c->fence_ms, err);
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         for (uint32_t i = 0; rc == DR_OK && i < spare.count; i++) {
-            rc = ms_drop_spare(s, spare.node[i], ms_number_at(c->shards, k), err);
+            rc = site_drop_spare(s, spare.node[i], site_number_at(c->shards, k), err);
         }
     }
     return rc;
 }
 
-static enum dr_code make(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+static enum dr_code make(struct manticore_site *s, const struct dr_copies_command *c,
+                         struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t k = 0; rc == DR_OK && k < json_array_size(c->shards); k++) {
-        rc = ms_send(ms_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
-                     .table = ms_shard(s, ms_number_at(c->shards, k)).text,
-                     .columns = dr_record_text(s->record, "columns"),
-                     .options = dr_record_text(s->record, "extra"));
+        rc = site_send(site_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
+                       .table = site_shard(s, site_number_at(c->shards, k)).text,
+                       .columns = dr_record_text(s->record, "columns"),
+                       .options = dr_record_text(s->record, "extra"));
     }
     return rc == DR_OK ? replicate(s, c, err) : rc;
 }
 
-static enum dr_code publish(struct ms_site *s, const struct dr_copies_command *c,
+static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
                             struct dr_err *err)
 {
     (void)c;
-    return ms_route(s, true, err);
+    return site_route(s, true, err);
 }
 
-static enum dr_code withdraw(struct ms_site *s, const struct dr_copies_command *c,
+static enum dr_code withdraw(struct manticore_site *s, const struct dr_copies_command *c,
                              struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -62,29 +64,29 @@ static enum dr_code withdraw(struct ms_site *s, const struct dr_copies_command *
         can_count = can_count && !s->node[i].is_down;
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        if (ms_wrapper(s, &s->node[i]) != NULL) {
-            rc = ms_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,
-                         .is_only_empty = can_count && ms_is_in_state(s, "making"));
+        if (site_wrapper(s, &s->node[i]) != NULL) {
+            rc = site_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,
+                           .is_only_empty = can_count && site_is_in_state(s, "making"));
         }
-        if (rc == DR_OK && ms_is_serving(&s->node[i])) {
-            rc = ms_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = c->table);
+        if (rc == DR_OK && site_is_serving(&s->node[i])) {
+            rc = site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = c->table);
         }
     }
     return rc;
 }
 
-static enum dr_code compare(struct ms_site *s, const struct dr_copies_command *c,
+static enum dr_code compare(struct manticore_site *s, const struct dr_copies_command *c,
                             struct dr_err *err)
 {
-    const struct ms_set nodes = serving(s, c->nodes);
-    const struct ms_node *source = ms_find(s, c->source);
+    const struct site_set nodes = serving(s, c->nodes);
+    const struct site_node *source = site_find(s, c->source);
     enum dr_code rc = DR_OK;
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         for (uint32_t i = 0; rc == DR_OK && i < nodes.count; i++) {
             if (nodes.node[i] != source) {
-                rc = ms_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
-                             .table = ms_shard(s, ms_number_at(c->shards, k)).text,
-                             .node = dr_record_text(source->facts, "sql"));
+                rc = site_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
+                               .table = site_shard(s, site_number_at(c->shards, k)).text,
+                               .node = dr_record_text(source->facts, "sql"));
             }
         }
     }
@@ -93,8 +95,8 @@ static enum dr_code compare(struct ms_site *s, const struct dr_copies_command *c
 
 /* --- assign --- */
 
-static enum dr_code switch_to(struct ms_site *s, const struct dr_copies_command *c, size_t shard,
-                              const struct ms_set *to, struct dr_err *err)
+static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_command *c,
+                              size_t shard, const struct site_set *to, struct dr_err *err)
 {
     json_t *place = json_array_get(json_object_get(s->record, "shards"), shard);
     json_t *names = json_array();
@@ -117,62 +119,62 @@ static enum dr_code switch_to(struct ms_site *s, const struct dr_copies_command 
 }
 
 /* The only holder is down. A copy that was still replicating with it takes over. */
-static enum dr_code take_over(struct ms_site *s, const struct dr_copies_command *c, size_t shard,
-                              struct dr_err *err)
+static enum dr_code take_over(struct manticore_site *s, const struct dr_copies_command *c,
+                              size_t shard, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        struct ms_node *n = &s->node[i];
-        const struct ms_name cluster = ms_cluster_of(s, n, shard);
-        if (strcmp(dr_record_text(ms_cluster(n, cluster.text), "node_state"), "synced") == 0) {
-            enum dr_code rc = ms_need_quorum(s, n, cluster.text, err);
-            return rc == DR_OK ? switch_to(s, c, shard, &(struct ms_set){1, {n}}, err) : rc;
+        struct site_node *n = &s->node[i];
+        const struct site_name cluster = site_cluster_of(s, n, shard);
+        if (strcmp(dr_record_text(site_cluster(n, cluster.text), "node_state"), "synced") == 0) {
+            enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
+            return rc == DR_OK ? switch_to(s, c, shard, &(struct site_set){1, {n}}, err) : rc;
         }
     }
     return DR_OK;
 }
 
-static bool are_in_sync(const struct ms_site *s, const struct ms_node *with,
-                        const struct ms_set *set, size_t shard)
+static bool are_in_sync(const struct manticore_site *s, const struct site_node *with,
+                        const struct site_set *set, size_t shard)
 {
-    bool are = ms_has_copy(s, with, shard);
+    bool are = site_has_copy(s, with, shard);
     for (uint32_t i = 0; are && i < set->count; i++) {
-        are = set->node[i] == with || ms_in_sync(s, with, set->node[i], shard);
+        are = set->node[i] == with || site_in_sync(s, with, set->node[i], shard);
     }
     return are;
 }
 
 /* A recovery since the last step may have ended the replication to the new holders. */
-static enum dr_code replicate_again(struct ms_site *s, const struct dr_copies_command *c,
-                                    size_t shard, struct ms_set members, struct dr_err *err)
+static enum dr_code replicate_again(struct manticore_site *s, const struct dr_copies_command *c,
+                                    size_t shard, struct site_set members, struct dr_err *err)
 {
-    struct ms_node *holder = ms_holders(s, shard).node[0];
+    struct site_node *holder = site_holders(s, shard).node[0];
     json_t *shards = json_pack("[i]", (int)shard);
-    if (!ms_set_has(&members, holder) && members.count < MS_SET_MAX) {
+    if (!site_set_has(&members, holder) && members.count < SITE_SET_MAX) {
         members.node[members.count++] = holder;
     }
-    enum dr_code rc = shards == NULL ? dr_fail_nomem(err) : ms_route(s, true, err);
+    enum dr_code rc = shards == NULL ? dr_fail_nomem(err) : site_route(s, true, err);
     if (rc == DR_OK) {
-        rc = ms_replicate(s, shards, holder, &members, c->fence_ms, err);
+        rc = site_replicate(s, shards, holder, &members, c->fence_ms, err);
     }
     json_decref(shards);
     return rc;
 }
 
-static enum dr_code assign_shard(struct ms_site *s, const struct dr_copies_command *c, size_t shard,
-                                 struct dr_err *err)
+static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copies_command *c,
+                                 size_t shard, struct dr_err *err)
 {
-    const struct ms_set holders = ms_holders(s, shard);
-    const struct ms_set to = serving(s, c->nodes);
-    struct ms_node *first = holders.node[0];
+    const struct site_set holders = site_holders(s, shard);
+    const struct site_set to = serving(s, c->nodes);
+    struct site_node *first = holders.node[0];
     bool is_same = to.count == holders.count;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < to.count; i++) {
-        is_same = is_same && ms_set_has(&holders, to.node[i]);
+        is_same = is_same && site_set_has(&holders, to.node[i]);
     }
     if (first->is_down) {
         return take_over(s, c, shard, err);
     }
-    if (ms_find(s, c->source)->is_down || to.count == 0) {
+    if (site_find(s, c->source)->is_down || to.count == 0) {
         return DR_OK; /* there is nothing to go back to */
     }
     if (!is_same && holders.count == 1 && !are_in_sync(s, first, &to, shard)) {
@@ -181,18 +183,19 @@ static enum dr_code assign_shard(struct ms_site *s, const struct dr_copies_comma
     if (rc == DR_OK && !is_same &&
         (!are_in_sync(s, first, &holders, shard) || !are_in_sync(s, first, &to, shard))) {
         rc = dr_fail(err, DR_BUSY, "the copies of %s are not in sync; see drover health",
-                     ms_shard(s, shard).text);
+                     site_shard(s, shard).text);
     }
     return rc == DR_OK ? switch_to(s, c, shard, &to, err) : rc;
 }
 
-static enum dr_code assign(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+static enum dr_code assign(struct manticore_site *s, const struct dr_copies_command *c,
+                           struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t k = 0; rc == DR_OK && k < json_array_size(c->shards); k++) {
-        rc = assign_shard(s, c, ms_number_at(c->shards, k), err);
+        rc = assign_shard(s, c, site_number_at(c->shards, k), err);
     }
-    return rc == DR_OK ? ms_route(s, true, err) : rc;
+    return rc == DR_OK ? site_route(s, true, err) : rc;
 }
 
 /* --- all commands --- */
@@ -204,27 +207,27 @@ enum {
 };
 
 static const struct {
-    ms_command_fn *run;
+    site_command_fn *run;
     unsigned traits;
 } verbs[DR_COPIES_COUNT] = {
-    [DR_COPIES_CLAIM] = {ms_claim, HELD},
-    [DR_COPIES_ADOPT] = {ms_claim, TOLERANT},
+    [DR_COPIES_CLAIM] = {site_claim, HELD},
+    [DR_COPIES_ADOPT] = {site_claim, TOLERANT},
     [DR_COPIES_MAKE] = {make, HELD | BUILDS},
-    [DR_COPIES_DROP] = {ms_drop, HELD},
+    [DR_COPIES_DROP] = {site_drop, HELD},
     [DR_COPIES_PUBLISH] = {publish, 0},
     [DR_COPIES_WITHDRAW] = {withdraw, HELD},
     [DR_COPIES_ASSIGN] = {assign, HELD | BUILDS},
     [DR_COPIES_REPLICATE] = {replicate, HELD | BUILDS},
     [DR_COPIES_COMPARE] = {compare, HELD | BUILDS},
-    [DR_COPIES_ALTER] = {ms_alter, HELD | BUILDS},
-    [DR_COPIES_TIDY] = {ms_tidy, HELD},
-    [DR_COPIES_NOTICE] = {ms_notice, TOLERANT},
-    [DR_COPIES_DOWN] = {ms_down, TOLERANT},
-    [DR_COPIES_UP] = {ms_up, TOLERANT},
-    [DR_COPIES_EVICT] = {ms_evict, 0},
+    [DR_COPIES_ALTER] = {site_alter, HELD | BUILDS},
+    [DR_COPIES_TIDY] = {site_tidy, HELD},
+    [DR_COPIES_NOTICE] = {site_notice, TOLERANT},
+    [DR_COPIES_DOWN] = {site_down, TOLERANT},
+    [DR_COPIES_UP] = {site_up, TOLERANT},
+    [DR_COPIES_EVICT] = {site_evict, 0},
 };
 
-static enum dr_code open_site(struct ms_site *s, const struct dr_catalog_port *catalog,
+static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_port *catalog,
                               const struct dr_copies_command *c, struct dr_err *err)
 {
     json_t *record = NULL;
@@ -233,20 +236,21 @@ static enum dr_code open_site(struct ms_site *s, const struct dr_catalog_port *c
         (rc == DR_NOT_FOUND ||
          (rc == DR_OK && strcmp(dr_record_text(record, "uuid"), c->uuid) != 0))) {
         json_decref(record);
-        return ms_init(s, catalog, json_pack("{s:s,s:s}", "name", c->table, "uuid", c->uuid), err);
+        return site_init(s, catalog, json_pack("{s:s,s:s}", "name", c->table, "uuid", c->uuid),
+                         err);
     }
     if (rc == DR_OK) {
-        rc = ms_init(s, catalog, record, err);
+        rc = site_init(s, catalog, record, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     bool fits = strcmp(dr_record_text(record, "uuid"), c->uuid) == 0 &&
-                (c->source == NULL || ms_find(s, c->source) != NULL) &&
+                (c->source == NULL || site_find(s, c->source) != NULL) &&
                 ((verbs[c->verb].traits & HELD) == 0 ||
                  strcmp(dr_record_text(record, "operation"), c->operation) == 0);
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
-        fits = fits && ms_number_at(c->shards, k) < s->shard_count;
+        fits = fits && site_number_at(c->shards, k) < s->shard_count;
     }
     s->is_adopting = c->verb == DR_COPIES_ADOPT;
     return fits ? DR_OK
@@ -255,13 +259,14 @@ static enum dr_code open_site(struct ms_site *s, const struct dr_catalog_port *c
 }
 
 /* Asks the nodes that are not down, and those that the command names. */
-static enum dr_code look_where_possible(struct ms_site *s, const struct dr_copies_command *c,
+static enum dr_code look_where_possible(struct manticore_site *s, const struct dr_copies_command *c,
                                         struct dr_err *err)
 {
-    const struct ms_node *named = ms_find(s, c->source);
+    const struct site_node *named = site_find(s, c->source);
     for (size_t i = 0; i < s->node_count; i++) {
-        struct ms_node *n = &s->node[i];
-        enum dr_code rc = !n->is_down || n == named || s->is_adopting ? ms_look(s, n, err) : DR_OK;
+        struct site_node *n = &s->node[i];
+        enum dr_code rc =
+            !n->is_down || n == named || s->is_adopting ? site_look(s, n, err) : DR_OK;
         bool is_needed = n == named ? c->verb == DR_COPIES_UP : n->store != NULL && !n->is_down;
         if (rc != DR_OK && (rc != DR_UNREACHABLE || is_needed)) {
             return rc;
@@ -270,17 +275,18 @@ static enum dr_code look_where_possible(struct ms_site *s, const struct dr_copie
     return DR_OK;
 }
 
-static enum dr_code run(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+static enum dr_code run(struct manticore_site *s, const struct dr_copies_command *c,
+                        struct dr_err *err)
 {
     unsigned traits = verbs[c->verb].traits;
     bool is_held = strcmp(dr_record_text(s->record, "operation"), c->operation) == 0;
-    enum dr_code rc =
-        (traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err) : ms_look_all(s, err);
+    enum dr_code rc = (traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err)
+                                                           : site_look_all(s, err);
     if (rc != DR_OK) {
         return rc;
     }
     if ((traits & BUILDS) != 0) {
-        bool has_source = !ms_find(s, c->source)->is_down;
+        bool has_source = !site_find(s, c->source)->is_down;
         if (!c->is_undo &&
             (!has_source || serving(s, c->nodes).count < json_array_size(c->nodes))) {
             return dr_fail(
@@ -298,7 +304,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
                            struct dr_err *err)
 {
     struct dr_copies_command c;
-    struct ms_site site = {0};
+    struct manticore_site site = {0};
     json_t *root = NULL;
     int lock = -1;
     enum dr_code rc = dr_copies_decode(text, &root, &c, err);
@@ -306,7 +312,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
         rc = dr_identity_adopt(catalog, err);
     }
     if (rc == DR_OK && c.verb != DR_COPIES_COMPARE) {
-        rc = ms_lock(catalog, &lock, err);
+        rc = site_lock(catalog, &lock, err);
     }
     if (rc == DR_OK) {
         rc = open_site(&site, catalog, &c, err);
@@ -317,7 +323,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
     if (lock >= 0) {
         (void)close(lock);
     }
-    ms_fini(&site);
+    site_fini(&site);
     json_decref(root);
     return rc;
 }

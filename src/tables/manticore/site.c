@@ -12,56 +12,56 @@
 
 enum { LOCK_WAIT_MS = 2000, LOCK_STEP_MS = 20 };
 
-static struct ms_name lower_case(const char *text)
+static struct site_name lower_case(const char *text)
 {
-    struct ms_name name = {""};
+    struct site_name name = {""};
     for (size_t i = 0; text[i] != '\0' && i + 1 < sizeof name.text; i++) {
         name.text[i] = (char)tolower((unsigned char)text[i]);
     }
     return name;
 }
 
-enum dr_code ms_init(struct ms_site *s, const struct dr_catalog_port *catalog, json_t *record,
-                     struct dr_err *err)
+enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *catalog,
+                       json_t *record, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
-    *s = (struct ms_site){.catalog = catalog,
-                          .identity = dr_identity_of(catalog),
-                          .record = record,
-                          .table = lower_case(dr_record_text(record, "name")),
-                          .shard_count = json_array_size(json_object_get(record, "shards"))};
+    *s = (struct manticore_site){.catalog = catalog,
+                                 .identity = dr_identity_of(catalog),
+                                 .record = record,
+                                 .table = lower_case(dr_record_text(record, "name")),
+                                 .shard_count = json_array_size(json_object_get(record, "shards"))};
     s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
-    s->only = dr_calloc(s->shard_count + 1, sizeof(struct ms_node *));
+    s->only = dr_calloc(s->shard_count + 1, sizeof(struct site_node *));
     if (record == NULL || s->node == NULL || s->only == NULL) {
         return dr_fail_nomem(err);
     }
     for (; s->node_count < json_array_size(nodes); s->node_count++) {
         const json_t *one = json_array_get(nodes, s->node_count);
-        s->node[s->node_count] = (struct ms_node){.name = dr_record_text(one, "name"),
-                                                  .url = dr_record_text(one, "url"),
-                                                  .is_down = dr_record_flag(one, "down")};
+        s->node[s->node_count] = (struct site_node){.name = dr_record_text(one, "name"),
+                                                    .url = dr_record_text(one, "url"),
+                                                    .is_down = dr_record_flag(one, "down")};
     }
     return DR_OK;
 }
 
-void ms_node_fini(struct ms_node *n)
+void site_node_fini(struct site_node *n)
 {
     dr_store_close(n->store);
     json_decref(n->facts);
 }
 
-void ms_fini(struct ms_site *s)
+void site_fini(struct manticore_site *s)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        ms_node_fini(&s->node[i]);
+        site_node_fini(&s->node[i]);
     }
     dr_free(s->node);
     dr_free(s->only);
     json_decref(s->record);
-    *s = (struct ms_site){0};
+    *s = (struct manticore_site){0};
 }
 
-enum dr_code ms_lock(const struct dr_catalog_port *catalog, int *fd_out, struct dr_err *err)
+enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_out, struct dr_err *err)
 {
     char path[PATH_MAX];
     dr_mono_ms end = dr_mono_now() + LOCK_WAIT_MS;
@@ -82,13 +82,13 @@ enum dr_code ms_lock(const struct dr_catalog_port *catalog, int *fd_out, struct 
 
 /* --- talking to a node --- */
 
-static enum dr_code need_store(struct ms_node *n, struct dr_err *err)
+static enum dr_code need_store(struct site_node *n, struct dr_err *err)
 {
     return n->store != NULL ? DR_OK : dr_store_open(n->url, &n->store, err);
 }
 
-enum dr_code ms_send_command(struct ms_node *n, const struct dr_manticore_command *c,
-                             struct dr_err *err)
+enum dr_code site_send_command(struct site_node *n, const struct dr_manticore_command *c,
+                               struct dr_err *err)
 {
     json_t *j = dr_manticore_encode(c);
     char *text = j == NULL ? NULL : dr_json_text(j);
@@ -101,20 +101,20 @@ enum dr_code ms_send_command(struct ms_node *n, const struct dr_manticore_comman
     return rc;
 }
 
-enum dr_code ms_ask(struct ms_node *n, const char *key, const char *table, json_t **out,
-                    struct dr_err *err)
+enum dr_code site_ask(struct site_node *n, const char *key, const char *table, json_t **out,
+                      struct dr_err *err)
 {
-    char spec[2 * MS_NAME_BYTES];
+    char spec[2 * SITE_NAME_BYTES];
     *out = NULL;
     (void)snprintf(spec, sizeof spec, "{\"%s\":\"%s\"}", key, table);
     enum dr_code rc = need_store(n, err);
     return rc == DR_OK ? dr_shard_node_facts(n->store, spec, out, err) : rc;
 }
 
-enum dr_code ms_look(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
     json_decref(n->facts);
-    enum dr_code rc = ms_ask(n, "only", s->table.text, &n->facts, err);
+    enum dr_code rc = site_ask(n, "only", s->table.text, &n->facts, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -123,54 +123,54 @@ enum dr_code ms_look(struct ms_site *s, struct ms_node *n, struct dr_err *err)
                                  dr_record_text(s->record, "uuid"), err);
 }
 
-enum dr_code ms_look_all(struct ms_site *s, struct dr_err *err)
+enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].is_down ? DR_OK : ms_send(&s->node[i], err, .verb = DR_MC_WAIT_TURN);
+        rc = s->node[i].is_down ? DR_OK : site_send(&s->node[i], err, .verb = DR_MC_WAIT_TURN);
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].is_down ? DR_OK : ms_look(s, &s->node[i], err);
+        rc = s->node[i].is_down ? DR_OK : site_look(s, &s->node[i], err);
     }
     return rc;
 }
 
-enum dr_code ms_refresh(struct ms_site *s, struct dr_err *err)
+enum dr_code site_refresh(struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].facts == NULL ? DR_OK : ms_look(s, &s->node[i], err);
+        rc = s->node[i].facts == NULL ? DR_OK : site_look(s, &s->node[i], err);
     }
     return rc;
 }
 
 /* --- notes --- */
 
-struct ms_name ms_notes_table(const char *table)
+struct site_name site_notes_table(const char *table)
 {
-    struct ms_name name;
+    struct site_name name;
     (void)snprintf(name.text, sizeof name.text, "system.%.64s" DR_MC_NOTES_SUFFIX, table);
     return lower_case(name.text);
 }
 
 const json_t *dr_copies_notes(const json_t *facts, const char *table)
 {
-    return json_object_get(json_object_get(facts, "notes"), ms_notes_table(table).text);
+    return json_object_get(json_object_get(facts, "notes"), site_notes_table(table).text);
 }
 
-const char *ms_noted(const struct ms_site *s, const struct ms_node *n, const char *key)
+const char *site_noted(const struct manticore_site *s, const struct site_node *n, const char *key)
 {
     return dr_record_text(dr_copies_notes(n->facts, s->table.text), key);
 }
 
-enum dr_code ms_note(const struct ms_site *s, struct ms_node *n, const char *key, const char *value,
-                     struct dr_err *err)
+enum dr_code site_note(const struct manticore_site *s, struct site_node *n, const char *key,
+                       const char *value, struct dr_err *err)
 {
-    if (strcmp(ms_noted(s, n, key), value) == 0) {
+    if (strcmp(site_noted(s, n, key), value) == 0) {
         return DR_OK;
     }
-    return ms_send(n, err, .verb = DR_MC_NOTE, .table = ms_notes_table(s->table.text).text,
-                   .key = key, .value = value);
+    return site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,
+                     .key = key, .value = value);
 }
 
 enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t *facts,
@@ -193,34 +193,34 @@ enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t 
 
 /* --- questions that need no node --- */
 
-struct ms_name ms_shard(const struct ms_site *s, size_t shard)
+struct site_name site_shard(const struct manticore_site *s, size_t shard)
 {
-    struct ms_name name;
+    struct site_name name;
     (void)snprintf(name.text, sizeof name.text, "system.%.64s_s%zu", s->table.text, shard);
     return name;
 }
 
-bool ms_is_in_state(const struct ms_site *s, const char *state)
+bool site_is_in_state(const struct manticore_site *s, const char *state)
 {
     return strcmp(dr_record_text(s->record, "state"), state) == 0;
 }
 
-bool ms_is_serving(const struct ms_node *n)
+bool site_is_serving(const struct site_node *n)
 {
     return n->facts != NULL && !n->is_down;
 }
 
-bool ms_has_copy(const struct ms_site *s, const struct ms_node *n, size_t shard)
+bool site_has_copy(const struct manticore_site *s, const struct site_node *n, size_t shard)
 {
-    return dr_record_lists(n->facts, "system_tables", ms_shard(s, shard).text);
+    return dr_record_lists(n->facts, "system_tables", site_shard(s, shard).text);
 }
 
-const char *ms_binary(const struct ms_node *n)
+const char *site_binary(const struct site_node *n)
 {
     return dr_record_text(n->facts, "binary");
 }
 
-struct ms_node *ms_find(const struct ms_site *s, const char *name)
+struct site_node *site_find(const struct manticore_site *s, const char *name)
 {
     for (size_t i = 0; name != NULL && i < s->node_count; i++) {
         if (strcmp(s->node[i].name, name) == 0) {
@@ -230,23 +230,23 @@ struct ms_node *ms_find(const struct ms_site *s, const char *name)
     return NULL;
 }
 
-struct ms_set ms_set_of(const struct ms_site *s, const json_t *names)
+struct site_set site_set_of(const struct manticore_site *s, const json_t *names)
 {
-    struct ms_set set = {0};
-    for (size_t i = 0; i < json_array_size(names) && set.count < MS_SET_MAX; i++) {
-        set.node[set.count] = ms_find(s, json_string_value(json_array_get(names, i)));
+    struct site_set set = {0};
+    for (size_t i = 0; i < json_array_size(names) && set.count < SITE_SET_MAX; i++) {
+        set.node[set.count] = site_find(s, json_string_value(json_array_get(names, i)));
         set.count += set.node[set.count] != NULL;
     }
     return set;
 }
 
-struct ms_set ms_holders(const struct ms_site *s, size_t shard)
+struct site_set site_holders(const struct manticore_site *s, size_t shard)
 {
     const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
-    return ms_set_of(s, json_object_get(entry, "holders"));
+    return site_set_of(s, json_object_get(entry, "holders"));
 }
 
-bool ms_set_has(const struct ms_set *set, const struct ms_node *n)
+bool site_set_has(const struct site_set *set, const struct site_node *n)
 {
     for (uint32_t i = 0; i < set->count; i++) {
         if (set->node[i] == n) {

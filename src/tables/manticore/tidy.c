@@ -13,32 +13,34 @@
 
 enum { NOTICE_MS = 15000, NOTICE_STEP_MS = 200 }; /* Galera notices a death after about 6 s */
 
-enum dr_code ms_claim(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command *c,
+                        struct dr_err *err)
 {
     const char *const notes[][2] = {
-        {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", ms_altered_columns(s)}};
+        {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", site_altered_columns(s)}};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
         for (size_t k = 0;
              rc == DR_OK && s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
-            rc = ms_note(s, &s->node[i], notes[k][0], notes[k][1], err);
+            rc = site_note(s, &s->node[i], notes[k][0], notes[k][1], err);
         }
     }
-    return rc == DR_OK && !s->is_adopting && ms_is_in_state(s, "changing") ? ms_route(s, true, err)
-                                                                           : rc;
+    return rc == DR_OK && !s->is_adopting && site_is_in_state(s, "changing")
+               ? site_route(s, true, err)
+               : rc;
 }
 
-static enum dr_code release(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+static enum dr_code release(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = ms_wrapper(s, n) == NULL ? DR_OK : ms_withdraw(s, n, err);
-    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_DROP_TABLE,
-                                 .table = ms_notes_table(s->table.text).text)
+    enum dr_code rc = site_wrapper(s, n) == NULL ? DR_OK : site_withdraw(s, n, err);
+    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_DROP_TABLE,
+                                   .table = site_notes_table(s->table.text).text)
                        : rc;
 }
 
 /* --- leaving a cluster that other tables share --- */
 
-const json_t *ms_record_of(const json_t *records, const char *shard, const json_t **entry_out)
+const json_t *site_record_of(const json_t *records, const char *shard, const json_t **entry_out)
 {
     const char *dot = strchr(shard, '.');
     for (size_t t = 0; dot != NULL && t < json_array_size(records); t++) {
@@ -73,12 +75,12 @@ static const char *name_in(const json_t *record, const char *url)
 }
 
 /* Outside its cluster a copy would take writes that reach no other copy. */
-static enum dr_code take_out_of_use(const struct ms_site *s, const struct ms_node *n,
+static enum dr_code take_out_of_use(const struct manticore_site *s, const struct site_node *n,
                                     const json_t *records, const char *shard, bool is_primary,
                                     struct dr_err *err)
 {
     const json_t *entry = NULL;
-    const json_t *record = ms_record_of(records, shard, &entry);
+    const json_t *record = site_record_of(records, shard, &entry);
     const char *name = name_in(record, n->url);
     bool is_shared = json_array_size(json_object_get(entry, "holders")) > 1;
     if (name == NULL
@@ -89,21 +91,21 @@ static enum dr_code take_out_of_use(const struct ms_site *s, const struct ms_nod
                        n->name, shard);
     }
     bool is_outdated = record != NULL && (name == NULL || dr_record_is_down(record, name));
-    return is_outdated ? ms_fence_table(s->catalog, record, name, n->url, err) : DR_OK;
+    return is_outdated ? site_fence_table(s->catalog, record, name, n->url, err) : DR_OK;
 }
 
-static enum dr_code leave_cluster(struct ms_site *s, struct ms_node *n, size_t shard,
+static enum dr_code leave_cluster(struct manticore_site *s, struct site_node *n, size_t shard,
                                   struct dr_err *err)
 {
-    const struct ms_name name = ms_cluster_of(s, n, shard);
-    const json_t *cluster = ms_cluster(n, name.text);
+    const struct site_name name = site_cluster_of(s, n, shard);
+    const json_t *cluster = site_cluster(n, name.text);
     const json_t *tables = json_object_get(cluster, "tables");
     json_t *records = NULL;
     if (cluster == NULL) {
         return DR_OK;
     }
     /* A node that starts while no peer has a working cluster becomes a cluster of its own. */
-    bool has_peers = ms_has_status(cluster, "primary") &&
+    bool has_peers = site_has_status(cluster, "primary") &&
                      json_array_size(json_object_get(cluster, "nodes_view")) > 1;
     enum dr_code rc = s->catalog->list(s->catalog->arg, &records, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
@@ -112,90 +114,91 @@ static enum dr_code leave_cluster(struct ms_site *s, struct ms_node *n, size_t s
     }
     json_decref(records);
     if (rc == DR_OK) {
-        rc = ms_end_cluster(s, n, DR_MC_EXIT_CLUSTER, name.text, err);
+        rc = site_end_cluster(s, n, DR_MC_EXIT_CLUSTER, name.text, err);
     }
-    return rc == DR_OK ? ms_look(s, n, err) : rc;
+    return rc == DR_OK ? site_look(s, n, err) : rc;
 }
 
 /* --- dropping copies --- */
 
-static enum dr_code drop_copy(struct ms_site *s, struct ms_node *n, size_t shard,
+static enum dr_code drop_copy(struct manticore_site *s, struct site_node *n, size_t shard,
                               bool is_only_empty, struct dr_err *err)
 {
-    enum dr_code rc = ms_send(n, err, .verb = DR_MC_DROP_SHARD, .table = ms_shard(s, shard).text,
-                              .is_only_empty = is_only_empty);
+    enum dr_code rc = site_send(n, err, .verb = DR_MC_DROP_SHARD,
+                                .table = site_shard(s, shard).text, .is_only_empty = is_only_empty);
     return rc == DR_CONFLICT ? DR_BUSY
                              : rc; /* it has yet to learn that the shard left the cluster */
 }
 
 /* The key of the note that a shard went on from a copy that may have lacked rows of this node. */
-static struct ms_name doubt_key(const struct ms_node *gone, size_t shard)
+static struct site_name doubt_key(const struct site_node *gone, size_t shard)
 {
-    struct ms_name key;
+    struct site_name key;
     const struct dr_url_part host = dr_url_split(gone->url, true).hosts;
     (void)snprintf(key.text, sizeof key.text, "shard %zu may lack rows of %.*s", shard,
                    (int)host.len, host.at);
     return key;
 }
 
-static enum dr_code note_everywhere(struct ms_site *s, const char *key, const char *value,
+static enum dr_code note_everywhere(struct manticore_site *s, const char *key, const char *value,
                                     struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = ms_is_serving(&s->node[i]) ? ms_note(s, &s->node[i], key, value, err) : DR_OK;
+        rc = site_is_serving(&s->node[i]) ? site_note(s, &s->node[i], key, value, err) : DR_OK;
     }
     return rc;
 }
 
-static enum dr_code save_rows_in_doubt(struct ms_site *s, struct ms_node *keeper, struct ms_node *n,
-                                       size_t shard, struct dr_err *err)
+static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_node *keeper,
+                                       struct site_node *n, size_t shard, struct dr_err *err)
 {
-    const struct ms_name key = doubt_key(n, shard);
-    bool is_in_doubt = ms_noted(s, n, ms_stray_key(shard).text)[0] != '\0';
+    const struct site_name key = doubt_key(n, shard);
+    bool is_in_doubt = site_noted(s, n, site_stray_key(shard).text)[0] != '\0';
     for (size_t i = 0; i < s->node_count; i++) {
-        is_in_doubt = is_in_doubt || ms_noted(s, &s->node[i], key.text)[0] != '\0';
+        is_in_doubt = is_in_doubt || site_noted(s, &s->node[i], key.text)[0] != '\0';
     }
     if (!is_in_doubt) {
         return DR_OK;
     }
     enum dr_code rc =
-        ms_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = ms_shard(s, shard).text,
-                .node = dr_record_text(n->facts, "sql"), .aside = ms_aside(s, shard).text);
+        site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
+                  .node = dr_record_text(n->facts, "sql"), .aside = site_aside(s, shard).text);
     if (rc == DR_OK) {
-        rc = ms_note(s, n, ms_stray_key(shard).text, "", err);
+        rc = site_note(s, n, site_stray_key(shard).text, "", err);
     }
     return rc == DR_OK ? note_everywhere(s, key.text, "", err) : rc;
 }
 
 /* A write that began before its shard left a cluster is still replicated there, and a member aborts
  * if it gets a write to a table that it has dropped. */
-static enum dr_code await_late_writes(struct ms_site *s, const struct ms_node *keeper,
-                                      struct ms_node *n, struct dr_err *err)
+static enum dr_code await_late_writes(struct manticore_site *s, const struct site_node *keeper,
+                                      struct site_node *n, struct dr_err *err)
 {
     if (json_object_size(json_object_get(n->facts, "clusters")) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = ms_wait_unused(s, err);
-    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_WAIT_APPLIED,
-                                 .node = dr_record_text(keeper->facts, "sql"))
+    enum dr_code rc = site_wait_unused(s, err);
+    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_WAIT_APPLIED,
+                                   .node = dr_record_text(keeper->facts, "sql"))
                        : rc;
 }
 
-enum dr_code ms_drop_spare(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
+enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size_t shard,
+                             struct dr_err *err)
 {
-    const struct ms_set holders = ms_holders(s, shard);
-    struct ms_node *keeper = NULL;
+    const struct site_set holders = site_holders(s, shard);
+    struct site_node *keeper = NULL;
     for (uint32_t i = 0; i < holders.count; i++) {
-        if (ms_is_serving(holders.node[i]) && ms_has_copy(s, holders.node[i], shard)) {
+        if (site_is_serving(holders.node[i]) && site_has_copy(s, holders.node[i], shard)) {
             keeper = holders.node[i];
         }
     }
-    if (keeper == NULL || ms_set_has(&holders, n) || !ms_has_copy(s, n, shard)) {
+    if (keeper == NULL || site_set_has(&holders, n) || !site_has_copy(s, n, shard)) {
         return DR_OK;
     }
-    enum dr_code rc = holders.count == 1 && ms_in_sync(s, keeper, n, shard)
-                          ? ms_detach(s, keeper, shard, err)
+    enum dr_code rc = holders.count == 1 && site_in_sync(s, keeper, n, shard)
+                          ? site_detach(s, keeper, shard, err)
                           : leave_cluster(s, n, shard, err);
     if (rc == DR_OK) {
         rc = await_late_writes(s, keeper, n, err);
@@ -206,34 +209,35 @@ enum dr_code ms_drop_spare(struct ms_site *s, struct ms_node *n, size_t shard, s
     return rc == DR_OK ? drop_copy(s, n, shard, false, err) : rc;
 }
 
-static enum dr_code drop_spares(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+static enum dr_code drop_spares(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = ms_drop_spare(s, n, shard, err);
+        rc = site_drop_spare(s, n, shard, err);
     }
     return rc;
 }
 
-static bool is_ending(const struct ms_site *s)
+static bool is_ending(const struct manticore_site *s)
 {
-    return ms_is_in_state(s, "making") || ms_is_in_state(s, "dropping");
+    return site_is_in_state(s, "making") || site_is_in_state(s, "dropping");
 }
 
-enum dr_code ms_drop(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_drop(struct manticore_site *s, const struct dr_copies_command *c,
+                       struct dr_err *err)
 {
     enum dr_code rc =
         is_ending(s) ? DR_OK : dr_fail(err, DR_REFUSED, "table %s is in use", c->table);
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
-        size_t shard = ms_number_at(c->shards, k);
-        const struct ms_set holders = ms_holders(s, shard);
+        size_t shard = site_number_at(c->shards, k);
+        const struct site_set holders = site_holders(s, shard);
         for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-            struct ms_node *n = &s->node[i];
-            if (!ms_has_copy(s, n, shard) ||
-                (!ms_set_has(&holders, n) && ms_noted(s, n, "uuid")[0] == '\0')) {
+            struct site_node *n = &s->node[i];
+            if (!site_has_copy(s, n, shard) ||
+                (!site_set_has(&holders, n) && site_noted(s, n, "uuid")[0] == '\0')) {
                 continue;
             }
-            rc = ms_detach(s, n, shard, err);
+            rc = site_detach(s, n, shard, err);
             if (rc == DR_OK) {
                 rc = drop_copy(s, n, shard, c->is_undo, err);
             }
@@ -242,31 +246,32 @@ enum dr_code ms_drop(struct ms_site *s, const struct dr_copies_command *c, struc
     return rc == DR_CONFLICT ? DR_BUSY : rc; /* two members raced to detach the shard */
 }
 
-static bool holds_any(const struct ms_site *s, const struct ms_node *n)
+static bool holds_any(const struct manticore_site *s, const struct site_node *n)
 {
     bool holds = false;
     for (size_t shard = 0; !holds && shard < s->shard_count; shard++) {
-        const struct ms_set holders = ms_holders(s, shard);
-        holds = ms_set_has(&holders, n);
+        const struct site_set holders = site_holders(s, shard);
+        holds = site_set_has(&holders, n);
     }
     return holds;
 }
 
-enum dr_code ms_tidy(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command *c,
+                       struct dr_err *err)
 {
-    enum dr_code rc = is_ending(s) ? DR_OK : ms_route(s, true, err);
+    enum dr_code rc = is_ending(s) ? DR_OK : site_route(s, true, err);
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         rc = drop_spares(s, &s->node[i], err);
     }
     if (rc == DR_OK) {
-        rc = ms_prune(s, c->clusters, err);
+        rc = site_prune(s, c->clusters, err);
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = ms_note_leads(s, &s->node[i], err);
+        rc = site_note_leads(s, &s->node[i], err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(c->nodes); i++) {
-        struct ms_node *n = ms_find(s, json_string_value(json_array_get(c->nodes, i)));
-        if (n != NULL && ms_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
+        struct site_node *n = site_find(s, json_string_value(json_array_get(c->nodes, i)));
+        if (n != NULL && site_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
             rc = release(s, n, err);
         }
     }
@@ -276,10 +281,10 @@ enum dr_code ms_tidy(struct ms_site *s, const struct dr_copies_command *c, struc
 /* --- nodes that die and return --- */
 
 /* A survivor that has restarted, or was in the minority, cannot prove that it has every write. */
-static enum dr_code note_doubts(struct ms_site *s, const struct ms_node *n, size_t shard,
+static enum dr_code note_doubts(struct manticore_site *s, const struct site_node *n, size_t shard,
                                 struct dr_err *err)
 {
-    const json_t *cluster = ms_cluster(n, ms_cluster_of(s, n, shard).text);
+    const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
     size_t size = (size_t)json_integer_value(json_object_get(cluster, "size"));
     bool is_proven =
         size > 0 && 2 * size >= json_array_size(json_object_get(cluster, "nodes_view"));
@@ -292,20 +297,22 @@ static enum dr_code note_doubts(struct ms_site *s, const struct ms_node *n, size
     return rc;
 }
 
-static enum dr_code await_loss(struct ms_site *s, size_t shard, dr_mono_ms end, struct dr_err *err)
+static enum dr_code await_loss(struct manticore_site *s, size_t shard, dr_mono_ms end,
+                               struct dr_err *err)
 {
-    struct ms_node *n = ms_holders(s, shard).node[0];
-    const struct ms_name cluster = ms_cluster_of(s, n, shard);
+    struct site_node *n = site_holders(s, shard).node[0];
+    const struct site_name cluster = site_cluster_of(s, n, shard);
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && ms_has_status(ms_cluster(n, cluster.text), "primary") &&
-           ms_misses_member(s, n, cluster.text) && dr_mono_now() < end) {
+    while (rc == DR_OK && site_has_status(site_cluster(n, cluster.text), "primary") &&
+           site_misses_member(s, n, cluster.text) && dr_mono_now() < end) {
         (void)dr_wait_ms(NOTICE_STEP_MS, NULL, NULL);
-        rc = ms_refresh(s, err);
+        rc = site_refresh(s, err);
     }
     return rc == DR_OK ? note_doubts(s, n, shard, err) : rc;
 }
 
-enum dr_code ms_notice(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_command *c,
+                         struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + NOTICE_MS;
     enum dr_code rc = DR_OK;
@@ -318,100 +325,103 @@ enum dr_code ms_notice(struct ms_site *s, const struct dr_copies_command *c, str
 
 /* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it
  * returns, so its copy refuses writes. */
-static enum dr_code go_on_without(struct ms_site *s, size_t shard, struct dr_err *err)
+static enum dr_code go_on_without(struct manticore_site *s, size_t shard, struct dr_err *err)
 {
-    const struct ms_set holders = ms_holders(s, shard);
-    struct ms_node *n = holders.node[0];
-    const struct ms_name cluster = ms_cluster_of(s, n, shard);
-    if (!ms_is_serving(n) || cluster.text[0] == '\0') {
+    const struct site_set holders = site_holders(s, shard);
+    struct site_node *n = holders.node[0];
+    const struct site_name cluster = site_cluster_of(s, n, shard);
+    if (!site_is_serving(n) || cluster.text[0] == '\0') {
         return DR_OK;
     }
     bool is_alone = holders.count == 1;
     for (size_t i = 0; i < s->node_count; i++) {
         is_alone = is_alone && (&s->node[i] == n || s->node[i].is_down ||
-                                !ms_in_sync(s, n, &s->node[i], shard));
+                                !site_in_sync(s, n, &s->node[i], shard));
     }
-    return is_alone ? ms_detach(s, n, shard, err) : ms_need_quorum(s, n, cluster.text, err);
+    return is_alone ? site_detach(s, n, shard, err) : site_need_quorum(s, n, cluster.text, err);
 }
 
 /* Other nodes may be dead as well. Their turn comes with their own `table node down`. */
-enum dr_code ms_down(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command *c,
+                       struct dr_err *err)
 {
-    struct ms_node *gone = ms_find(s, c->source);
+    struct site_node *gone = site_find(s, c->source);
     bool is_complete = true;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
         is_complete = is_complete && (s->node[i].facts != NULL || s->node[i].is_down);
     }
     if (gone != NULL && gone->facts != NULL) {
-        rc = ms_withdraw(s, gone, err);
+        rc = site_withdraw(s, gone, err);
     }
     if (rc == DR_OK) {
-        rc = ms_route(s, !is_ending(s) && strcmp(dr_record_text(s->record, "what"), "exec") != 0,
-                      err);
+        rc = site_route(s, !is_ending(s) && strcmp(dr_record_text(s->record, "what"), "exec") != 0,
+                        err);
     }
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = go_on_without(s, shard, err);
         rc = rc == DR_BUSY && !is_complete ? DR_OK : rc;
     }
-    return rc == DR_OK ? ms_prune(s, c->clusters, err) : rc;
+    return rc == DR_OK ? site_prune(s, c->clusters, err) : rc;
 }
 
 /* The last holder came back empty. If it died during a move, another node still has the shard as it
  * was when that move began. */
-static enum dr_code restore(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
+static enum dr_code restore(struct manticore_site *s, struct site_node *n, size_t shard,
+                            struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        if (ms_has_copy(s, &s->node[i], shard)) {
+        if (site_has_copy(s, &s->node[i], shard)) {
             json_t *shards = json_pack("[i]", (int)shard);
             s->only[shard] = &s->node[i];
             enum dr_code rc = shards == NULL
                                   ? dr_fail_nomem(err)
-                                  : ms_replicate(s, shards, &s->node[i],
-                                                 &(struct ms_set){2, {&s->node[i], n}}, 0, err);
+                                  : site_replicate(s, shards, &s->node[i],
+                                                   &(struct site_set){2, {&s->node[i], n}}, 0, err);
             json_decref(shards);
-            return rc == DR_OK ? ms_detach(s, n, shard, err) : rc;
+            return rc == DR_OK ? site_detach(s, n, shard, err) : rc;
         }
     }
     return DR_OK;
 }
 
-enum dr_code ms_up(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_up(struct manticore_site *s, const struct dr_copies_command *c,
+                     struct dr_err *err)
 {
-    struct ms_node *n = ms_find(s, c->source);
-    enum dr_code rc = ms_fence(s, n, err);
+    struct site_node *n = site_find(s, c->source);
+    enum dr_code rc = site_fence(s, n, err);
     if (rc == DR_OK) {
         rc = drop_spares(s, n, err);
     }
     if (rc == DR_OK) {
-        rc = ms_refresh(s, err);
+        rc = site_refresh(s, err);
     }
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        if (ms_holders(s, shard).node[0] == n) { /* a last copy */
-            rc = ms_has_copy(s, n, shard) ? leave_cluster(s, n, shard, err)
-                                          : restore(s, n, shard, err);
+        if (site_holders(s, shard).node[0] == n) { /* a last copy */
+            rc = site_has_copy(s, n, shard) ? leave_cluster(s, n, shard, err)
+                                            : restore(s, n, shard, err);
         } else { /* in case the operation that took the node down did not get that far */
             rc = go_on_without(s, shard, err);
         }
     }
     if (rc == DR_OK) {
-        rc = ms_prune(s, c->clusters, err);
+        rc = site_prune(s, c->clusters, err);
     }
-    return rc == DR_OK ? ms_claim(s, c, err) : rc;
+    return rc == DR_OK ? site_claim(s, c, err) : rc;
 }
 
 /* The site has no shards if the table was dropped. Then only the node's notes prove whose they are.
  */
-static enum dr_code empty_node(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+static enum dr_code empty_node(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
     bool is_dropped = s->shard_count == 0;
-    if (is_dropped && ms_noted(s, n, "uuid")[0] == '\0') {
+    if (is_dropped && site_noted(s, n, "uuid")[0] == '\0') {
         return DR_OK;
     }
-    enum dr_code rc = ms_fence(s, n, err);
+    enum dr_code rc = site_fence(s, n, err);
     for (size_t shard = 0; rc == DR_OK && is_dropped && shard < DR_TABLE_SHARDS_MAX; shard++) {
         rc = leave_cluster(s, n, shard, err);
-        if (rc == DR_OK && ms_has_copy(s, n, shard)) {
+        if (rc == DR_OK && site_has_copy(s, n, shard)) {
             rc = drop_copy(s, n, shard, false, err);
         }
     }
@@ -421,22 +431,23 @@ static enum dr_code empty_node(struct ms_site *s, struct ms_node *n, struct dr_e
     return rc == DR_OK ? release(s, n, err) : rc;
 }
 
-enum dr_code ms_evict(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+enum dr_code site_evict(struct manticore_site *s, const struct dr_copies_command *c,
+                        struct dr_err *err)
 {
-    struct ms_node n = {.name = "the removed node", .url = c->url};
+    struct site_node n = {.name = "the removed node", .url = c->url};
     if (name_in(s->record, c->url) != NULL) {
-        return ms_is_in_state(s, "ready")
+        return site_is_in_state(s, "ready")
                    ? DR_OK
                    : dr_fail(err, DR_BUSY, "table %s is being changed", c->table);
     }
-    enum dr_code rc = ms_look(s, &n, err);
+    enum dr_code rc = site_look(s, &n, err);
     bool is_back = false; /* under another URL */
     for (size_t i = 0; i < s->node_count; i++) {
-        is_back = is_back || strcmp(ms_binary(&s->node[i]), ms_binary(&n)) == 0;
+        is_back = is_back || strcmp(site_binary(&s->node[i]), site_binary(&n)) == 0;
     }
     if (rc == DR_OK && !is_back) {
         rc = empty_node(s, &n, err);
     }
-    ms_node_fini(&n);
+    site_node_fini(&n);
     return rc;
 }

@@ -23,41 +23,41 @@ enum {
 };
 
 struct transfer {
-    struct ms_site *site;
+    struct manticore_site *site;
     const json_t *shards;
-    struct ms_node *source;
-    const struct ms_set *members;
+    struct site_node *source;
+    const struct site_set *members;
     uint64_t fence_ms;
 };
 
-static struct ms_name name_of_set(const struct transfer *t, unsigned number)
+static struct site_name name_of_set(const struct transfer *t, unsigned number)
 {
-    struct ms_name name;
+    struct site_name name;
     uint64_t sum = 0; /* the same in any order */
     for (uint32_t i = 0; i < t->members->count; i++) {
-        const char *address = ms_binary(t->members->node[i]);
+        const char *address = site_binary(t->members->node[i]);
         uint64_t hash = dr_fnv1a(DR_FNV_START, address, strlen(address));
         sum += (hash ^ (hash >> 29)) * (hash | 1);
     }
     (void)snprintf(name.text, sizeof name.text, "%.14s%012" PRIx64 "_%u",
-                   ms_cluster_prefix(t->site).text, sum >> 16, number);
+                   site_cluster_prefix(t->site).text, sum >> 16, number);
     return name;
 }
 
 /* How many of the members are in the cluster with the source; 0 if anybody else is. */
 static uint32_t count_joined(const struct transfer *t, const char *name)
 {
-    const json_t *cluster = ms_cluster(t->source, name);
+    const json_t *cluster = site_cluster(t->source, name);
     uint32_t joined = 0;
     for (uint32_t i = 0; i < t->members->count; i++) {
-        joined += ms_is_one_component(cluster, ms_cluster(t->members->node[i], name));
+        joined += site_is_one_component(cluster, site_cluster(t->members->node[i], name));
     }
-    return joined == ms_count(cluster, "nodes_view") ? joined : 0;
+    return joined == site_count(cluster, "nodes_view") ? joined : 0;
 }
 
 static bool is_placed(const struct transfer *t, size_t shard)
 {
-    return count_joined(t, ms_cluster_of(t->site, t->source, shard).text) == t->members->count;
+    return count_joined(t, site_cluster_of(t->site, t->source, shard).text) == t->members->count;
 }
 
 bool dr_copies_fit_fence(const json_t *size, uint64_t fence_ms)
@@ -73,27 +73,27 @@ bool dr_copies_takes_updates(const json_t *facts)
     return dr_record_flag(facts, "takes_updates");
 }
 
-static bool has_updates(const struct ms_site *s)
+static bool has_updates(const struct manticore_site *s)
 {
     bool has = false;
     for (size_t i = 0; i < s->node_count; i++) {
         has = has || dr_copies_takes_updates(s->node[i].facts);
     }
-    return has && !ms_is_in_state(s, "making");
+    return has && !site_is_in_state(s, "making");
 }
 
 static enum dr_code may_lock(const struct transfer *t, bool *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     *out = true;
-    if (ms_is_in_state(t->site, "making")) {
+    if (site_is_in_state(t->site, "making")) {
         return DR_OK; /* no wrapper exists yet */
     }
     for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
         json_t *size = NULL;
-        size_t shard = ms_number_at(t->shards, i);
+        size_t shard = site_number_at(t->shards, i);
         if (!is_placed(t, shard)) {
-            rc = ms_ask(t->source, "size_of", ms_shard(t->site, shard).text, &size, err);
+            rc = site_ask(t->source, "size_of", site_shard(t->site, shard).text, &size, err);
             *out = dr_copies_fit_fence(size, t->fence_ms);
         }
         json_decref(size);
@@ -107,32 +107,32 @@ static bool is_free(const struct transfer *t, const char *name)
     uint32_t knowing = 0;
     size_t ours = 0;
     for (uint32_t i = 0; i < t->members->count; i++) {
-        knowing += ms_cluster(t->members->node[i], name) != NULL;
+        knowing += site_cluster(t->members->node[i], name) != NULL;
     }
     for (size_t i = 0; i < json_array_size(t->shards); i++) {
-        ours +=
-            strcmp(ms_cluster_of(t->site, t->source, ms_number_at(t->shards, i)).text, name) == 0;
+        ours += strcmp(site_cluster_of(t->site, t->source, site_number_at(t->shards, i)).text,
+                       name) == 0;
     }
     return knowing == count_joined(t, name) &&
-           ours == ms_count(ms_cluster(t->source, name), "tables") &&
+           ours == site_count(site_cluster(t->source, name), "tables") &&
            (knowing < 2 || ours == json_array_size(t->shards));
 }
 
 /* The set's first cluster, or a further one for shards that are too large for the fence. */
-static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out,
+static enum dr_code choose_cluster(const struct transfer *t, struct site_name *out,
                                    struct dr_err *err)
 {
     for (unsigned number = 0; number < CLUSTERS_PER_SET_MAX; number++) {
         enum dr_code rc = DR_OK;
         *out = name_of_set(t, number);
-        if (ms_cluster(t->source, out->text) != NULL) {
-            rc = ms_need_quorum(t->site, t->source, out->text, err);
+        if (site_cluster(t->source, out->text) != NULL) {
+            rc = site_need_quorum(t->site, t->source, out->text, err);
         }
         bool is_usable = is_free(t, out->text);
         if (rc == DR_OK && !is_usable && count_joined(t, out->text) == t->members->count) {
             rc = may_lock(t, &is_usable, err);
         } else if (rc == DR_OK && !is_usable && count_joined(t, out->text) == 0 &&
-                   ms_cluster(t->source, out->text) != NULL) {
+                   site_cluster(t->source, out->text) != NULL) {
             rc = dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
         }
         if (rc != DR_OK || is_usable) {
@@ -147,27 +147,27 @@ static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out
 /* `cluster` is "" for a shard that stays alone. */
 static bool has_to_move(const struct transfer *t, size_t shard, const char *cluster)
 {
-    return strcmp(ms_cluster_of(t->site, t->source, shard).text, cluster) != 0 &&
+    return strcmp(site_cluster_of(t->site, t->source, shard).text, cluster) != 0 &&
            (cluster[0] == '\0' || !is_placed(t, shard));
 }
 
 static enum dr_code detach(const struct transfer *t, size_t shard, struct dr_err *err)
 {
-    struct ms_site *s = t->site;
-    const struct ms_set holders = ms_holders(s, shard);
-    if (!ms_is_in_state(s, "making") && s->only[shard] != t->source &&
+    struct manticore_site *s = t->site;
+    const struct site_set holders = site_holders(s, shard);
+    if (!site_is_in_state(s, "making") && s->only[shard] != t->source &&
         (holders.count != 1 || holders.node[0] != t->source)) {
         return dr_fail(err, DR_CONFLICT, "%s is in use on nodes other than %s",
-                       ms_shard(s, shard).text, t->source->name);
+                       site_shard(s, shard).text, t->source->name);
     }
-    return ms_detach(s, t->source, shard, err);
+    return site_detach(s, t->source, shard, err);
 }
 
 static enum dr_code detach_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
-        size_t shard = ms_number_at(t->shards, i);
+        size_t shard = site_number_at(t->shards, i);
         rc = has_to_move(t, shard, cluster) ? detach(t, shard, err) : DR_OK;
     }
     return rc;
@@ -179,8 +179,8 @@ static enum dr_code await_members(const struct transfer *t, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
-            rc = ms_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
-                         .node = dr_record_text(t->source->facts, "sql"));
+            rc = site_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
+                           .node = dr_record_text(t->source->facts, "sql"));
         }
     }
     return rc;
@@ -189,27 +189,27 @@ static enum dr_code await_members(const struct transfer *t, struct dr_err *err)
 /* The node's first UPDATE may have come just now. It cannot be repeated from here. */
 static enum dr_code check_no_update(const struct transfer *t, size_t shard, struct dr_err *err)
 {
-    enum dr_code rc = ms_look(t->site, t->source, err);
+    enum dr_code rc = site_look(t->site, t->source, err);
     if (rc != DR_OK || !dr_copies_takes_updates(t->source->facts)) {
         return rc;
     }
     return dr_fail(err, DR_CONFLICT,
                    "%s ran its first UPDATE while %s was being locked, and may have skipped its "
                    "rows; repeat the UPDATEs of the last minute, then run this again",
-                   t->source->name, ms_shard(t->site, shard).text);
+                   t->source->name, site_shard(t->site, shard).text);
 }
 
 static enum dr_code add_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
-    const bool locks_writes = count_joined(t, cluster) > 1 && !ms_is_in_state(t->site, "making");
+    const bool locks_writes = count_joined(t, cluster) > 1 && !site_is_in_state(t->site, "making");
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
-        size_t shard = ms_number_at(t->shards, i);
+        size_t shard = site_number_at(t->shards, i);
         if (!has_to_move(t, shard, cluster)) {
             continue;
         }
-        rc = ms_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                     .table = ms_shard(t->site, shard).text);
+        rc = site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                       .table = site_shard(t->site, shard).text);
         if (rc == DR_OK && locks_writes) {
             rc = check_no_update(t, shard, err);
         }
@@ -221,11 +221,11 @@ static enum dr_code add_all(const struct transfer *t, const char *cluster, struc
  * a new member gets the files. */
 static enum dr_code join_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
-    enum dr_code rc = ms_wait_unused(t->site, err);
+    enum dr_code rc = site_wait_unused(t->site, err);
     for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
-            rc = ms_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster,
-                         .at = ms_binary(t->source));
+            rc = site_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster,
+                           .at = site_binary(t->source));
         }
     }
     return rc;
@@ -236,7 +236,7 @@ static enum dr_code send_while_writable(const struct transfer *t, const char *cl
 {
     enum dr_code rc = detach_all(t, cluster, err);
     if (rc == DR_OK) { /* a lock does not wait for a write that began in the former cluster */
-        rc = ms_wait_unused(t->site, err);
+        rc = site_wait_unused(t->site, err);
     }
     if (rc == DR_OK) {
         rc = await_members(t, err);
@@ -250,7 +250,7 @@ static enum dr_code send_while_writable(const struct transfer *t, const char *cl
 static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, const char *cluster,
                                        struct dr_err *err)
 {
-    enum dr_code rc = ms_refuse_writes(t->site, err);
+    enum dr_code rc = site_refuse_writes(t->site, err);
     if (rc == DR_OK) {
         rc = detach(t, shard, err);
     }
@@ -258,10 +258,10 @@ static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, c
         rc = await_members(t, err);
     }
     if (rc == DR_OK) {
-        rc = ms_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                     .table = ms_shard(t->site, shard).text);
+        rc = site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                       .table = site_shard(t->site, shard).text);
     }
-    enum dr_code accepted = ms_accept_writes(t->site, rc == DR_OK ? err : NULL);
+    enum dr_code accepted = site_accept_writes(t->site, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? accepted : rc;
 }
 
@@ -270,7 +270,7 @@ static enum dr_code send_while_read_only(const struct transfer *t, const char *c
 {
     enum dr_code rc = join_all(t, cluster, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
-        size_t shard = ms_number_at(t->shards, i);
+        size_t shard = site_number_at(t->shards, i);
         rc = has_to_move(t, shard, cluster) ? send_one_read_only(t, shard, cluster, err) : DR_OK;
     }
     return rc;
@@ -278,14 +278,14 @@ static enum dr_code send_while_read_only(const struct transfer *t, const char *c
 
 static enum dr_code spread(const struct transfer *t, struct dr_err *err)
 {
-    struct ms_name cluster = {""};
+    struct site_name cluster = {""};
     bool is_read_only = false;
     enum dr_code rc = choose_cluster(t, &cluster, err);
     if (rc == DR_OK && has_updates(t->site)) {
         rc = may_lock(t, &is_read_only, err);
     }
     if (rc == DR_OK) {
-        rc = ms_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
+        rc = site_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
     }
     if (rc != DR_OK) {
         return rc;
@@ -295,30 +295,31 @@ static enum dr_code spread(const struct transfer *t, struct dr_err *err)
 }
 
 /* Also after an attempt in which drover crashed, which may have left the table read-only. */
-static enum dr_code drop_inner_wrappers(struct ms_site *s, struct dr_err *err)
+static enum dr_code drop_inner_wrappers(struct manticore_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        if (ms_has_inner_wrapper(s, &s->node[i])) {
-            return ms_route(s, true, err);
+        if (site_has_inner_wrapper(s, &s->node[i])) {
+            return site_route(s, true, err);
         }
     }
     return DR_OK;
 }
 
-enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
-                          const struct ms_set *members, uint64_t fence_ms, struct dr_err *err)
+enum dr_code site_replicate(struct manticore_site *s, const json_t *shards,
+                            struct site_node *source, const struct site_set *members,
+                            uint64_t fence_ms, struct dr_err *err)
 {
     const struct transfer t = {s, shards, source, members, fence_ms};
     bool is_done = members->count > 1;
     for (size_t i = 0; is_done && i < json_array_size(shards); i++) {
-        is_done = is_placed(&t, ms_number_at(shards, i));
+        is_done = is_placed(&t, site_number_at(shards, i));
     }
     if (is_done) {
         return drop_inner_wrappers(s, err);
     }
     enum dr_code rc = members->count > 1 ? spread(&t, err) : detach_all(&t, "", err);
     if (rc == DR_OK) {
-        rc = ms_refresh(s, err);
+        rc = site_refresh(s, err);
     }
     return rc == DR_OK ? drop_inner_wrappers(s, err) : rc;
 }
