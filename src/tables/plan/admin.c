@@ -8,25 +8,26 @@
 
 enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_HOLD, STAGE_END };
 
-static bool is_manticore(const struct tp_planner *p)
+static bool is_manticore(const struct table_plan_planner *p)
 {
     return strcmp(p->engine, "manticore") == 0;
 }
 
 /* Adds a step that follows the one before it and cannot be undone. */
-static void add_final(struct tp_planner *p, const char *node, const char *command,
+static void add_final(struct table_plan_planner *p, const char *node, const char *command,
                       const char *title)
 {
-    tp_add_after(p, (int64_t)p->plan->step_count, tp_step(0, node, command, NULL, title));
+    table_plan_add_after(p, (int64_t)p->plan->step_count,
+                         table_plan_step(0, node, command, NULL, title));
 }
 
-static bool has_copy(struct tp_planner *p, uint32_t shard, uint32_t node)
+static bool has_copy(struct table_plan_planner *p, uint32_t shard, uint32_t node)
 {
-    const json_t *seen = tp_seen(p, shard, node);
+    const json_t *seen = table_plan_seen(p, shard, node);
     return dr_record_flag(seen, "exists") && dr_record_flag(seen, "owned");
 }
 
-void tp_add_warnings(struct tp_planner *p)
+void table_plan_add_warnings(struct table_plan_planner *p)
 {
     const json_t *warnings = json_object_get(p->plan->extra, "warnings");
     for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(warnings); i++) {
@@ -36,18 +37,20 @@ void tp_add_warnings(struct tp_planner *p)
 
 /* --- exec --- */
 
-static void add_statement(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
+static void add_statement(struct table_plan_planner *p, uint32_t stage, uint32_t shard,
+                          uint32_t node)
 {
     const struct dr_table_job *job = p->job;
-    tp_add_command(p, stage, p->node[node].name,
-                   tp_command(p, shard, .verb = DR_TC_EXEC, .statement = job->statement,
-                              .fence_ms = job->fence_ms),
-                   tp_command(p, shard, .verb = DR_TC_UNEXEC, .statement = job->undo,
-                              .fence_ms = job->fence_ms),
-                   tp_text(p, "change %s on %s", tp_shard_name(p, shard), p->node[node].name));
+    table_plan_add_command(
+        p, stage, p->node[node].name,
+        table_plan_command(p, shard, .verb = DR_TC_EXEC, .statement = job->statement,
+                           .fence_ms = job->fence_ms),
+        table_plan_command(p, shard, .verb = DR_TC_UNEXEC, .statement = job->undo,
+                           .fence_ms = job->fence_ms),
+        table_plan_text(p, "change %s on %s", table_plan_shard_name(p, shard), p->node[node].name));
 }
 
-static void change_shards(struct tp_planner *p, uint32_t stage)
+static void change_shards(struct table_plan_planner *p, uint32_t stage)
 {
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
@@ -56,21 +59,21 @@ static void change_shards(struct tp_planner *p, uint32_t stage)
     }
 }
 
-static void change_fronts(struct tp_planner *p, uint32_t stage)
+static void change_fronts(struct table_plan_planner *p, uint32_t stage)
 {
     for (uint32_t n = p->node_count - p->front_count; !p->job->skips_fronts && n < p->node_count;
          n++) {
-        add_statement(p, stage, TP_WHOLE, n);
+        add_statement(p, stage, TABLE_PLAN_WHOLE, n);
     }
 }
 
 /* A node that is down may be left out only if it serves nothing. */
-static enum dr_code check_none_missing(const struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_none_missing(const struct table_plan_planner *p, struct dr_err *err)
 {
     for (uint32_t n = 0; n < p->node_count; n++) {
         bool is_needed = p->node[n].is_front && !p->job->skips_fronts;
         for (uint32_t s = 0; s < p->from.shard_count; s++) {
-            is_needed = is_needed || tp_holds(&p->from, s, n);
+            is_needed = is_needed || table_plan_holds(&p->from, s, n);
         }
         if (is_needed && p->node[n].is_down) {
             return dr_fail(
@@ -79,7 +82,7 @@ static enum dr_code check_none_missing(const struct tp_planner *p, struct dr_err
                 p->table, p->node[n].name);
         }
     }
-    return tp_check_alive(p, err);
+    return table_plan_check_alive(p, err);
 }
 
 static bool is_definition(const char *statement)
@@ -90,7 +93,7 @@ static bool is_definition(const char *statement)
 }
 
 /* A front passes an UPDATE on to the shards, which would then have had it once more. */
-static enum dr_code check_runs_once(const struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_runs_once(const struct table_plan_planner *p, struct dr_err *err)
 {
     if (p->front_count == 0 || p->job->has_front_order || is_definition(p->job->statement)) {
         return DR_OK;
@@ -101,9 +104,9 @@ static enum dr_code check_runs_once(const struct tp_planner *p, struct dr_err *e
                    p->table);
 }
 
-enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
 {
-    enum dr_code rc = tp_check_ready(p, err);
+    enum dr_code rc = table_plan_check_ready(p, err);
     if (rc == DR_OK) {
         rc = check_none_missing(p, err);
     }
@@ -115,22 +118,22 @@ enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err)
     }
     p->to = p->from;
     if (is_manticore(p)) {
-        return mc_plan_exec(p, err);
+        return manticore_plan_exec(p, err);
     }
-    tp_add_first(p);
+    table_plan_add_first(p);
     (p->job->is_fronts_first ? change_fronts : change_shards)(p, STAGE_FIRST);
     (p->job->is_fronts_first ? change_shards : change_fronts)(p, STAGE_SECOND);
-    tp_add_hold(p, STAGE_HOLD, "keep the change open for a rollback");
-    tp_add_last(p, STAGE_END);
+    table_plan_add_hold(p, STAGE_HOLD, "keep the change open for a rollback");
+    table_plan_add_last(p, STAGE_END);
     return DR_OK;
 }
 
 /* --- hold and adopt --- */
 
-enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
 {
     if (p->record == NULL) {
-        return tp_check_exists(p, err);
+        return table_plan_check_exists(p, err);
     }
     p->to = p->from;
     p->operation = dr_record_text(p->record, "operation");
@@ -140,16 +143,17 @@ enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err)
         return dr_fail(err, DR_REFUSED, "no operation on %s is waiting for the end of a hold",
                        p->table);
     }
-    add_final(p, DR_TABLE_CATALOG_NODE,
-              tp_entry(p, "table_hold", json_pack("{s:I,s:I}", "from", from, "until", until)),
-              "change the end of the hold");
+    add_final(
+        p, DR_TABLE_CATALOG_NODE,
+        table_plan_entry(p, "table_hold", json_pack("{s:I,s:I}", "from", from, "until", until)),
+        "change the end of the hold");
     return DR_OK;
 }
 
-enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_adopt(struct table_plan_planner *p, struct dr_err *err)
 {
     bool is_ready = strcmp(dr_record_text(p->record, "state"), "ready") == 0;
-    enum dr_code rc = tp_check_exists(p, err);
+    enum dr_code rc = table_plan_check_exists(p, err);
     p->to = p->from;
     for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
         const char *name = p->node[n].name;
@@ -157,49 +161,51 @@ enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err)
             continue;
         }
         for (uint32_t s = 0; is_ready && s < p->from.shard_count; s++) {
-            if (tp_holds(&p->from, s, n) && !has_copy(p, s, n)) {
+            if (table_plan_holds(&p->from, s, n) && !has_copy(p, s, n)) {
                 return dr_fail(err, DR_REFUSED,
                                "this folder's map is out of date: %s is no longer on %s",
-                               tp_shard_name(p, s), name);
+                               table_plan_shard_name(p, s), name);
             }
         }
         if (!is_manticore(p)) {
-            add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_ADOPT),
-                      tp_text(p, "record this data folder on %s", name));
+            add_final(p, name, table_plan_command(p, TABLE_PLAN_WHOLE, .verb = DR_TC_ADOPT),
+                      table_plan_text(p, "record this data folder on %s", name));
         } else if (p->plan->step_count == 0) {
-            mc_plan_adopt(p);
+            manticore_plan_adopt(p);
         }
     }
-    return rc == DR_OK && p->plan->step_count == 0 ? tp_check_alive(p, err) : rc;
+    return rc == DR_OK && p->plan->step_count == 0 ? table_plan_check_alive(p, err) : rc;
 }
 
 /* --- node down, up and failover --- */
 
-static void publish_map(struct tp_planner *p)
+static void publish_map(struct table_plan_planner *p)
 {
     for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
         if (p->node[n].is_alive) {
-            add_final(p, p->node[n].name, tp_command(p, TP_WHOLE, .verb = DR_TC_PUBLISH),
-                      tp_text(p, "outdate older maps of %s on %s", p->table, p->node[n].name));
+            add_final(
+                p, p->node[n].name, table_plan_command(p, TABLE_PLAN_WHOLE, .verb = DR_TC_PUBLISH),
+                table_plan_text(p, "outdate older maps of %s on %s", p->table, p->node[n].name));
         }
     }
 }
 
-static void add_update(struct tp_planner *p, int64_t after, const char *front)
+static void add_update(struct table_plan_planner *p, int64_t after, const char *front)
 {
-    tp_add_after(p, after,
-                 tp_step(0, front, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT), NULL,
-                         tp_text(p, "bring %s on %s up to date", p->table, front)));
+    table_plan_add_after(
+        p, after,
+        table_plan_step(0, front, table_plan_command(p, TABLE_PLAN_WHOLE, .verb = DR_TC_FRONT),
+                        NULL, table_plan_text(p, "bring %s on %s up to date", p->table, front)));
 }
 
-static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str *about,
+static enum dr_code plan_down(struct table_plan_planner *p, uint32_t node, struct dr_str *about,
                               struct dr_err *err)
 {
     uint32_t last_copies = 0;
     bool answers = p->node[node].is_alive;
     p->node[node].is_alive = false;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        if (tp_holds(&p->from, s, node) && tp_first_alive(p, s) == UINT32_MAX) {
+        if (table_plan_holds(&p->from, s, node) && table_plan_first_alive(p, s) == UINT32_MAX) {
             last_copies++;
         }
     }
@@ -217,60 +223,61 @@ static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str
                     ? ""
                     : "; its writers must check the map's version (docs/sharded-tables.md)");
     if (is_manticore(p)) {
-        mc_plan_down(p, node);
+        manticore_plan_down(p, node);
         return DR_OK;
     }
     add_final(p, DR_TABLE_CATALOG_NODE,
-              tp_entry(p, "table_down", json_pack("{s:s}", "node", p->job->named)),
-              tp_text(p, "take %s out of the map of %s", p->job->named, p->table));
+              table_plan_entry(p, "table_down", json_pack("{s:s}", "node", p->job->named)),
+              table_plan_text(p, "take %s out of the map of %s", p->job->named, p->table));
     publish_map(p);
     return DR_OK;
 }
 
-static enum dr_code plan_up(struct tp_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code plan_up(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
     const char *name = p->node[node].name;
     if (!p->node[node].is_alive) {
         return dr_fail(err, DR_UNREACHABLE, "node %s does not answer: %s", name, p->node[node].why);
     }
     if (is_manticore(p)) {
-        mc_plan_up(p, node);
-        return tp_check_ready(p, err);
+        manticore_plan_up(p, node);
+        return table_plan_check_ready(p, err);
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        uint32_t holder = tp_first_alive(p, s);
-        if (tp_seen(p, s, node) == NULL) {
+        uint32_t holder = table_plan_first_alive(p, s);
+        if (table_plan_seen(p, s, node) == NULL) {
             continue;
         }
         if (holder != node && (holder == UINT32_MAX || !has_copy(p, s, holder))) {
             return dr_fail(err, DR_REFUSED,
                            "%s on %s may be the last copy: no holder answers with one",
-                           tp_shard_name(p, s), name);
+                           table_plan_shard_name(p, s), name);
         }
-        add_final(p, name, tp_command(p, s, .verb = DR_TC_CLEAN),
-                  tp_text(p, "%s %s on %s", holder == node ? "reopen" : "drop the outdated",
-                          tp_shard_name(p, s), name));
+        add_final(p, name, table_plan_command(p, s, .verb = DR_TC_CLEAN),
+                  table_plan_text(p, "%s %s on %s", holder == node ? "reopen" : "drop the outdated",
+                                  table_plan_shard_name(p, s), name));
     }
     if (p->node[node].is_front) {
         add_update(p, (int64_t)p->plan->step_count, name);
     }
-    add_final(p, DR_TABLE_CATALOG_NODE, tp_entry(p, "table_up", json_pack("{s:s}", "node", name)),
-              tp_text(p, "let %s serve %s again", name, p->table));
-    return tp_check_ready(p, err);
+    add_final(p, DR_TABLE_CATALOG_NODE,
+              table_plan_entry(p, "table_up", json_pack("{s:s}", "node", name)),
+              table_plan_text(p, "let %s serve %s again", name, p->table));
+    return table_plan_check_ready(p, err);
 }
 
-static enum dr_code plan_update(struct tp_planner *p, uint32_t front, struct dr_err *err)
+static enum dr_code plan_update(struct table_plan_planner *p, uint32_t front, struct dr_err *err)
 {
     const char *name = p->node[front].name;
     add_update(p, (int64_t)p->plan->step_count, name);
-    return p->node[front].is_alive ? tp_check_ready(p, err)
+    return p->node[front].is_alive ? table_plan_check_ready(p, err)
                                    : dr_fail(err, DR_UNREACHABLE, "node %s does not answer: %s",
                                              name, p->node[front].why);
 }
 
-static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code plan_failover(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
-    const struct tp_node *to = &p->node[node];
+    const struct table_plan_node *to = &p->node[node];
     const char *state = dr_record_text(p->record, "state");
     bool is_in_use = strcmp(state, "ready") == 0 || strcmp(state, "changing") == 0;
     if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
@@ -281,16 +288,16 @@ static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr
         return dr_fail(err, DR_UNREACHABLE, "node %s: %s", to->name, to->why);
     }
     for (uint32_t s = 0; is_in_use && s < p->from.shard_count; s++) {
-        if (tp_holds(&p->from, s, node) && !has_copy(p, s, node)) {
+        if (table_plan_holds(&p->from, s, node) && !has_copy(p, s, node)) {
             return dr_fail(err, DR_REFUSED,
                            "node %s: the new primary lacks %s, so it is not an up-to-date standby",
-                           to->name, tp_shard_name(p, s));
+                           to->name, table_plan_shard_name(p, s));
         }
     }
-    add_final(
-        p, DR_TABLE_CATALOG_NODE,
-        tp_entry(p, "table_failover", json_pack("{s:s,s:s}", "node", to->name, "url", to->url)),
-        tp_text(p, "record the hosts of %s for %s", to->name, p->table));
+    add_final(p, DR_TABLE_CATALOG_NODE,
+              table_plan_entry(p, "table_failover",
+                               json_pack("{s:s,s:s}", "node", to->name, "url", to->url)),
+              table_plan_text(p, "record the hosts of %s for %s", to->name, p->table));
     int64_t recorded = (int64_t)p->plan->step_count;
     if (p->front_count == 0) {
         publish_map(p);
@@ -309,16 +316,17 @@ static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr
     return DR_OK;
 }
 
-static enum dr_code read_table(struct dr_plan *plan, const json_t *survey, struct tp_planner *out,
-                               struct dr_err *err)
+static enum dr_code read_table(struct dr_plan *plan, const json_t *survey,
+                               struct table_plan_planner *out, struct dr_err *err)
 {
-    *out = (struct tp_planner){.plan = plan,
-                               .job = plan->request->details,
-                               .table = dr_record_text(json_object_get(survey, "record"), "name")};
-    return tp_read_survey(out, survey, err);
+    *out = (struct table_plan_planner){
+        .plan = plan,
+        .job = plan->request->details,
+        .table = dr_record_text(json_object_get(survey, "record"), "name")};
+    return table_plan_read_survey(out, survey, err);
 }
 
-enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
+enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
 {
     const struct dr_table_job *job = plan->request->details;
     const json_t *tables = json_object_get(plan->extra, "tables");
@@ -335,9 +343,9 @@ enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
     dr_str_init(&about);
     dr_str_addc(&about, '\n');
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
-        struct tp_planner p;
+        struct table_plan_planner p;
         rc = read_table(plan, json_array_get(tables, i), &p, err);
-        uint32_t node = tp_find_node(&p, job->named);
+        uint32_t node = table_plan_find_node(&p, job->named);
         if (rc == DR_OK && node != UINT32_MAX && job->what == DR_TABLE_NODE_FAILOVER) {
             rc = plan_failover(&p, node, err);
         } else if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
@@ -347,10 +355,10 @@ enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
         }
     }
     for (size_t i = 0; rc == DR_OK && goes_down && i < json_array_size(tables); i++) {
-        struct tp_planner p;
+        struct table_plan_planner p;
         rc = read_table(plan, json_array_get(tables, i), &p, err);
         if (rc == DR_OK && is_manticore(&p)) {
-            mc_plan_survivors(&p, tp_find_node(&p, job->named));
+            manticore_plan_survivors(&p, table_plan_find_node(&p, job->named));
         }
     }
     plan->about = dr_plan_take_text(plan, &about);

@@ -33,20 +33,20 @@ enum {
 enum { LIST_BYTES_MAX = DR_ERR_BYTES - 300 };
 
 struct course {
-    struct tp_planner *p;
+    struct table_plan_planner *p;
     const json_t *facts; /* of the survey, see runner/plain_survey.c */
     const char *home;    /* the node of the plain table */
     const char *parked_plain, *parked_front;
 };
 
-static struct course course_of(struct tp_planner *p)
+static struct course course_of(struct table_plan_planner *p)
 {
     const json_t *facts = json_object_get(p->plan->extra, "plain");
     return (struct course){.p = p,
                            .facts = facts,
                            .home = dr_record_text(facts, "node"),
-                           .parked_plain = tp_text(p, "%s" DR_PARKED_PLAIN, p->table),
-                           .parked_front = tp_text(p, "%s" DR_FRONT_SPARE, p->table)};
+                           .parked_plain = table_plan_text(p, "%s" DR_PARKED_PLAIN, p->table),
+                           .parked_front = table_plan_text(p, "%s" DR_FRONT_SPARE, p->table)};
 }
 
 /* --- obstacles --- */
@@ -78,9 +78,10 @@ static size_t list_open(const struct course *c, bool with_effects, struct dr_str
         if (is_accepted(c->p->job, one)) {
             continue;
         }
-        const char *line = tp_text(c->p, "\n  %s%s%s%s", can_be_accepted(one) ? "--accept " : "",
-                                   dr_record_text(one, "name"), is_told ? "  -- " : "",
-                                   is_told ? dr_record_text(one, "effect") : "");
+        const char *line =
+            table_plan_text(c->p, "\n  %s%s%s%s", can_be_accepted(one) ? "--accept " : "",
+                            dr_record_text(one, "name"), is_told ? "  -- " : "",
+                            is_told ? dr_record_text(one, "effect") : "");
         if (out->len + strlen(line) > LIST_BYTES_MAX) {
             left_out++;
         } else {
@@ -103,7 +104,7 @@ static enum dr_code check_obstacles(const struct course *c, struct dr_err *err)
         return dr_fail(err, DR_REFUSED,
                        "%s: settle each of these, or accept it where the option is shown:%s%s",
                        c->p->table, open,
-                       left_out == 0 ? "" : tp_text(c->p, "\n  and %zu more", left_out));
+                       left_out == 0 ? "" : table_plan_text(c->p, "\n  and %zu more", left_out));
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
@@ -136,15 +137,16 @@ static void add_make(const struct course *c, const char *node, const char *name,
 {
     json_t *entry =
         json_pack("{s:s,s:s*,s:s*}", "action", "make", "model", model, "model_node", model_node);
-    tp_add_command(c->p, STAGE_MAKE, node, plain_command(c, name, entry), drop_command(c, name),
-                   tp_text(c->p, "%s %s", model == NULL ? "record" : "make", name));
+    table_plan_add_command(c->p, STAGE_MAKE, node, plain_command(c, name, entry),
+                           drop_command(c, name),
+                           table_plan_text(c->p, "%s %s", model == NULL ? "record" : "make", name));
 }
 
 static void add_drop(const struct course *c, uint32_t stage, const char *node, const char *name,
                      const char *title)
 {
-    tp_add_command(c->p, stage, node, drop_command(c, name), NULL,
-                   tp_text(c->p, "%s %s", title, name));
+    table_plan_add_command(c->p, stage, node, drop_command(c, name), NULL,
+                           table_plan_text(c->p, "%s %s", title, name));
 }
 
 static void add_detach(const struct course *c, bool is_early)
@@ -161,9 +163,9 @@ static void add_detach(const struct course *c, bool is_early)
     if (json_array_size(list) > 0) {
         json_t *off = json_pack("{s:s,s:O}", "action", "detach", "obstacles", list);
         json_t *on = json_pack("{s:s,s:O}", "action", "attach", "obstacles", list);
-        tp_add_command(c->p, is_early ? STAGE_DETACH_EARLY : STAGE_DETACH, c->home,
-                       plain_command(c, c->p->table, off), plain_command(c, c->p->table, on),
-                       "remove what was accepted");
+        table_plan_add_command(c->p, is_early ? STAGE_DETACH_EARLY : STAGE_DETACH, c->home,
+                               plain_command(c, c->p->table, off),
+                               plain_command(c, c->p->table, on), "remove what was accepted");
     }
     json_decref(list);
 }
@@ -179,7 +181,7 @@ static const char *swap_command(const struct course *c, json_t *shards, bool is_
 /* From the first copied row to the end of the hold. */
 static void add_passage(const struct course *c, const char *stem, const uint64_t *rows)
 {
-    struct tp_planner *p = c->p;
+    struct table_plan_planner *p = c->p;
     const bool is_to_plain = p->job->what == DR_TABLE_UNDISTRIBUTE;
     json_t *shards = table_plan_layout(p, stem, &p->to);
     json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? c->parked_plain : p->table,
@@ -193,10 +195,10 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
                         is_to_plain ? plain : shards, rows);
     p->job = job;
     add_detach(c, false);
-    tp_add_command(p, STAGE_SWAP, c->home, swap_command(c, shards, is_to_plain, false),
-                   swap_command(c, shards, !is_to_plain, true),
-                   is_to_plain ? "switch to the ordinary table" : "switch to the shards");
-    tp_add_hold(p, STAGE_HOLD, is_to_plain ? "hold the shards" : "hold the ordinary table");
+    table_plan_add_command(p, STAGE_SWAP, c->home, swap_command(c, shards, is_to_plain, false),
+                           swap_command(c, shards, !is_to_plain, true),
+                           is_to_plain ? "switch to the ordinary table" : "switch to the shards");
+    table_plan_add_hold(p, STAGE_HOLD, is_to_plain ? "hold the shards" : "hold the ordinary table");
     json_decref(shards);
     json_decref(plain);
 }
@@ -208,75 +210,79 @@ static const char *front_command(const struct course *c, enum dr_table_verb verb
 
 static void add_distribution(const struct course *c)
 {
-    struct tp_planner *p = c->p;
+    struct table_plan_planner *p = c->p;
     const uint64_t rows = (uint64_t)json_integer_value(json_object_get(c->facts, "rows"));
-    tp_add_first(p);
+    table_plan_add_first(p);
     add_make(c, c->home, p->table, NULL, NULL);
     add_make(c, c->home, c->parked_plain, NULL, NULL);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        add_make(c, p->node[p->to.holder[s][0]].name, tp_shard_name(p, s), p->table, c->home);
+        add_make(c, p->node[p->to.holder[s][0]].name, table_plan_shard_name(p, s), p->table,
+                 c->home);
     }
-    tp_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
-                   front_command(c, DR_TC_UNFRONT),
-                   tp_text(p, "make the front as %s", c->parked_front));
+    table_plan_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
+                           front_command(c, DR_TC_UNFRONT),
+                           table_plan_text(p, "make the front as %s", c->parked_front));
     add_passage(c, p->table, &rows);
     for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
-        tp_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
-                       tp_command(p, s, .verb = DR_TC_RETIRE,
-                                  .fence_ms = p->job->fence_ms / DR_SWAP_LOCK_SHARE),
-                       NULL, tp_text(p, "stop noting changes of %s", tp_shard_name(p, s)));
+        table_plan_add_command(
+            p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
+            table_plan_command(p, s, .verb = DR_TC_RETIRE,
+                               .fence_ms = p->job->fence_ms / DR_SWAP_LOCK_SHARE),
+            NULL, table_plan_text(p, "stop noting changes of %s", table_plan_shard_name(p, s)));
     }
     add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain, "drop");
     add_drop(c, STAGE_RETIRE, c->home, p->table, "forget the ordinary table");
-    tp_add_last(p, STAGE_END);
+    table_plan_add_last(p, STAGE_END);
 }
 
 static void add_gathering(const struct course *c)
 {
-    struct tp_planner *p = c->p;
-    const char *first = tp_shard_name(p, 0);
+    struct table_plan_planner *p = c->p;
+    const char *first = table_plan_shard_name(p, 0);
     uint64_t rows[DR_TABLE_SHARDS_MAX];
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         rows[s] = (uint64_t)json_integer_value(
-            json_object_get(tp_seen(p, s, p->from.holder[s][0]), "rows"));
+            json_object_get(table_plan_seen(p, s, p->from.holder[s][0]), "rows"));
     }
-    tp_add_first(p);
+    table_plan_add_first(p);
     add_make(c, c->home, c->parked_plain, first, p->node[p->from.holder[0][0]].name);
     add_make(c, c->home, p->table, NULL, NULL);
-    add_passage(c, tp_text(p, "%.*s", (int)(strlen(first) - strlen("_s0")), first), rows);
+    add_passage(c, table_plan_text(p, "%.*s", (int)(strlen(first) - strlen("_s0")), first), rows);
     add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
     if (p->front_count > 0) {
-        tp_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT), NULL,
-                       "drop the front");
+        table_plan_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT),
+                               NULL, "drop the front");
     }
     add_drop(c, STAGE_RETIRE, c->home, c->parked_plain, "forget the name");
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
-            add_drop(c, STAGE_RETIRE, p->node[p->from.holder[s][i]].name, tp_shard_name(p, s),
-                     "drop");
+            add_drop(c, STAGE_RETIRE, p->node[p->from.holder[s][i]].name,
+                     table_plan_shard_name(p, s), "drop");
         }
     }
-    tp_add_last(p, STAGE_END);
-    tp_add_command(p, STAGE_CLOSE_RECORD, DR_TABLE_CATALOG_NODE,
-                   tp_entry(p, "table_drop", json_object()), NULL, "close the sharded table");
-    tp_add_command(p, STAGE_FORGET, DR_TABLE_CATALOG_NODE,
-                   tp_entry(p, "table_remove", json_object()), NULL, "forget the sharded table");
+    table_plan_add_last(p, STAGE_END);
+    table_plan_add_command(p, STAGE_CLOSE_RECORD, DR_TABLE_CATALOG_NODE,
+                           table_plan_entry(p, "table_drop", json_object()), NULL,
+                           "close the sharded table");
+    table_plan_add_command(p, STAGE_FORGET, DR_TABLE_CATALOG_NODE,
+                           table_plan_entry(p, "table_remove", json_object()), NULL,
+                           "forget the sharded table");
 }
 
 /* --- the kinds --- */
 
-static enum dr_code check_names_free(struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_names_free(struct table_plan_planner *p, struct dr_err *err)
 {
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        if (tp_seen(p, s, p->to.holder[s][0]) != NULL) {
+        if (table_plan_seen(p, s, p->to.holder[s][0]) != NULL) {
             return dr_fail(err, DR_EXISTS, "%s: node %s has a table %s already", p->table,
-                           p->node[p->to.holder[s][0]].name, tp_shard_name(p, s));
+                           p->node[p->to.holder[s][0]].name, table_plan_shard_name(p, s));
         }
     }
     return DR_OK;
 }
 
-enum dr_code table_plan_distribute(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *err)
 {
     const struct course c = course_of(p);
     if (p->record != NULL) {
@@ -286,7 +292,7 @@ enum dr_code table_plan_distribute(struct tp_planner *p, struct dr_err *err)
     p->columns = dr_record_text(c.facts, "columns");
     p->extra = "";
     p->rf = 1;
-    enum dr_code rc = tp_check_alive(p, err);
+    enum dr_code rc = table_plan_check_alive(p, err);
     if (rc == DR_OK) {
         rc = dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
                           &p->to, err);
@@ -304,10 +310,10 @@ enum dr_code table_plan_distribute(struct tp_planner *p, struct dr_err *err)
     return rc;
 }
 
-enum dr_code table_plan_undistribute(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err *err)
 {
     const struct course c = course_of(p);
-    enum dr_code rc = tp_check_ready(p, err);
+    enum dr_code rc = table_plan_check_ready(p, err);
     p->to = p->from;
     for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
         if (p->node[n].is_down) {
@@ -318,7 +324,7 @@ enum dr_code table_plan_undistribute(struct tp_planner *p, struct dr_err *err)
         }
     }
     if (rc == DR_OK) {
-        rc = tp_check_alive(p, err);
+        rc = table_plan_check_alive(p, err);
     }
     if (rc == DR_OK) {
         dr_plan_add_scope(p->plan, "into", "%s on %s", p->table, c.home);

@@ -18,7 +18,7 @@ enum { TITLE_SHARDS_MAX = 6, NUMBER_BYTES = 32 };
 /* --- commands and steps --- */
 
 /* Releases the command's lists. */
-static const char *encode(struct tp_planner *p, struct dr_copies_command c)
+static const char *encode(struct table_plan_planner *p, struct dr_copies_command c)
 {
     c.table = p->table;
     c.uuid = p->uuid;
@@ -32,28 +32,28 @@ static const char *encode(struct tp_planner *p, struct dr_copies_command c)
 }
 #define COMMAND(p, ...) encode(p, (struct dr_copies_command){__VA_ARGS__})
 
-static json_t *checked(struct tp_planner *p, json_t *list)
+static json_t *checked(struct table_plan_planner *p, json_t *list)
 {
     p->plan->is_short |= list == NULL;
     return list;
 }
 
-static json_t *names_of(struct tp_planner *p, const struct tp_nodes *nodes)
+static json_t *names_of(struct table_plan_planner *p, const struct table_plan_nodes *nodes)
 {
-    const struct dr_table_names names = tp_names(p, nodes->node, nodes->count);
+    const struct dr_table_names names = table_plan_names(p, nodes->node, nodes->count);
     return checked(p, dr_table_names_json(&names));
 }
 
 /* The clusters that have the table's shards now. They may have names that this catalog would not
  * give. */
-static json_t *present_clusters(struct tp_planner *p)
+static json_t *present_clusters(struct table_plan_planner *p)
 {
     json_t *found = json_pack("{s:[]}", "names");
     json_t *names = json_incref(json_object_get(found, "names"));
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
-            const char *name =
-                dr_copies_cluster(p->node[p->from.holder[s][i]].manticore, mc_table_of(p, s));
+            const char *name = dr_copies_cluster(p->node[p->from.holder[s][i]].manticore,
+                                                 manticore_plan_table_of(p, s));
             if (name != NULL && !dr_record_lists(found, "names", name)) {
                 dr_json_push(&names, json_string(name));
             }
@@ -63,24 +63,26 @@ static json_t *present_clusters(struct tp_planner *p)
     return checked(p, names);
 }
 
-static void add_on(struct tp_planner *p, uint32_t stage, const char *node, const char *command,
-                   const char *undo, const char *title)
+static void add_on(struct table_plan_planner *p, uint32_t stage, const char *node,
+                   const char *command, const char *undo, const char *title)
 {
     int64_t last = (int64_t)p->plan->step_count;
-    int64_t added = tp_add_after(p, last, tp_step(stage, node, command, undo, title));
+    int64_t added =
+        table_plan_add_after(p, last, table_plan_step(stage, node, command, undo, title));
     if (undo != NULL) {
         dr_plan_undo_after(p->plan, last, added);
     }
 }
 #define add(p, stage, ...) add_on(p, stage, DR_TABLE_CATALOG_NODE, __VA_ARGS__)
 
-static bool leaves(const struct tp_planner *p, const struct tp_node *n, bool is_undo)
+static bool leaves(const struct table_plan_planner *p, const struct table_plan_node *n,
+                   bool is_undo)
 {
     return is_undo ? p->record == NULL || n->is_new
                    : p->job->what == DR_TABLE_DROP || n->is_leaving;
 }
 
-static const char *tidy(struct tp_planner *p, bool is_undo)
+static const char *tidy(struct table_plan_planner *p, bool is_undo)
 {
     json_t *leaving = json_array();
     for (uint32_t n = 0; n < p->node_count; n++) {
@@ -92,33 +94,33 @@ static const char *tidy(struct tp_planner *p, bool is_undo)
                    .clusters = present_clusters(p));
 }
 
-static void add_claim(struct tp_planner *p)
+static void add_claim(struct table_plan_planner *p)
 {
     add(p, WORK, COMMAND(p, .verb = DR_COPIES_CLAIM), tidy(p, true),
         "record the table on its nodes");
 }
 
-static void add_publish(struct tp_planner *p, bool is_on)
+static void add_publish(struct table_plan_planner *p, bool is_on)
 {
     const char *on = COMMAND(p, .verb = DR_COPIES_PUBLISH);
     const char *off = COMMAND(p, .verb = DR_COPIES_WITHDRAW);
     add(p, WORK, is_on ? on : off, is_on ? off : on,
-        tp_text(p, "%s %s on all nodes", is_on ? "publish" : "withdraw", p->table));
+        table_plan_text(p, "%s %s on all nodes", is_on ? "publish" : "withdraw", p->table));
 }
 
-static void add_ending(struct tp_planner *p)
+static void add_ending(struct table_plan_planner *p)
 {
     add(p, FINAL, tidy(p, false), NULL, "drop replaced copies and empty clusters");
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (leaves(p, &p->node[n], false) && !p->node[n].is_alive) {
-            struct dr_plan_step step =
-                tp_step(FINAL, DR_TABLE_CATALOG_NODE, tp_command(p, 0, .verb = DR_TC_GIVE_UP), NULL,
-                        tp_text(p, "give up %s; cleaned when it is back", p->node[n].name));
+            struct dr_plan_step step = table_plan_step(
+                FINAL, DR_TABLE_CATALOG_NODE, table_plan_command(p, 0, .verb = DR_TC_GIVE_UP), NULL,
+                table_plan_text(p, "give up %s; cleaned when it is back", p->node[n].name));
             step.cleanup = COMMAND(p, .verb = DR_COPIES_EVICT, .url = p->node[n].url);
-            tp_add_after(p, 0, step);
+            table_plan_add_after(p, 0, step);
         }
     }
-    tp_add_last(p, END);
+    table_plan_add_last(p, END);
 }
 
 /* --- groups of shards --- */
@@ -126,28 +128,29 @@ static void add_ending(struct tp_planner *p)
 struct group {
     json_t *shards;
     const char *title;
-    struct mc_move move; /* of the first shard */
+    struct manticore_plan_move move; /* of the first shard */
 };
 
-typedef void group_fn(struct tp_planner *p, const struct group *g);
+typedef void group_fn(struct table_plan_planner *p, const struct group *g);
 
-static struct group group_of(struct tp_planner *p, json_t *shards)
+static struct group group_of(struct table_plan_planner *p, json_t *shards)
 {
     const size_t count = json_array_size(shards);
     const char *list = "";
     for (size_t i = 0; i < count && i < TITLE_SHARDS_MAX; i++) {
-        list = tp_text(p, "%s%s%" PRIu32, list, i == 0 ? "" : ", ", mc_shard_at(shards, i));
+        list = table_plan_text(p, "%s%s%" PRIu32, list, i == 0 ? "" : ", ",
+                               manticore_plan_shard_at(shards, i));
     }
     return (struct group){.shards = shards,
-                          .title = tp_text(p, "shard%s %s%s", count > 1 ? "s" : "", list,
-                                           count > TITLE_SHARDS_MAX ? ", ..." : ""),
-                          .move = mc_move_of(p, mc_shard_at(shards, 0))};
+                          .title = table_plan_text(p, "shard%s %s%s", count > 1 ? "s" : "", list,
+                                                   count > TITLE_SHARDS_MAX ? ", ..." : ""),
+                          .move = manticore_plan_move_of(p, manticore_plan_shard_at(shards, 0))};
 }
 
-static void for_each_in(struct tp_planner *p, const json_t *shards, mc_alike_fn *are_alike,
-                        group_fn *plan)
+static void for_each_in(struct table_plan_planner *p, const json_t *shards,
+                        manticore_plan_alike_fn *are_alike, group_fn *plan)
 {
-    json_t *groups = mc_groups(p, shards, are_alike);
+    json_t *groups = manticore_plan_groups(p, shards, are_alike);
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const struct group g = group_of(p, json_array_get(groups, i));
         plan(p, &g);
@@ -155,14 +158,15 @@ static void for_each_in(struct tp_planner *p, const json_t *shards, mc_alike_fn 
     json_decref(groups);
 }
 
-static void for_each_group(struct tp_planner *p, mc_alike_fn *are_alike, group_fn *plan)
+static void for_each_group(struct table_plan_planner *p, manticore_plan_alike_fn *are_alike,
+                           group_fn *plan)
 {
-    json_t *shards = mc_job_shards(p);
+    json_t *shards = manticore_plan_job_shards(p);
     for_each_in(p, shards, are_alike, plan);
     json_decref(shards);
 }
 
-static const char *source_of(const struct tp_planner *p, const struct group *g)
+static const char *source_of(const struct table_plan_planner *p, const struct group *g)
 {
     return p->node[g->move.source.node[0]].name;
 }
@@ -170,18 +174,19 @@ static const char *source_of(const struct tp_planner *p, const struct group *g)
     COMMAND(p, .shards = json_incref((g)->shards), .source = source_of(p, g),                      \
             .fence_ms = (p)->job->fence_ms, __VA_ARGS__)
 
-static const char *titled(struct tp_planner *p, const char *verb, const struct group *g,
-                          const struct tp_nodes *nodes)
+static const char *titled(struct table_plan_planner *p, const char *verb, const struct group *g,
+                          const struct table_plan_nodes *nodes)
 {
-    const char *title = tp_text(p, "%s %s on", verb, g->title);
+    const char *title = table_plan_text(p, "%s %s on", verb, g->title);
     for (uint32_t i = 0; i < nodes->count; i++) {
-        title = tp_text(p, "%s%s %s", title, i == 0 ? "" : ",", p->node[nodes->node[i]].name);
+        title =
+            table_plan_text(p, "%s%s %s", title, i == 0 ? "" : ",", p->node[nodes->node[i]].name);
     }
     return title;
 }
 
-static void add_assign(struct tp_planner *p, const struct group *g, const struct tp_nodes *from,
-                       const struct tp_nodes *to)
+static void add_assign(struct table_plan_planner *p, const struct group *g,
+                       const struct table_plan_nodes *from, const struct table_plan_nodes *to)
 {
     if (from->count > 1 || to->count > 1 || from->node[0] != to->node[0]) {
         add(p, WORK, ON_GROUP(p, g, .verb = DR_COPIES_ASSIGN, .nodes = names_of(p, to)),
@@ -190,8 +195,8 @@ static void add_assign(struct tp_planner *p, const struct group *g, const struct
     }
 }
 
-static void add_replicate(struct tp_planner *p, const struct group *g, const struct tp_nodes *from,
-                          const struct tp_nodes *to)
+static void add_replicate(struct table_plan_planner *p, const struct group *g,
+                          const struct table_plan_nodes *from, const struct table_plan_nodes *to)
 {
     add_on(p, WORK, source_of(p, g),
            ON_GROUP(p, g, .verb = DR_COPIES_REPLICATE, .nodes = names_of(p, to)),
@@ -200,8 +205,8 @@ static void add_replicate(struct tp_planner *p, const struct group *g, const str
            titled(p, to->count > 1 ? "replicate" : "detach", g, to));
 }
 
-static void add_compare(struct tp_planner *p, uint32_t stage, const struct group *g,
-                        const struct tp_nodes *nodes)
+static void add_compare(struct table_plan_planner *p, uint32_t stage, const struct group *g,
+                        const struct table_plan_nodes *nodes)
 {
     add_on(p, stage, source_of(p, g),
            ON_GROUP(p, g, .verb = DR_COPIES_COMPARE, .nodes = names_of(p, nodes)),
@@ -210,7 +215,7 @@ static void add_compare(struct tp_planner *p, uint32_t stage, const struct group
 
 /* --- create and drop --- */
 
-static void add_make(struct tp_planner *p, const struct group *g)
+static void add_make(struct table_plan_planner *p, const struct group *g)
 {
     add_on(p, WORK, source_of(p, g),
            ON_GROUP(p, g, .verb = DR_COPIES_MAKE, .nodes = names_of(p, &g->move.to)),
@@ -218,92 +223,93 @@ static void add_make(struct tp_planner *p, const struct group *g)
            titled(p, "make", g, &g->move.to));
 }
 
-static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
+static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err)
 {
-    tp_add_first(p);
+    table_plan_add_first(p);
     add_claim(p);
-    for_each_group(p, mc_same_members, add_make);
+    for_each_group(p, manticore_plan_same_members, add_make);
     add_publish(p, true);
-    tp_add_last(p, END);
-    return mc_check(p, err);
+    table_plan_add_last(p, END);
+    return manticore_plan_check(p, err);
 }
 
-static void add_drop(struct tp_planner *p, const struct group *g)
+static void add_drop(struct table_plan_planner *p, const struct group *g)
 {
     add(p, FINAL, COMMAND(p, .verb = DR_COPIES_DROP, .shards = json_incref(g->shards)), NULL,
-        tp_text(p, "drop %s with all rows", g->title));
+        table_plan_text(p, "drop %s with all rows", g->title));
 }
 
-static void plan_drop(struct tp_planner *p)
+static void plan_drop(struct table_plan_planner *p)
 {
-    tp_add_first(p);
+    table_plan_add_first(p);
     add_publish(p, false);
-    tp_add_hold(p, HOLD, "hold the tables");
-    for_each_group(p, mc_same_holders, add_drop);
+    table_plan_add_hold(p, HOLD, "hold the tables");
+    for_each_group(p, manticore_plan_same_holders, add_drop);
     add_ending(p);
 }
 
 /* --- rebalance --- */
 
-static void add_down(struct tp_planner *p, uint32_t stage, uint32_t node, const char *undo)
+static void add_down(struct table_plan_planner *p, uint32_t stage, uint32_t node, const char *undo)
 {
     const char *name = p->node[node].name;
-    add(p, stage, tp_entry(p, "table_down", json_pack("{s:s}", "node", name)), undo,
-        tp_text(p, "take %s out of the map of %s", name, p->table));
+    add(p, stage, table_plan_entry(p, "table_down", json_pack("{s:s}", "node", name)), undo,
+        table_plan_text(p, "take %s out of the map of %s", name, p->table));
 }
 
-static void add_notice(struct tp_planner *p, uint32_t stage, const char *answering,
+static void add_notice(struct table_plan_planner *p, uint32_t stage, const char *answering,
                        const char *undo)
 {
     add(p, stage, COMMAND(p, .verb = DR_COPIES_NOTICE, .source = answering), undo,
-        tp_text(p, "wait until the clusters of %s notice the loss", p->table));
+        table_plan_text(p, "wait until the clusters of %s notice the loss", p->table));
 }
 
-static void add_survivors(struct tp_planner *p, uint32_t stage, const char *answering,
+static void add_survivors(struct table_plan_planner *p, uint32_t stage, const char *answering,
                           const char *undo)
 {
     add(p, stage,
         COMMAND(p, .verb = DR_COPIES_DOWN, .source = answering, .clusters = present_clusters(p)),
-        undo, tp_text(p, "let the remaining copies of %s take writes", p->table));
+        undo, table_plan_text(p, "let the remaining copies of %s take writes", p->table));
 }
 
-static void add_serve_from_source(struct tp_planner *p, const struct group *g)
+static void add_serve_from_source(struct table_plan_planner *p, const struct group *g)
 {
     add_assign(p, g, &g->move.from, &g->move.source);
 }
 
-static void add_serve_from_all(struct tp_planner *p, const struct group *g)
+static void add_serve_from_all(struct table_plan_planner *p, const struct group *g)
 {
     add_assign(p, g, &g->move.source, &g->move.to);
 }
 
-static void add_detach(struct tp_planner *p, const struct group *g)
+static void add_detach(struct table_plan_planner *p, const struct group *g)
 {
     add_replicate(p, g, &g->move.from, &g->move.source);
 }
 
-static void add_spread(struct tp_planner *p, const struct group *g, const struct tp_nodes *before)
+static void add_spread(struct table_plan_planner *p, const struct group *g,
+                       const struct table_plan_nodes *before)
 {
     add_replicate(p, g, before, &g->move.members);
     add_compare(p, WORK, g, &g->move.members);
-    for_each_in(p, g->shards, mc_same_holders, add_serve_from_all);
+    for_each_in(p, g->shards, manticore_plan_same_holders, add_serve_from_all);
 }
 
 /* Shards that come from several sets of nodes leave them first, because each has its own undo. */
-static void add_move(struct tp_planner *p, const struct group *g)
+static void add_move(struct table_plan_planner *p, const struct group *g)
 {
-    json_t *origins = mc_groups(p, g->shards, mc_same_origin);
+    json_t *origins = manticore_plan_groups(p, g->shards, manticore_plan_same_origin);
     const bool is_mixed = json_array_size(origins) > 1;
     json_decref(origins);
-    for_each_in(p, g->shards, mc_same_holders, add_serve_from_source);
+    for_each_in(p, g->shards, manticore_plan_same_holders, add_serve_from_source);
     if (is_mixed) {
-        for_each_in(p, g->shards, mc_same_origin, add_detach);
+        for_each_in(p, g->shards, manticore_plan_same_origin, add_detach);
     }
     add_spread(p, g, is_mixed ? &g->move.source : &g->move.from);
 }
 
 /* The last chance to roll back if a new holder was lost during the hold. */
-static void add_last_compare(struct tp_planner *p, const struct group *g)
+static void add_last_compare(struct table_plan_planner *p, const struct group *g)
 {
     struct group now = *g;
     now.move.source.node[0] = g->move.to.node[0];
@@ -311,14 +317,15 @@ static void add_last_compare(struct tp_planner *p, const struct group *g)
 }
 
 /* The steps have no estimates, because the nodes do not report the rows that they have sent. */
-static void describe_size(struct tp_planner *p)
+static void describe_size(struct table_plan_planner *p)
 {
     char rows_text[NUMBER_BYTES], bytes_text[NUMBER_BYTES];
-    json_t *shards = mc_job_shards(p);
+    json_t *shards = manticore_plan_job_shards(p);
     uint64_t rows = 0, bytes = 0;
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        const uint32_t shard = mc_shard_at(shards, i);
-        const json_t *size = tp_seen(p, shard, mc_move_of(p, shard).source.node[0]);
+        const uint32_t shard = manticore_plan_shard_at(shards, i);
+        const json_t *size =
+            table_plan_seen(p, shard, manticore_plan_move_of(p, shard).source.node[0]);
         rows += (uint64_t)json_integer_value(json_object_get(size, "rows"));
         bytes += (uint64_t)json_integer_value(json_object_get(size, "bytes"));
     }
@@ -331,11 +338,11 @@ static void describe_size(struct tp_planner *p)
     }
 }
 
-static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
+static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *err)
 {
     bool has_dead = false;
     bool has_replaced = false;
-    tp_add_first(p);
+    table_plan_add_first(p);
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (!p->node[n].is_alive && !p->node[n].is_down) {
             add_down(p, WORK, n, DR_PLAN_UNDO_NOTHING);
@@ -347,20 +354,20 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
         add_survivors(p, WORK, NULL, tidy(p, true));
     }
     add_claim(p);
-    for_each_group(p, mc_same_transfer, add_move);
+    for_each_group(p, manticore_plan_same_transfer, add_move);
     describe_size(p);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        has_replaced = has_replaced || tp_change_of(p, s).leaving.count > 0;
+        has_replaced = has_replaced || table_plan_change_of(p, s).leaving.count > 0;
     }
     if (has_replaced && p->job->hold_s > 0) {
-        tp_add_hold(p, HOLD, "hold the replaced copies");
-        for_each_group(p, mc_same_holders, add_last_compare);
+        table_plan_add_hold(p, HOLD, "hold the replaced copies");
+        for_each_group(p, manticore_plan_same_holders, add_last_compare);
     }
     add_ending(p);
-    return mc_check(p, err);
+    return manticore_plan_check(p, err);
 }
 
-const struct tp_engine tp_manticore = {
+const struct table_plan_engine table_plan_manticore = {
     .create = plan_create, .rebalance = plan_rebalance, .drop = plan_drop};
 
 /* --- exec: Manticore alters only a table that is in no cluster --- */
@@ -379,7 +386,7 @@ static const char *change_in(const char *statement)
     return strncasecmp(statement, "RENAME", strlen("RENAME")) == 0 ? NULL : statement;
 }
 
-static void add_alter(struct tp_planner *p, const struct group *g)
+static void add_alter(struct table_plan_planner *p, const struct group *g)
 {
     add_on(
         p, WORK, source_of(p, g),
@@ -388,58 +395,58 @@ static void add_alter(struct tp_planner *p, const struct group *g)
         titled(p, "change", g, &g->move.source));
 }
 
-static void add_attach(struct tp_planner *p, const struct group *g)
+static void add_attach(struct table_plan_planner *p, const struct group *g)
 {
     if (g->move.to.count > 1) {
         add_spread(p, g, &g->move.source);
     }
 }
 
-enum dr_code mc_plan_exec(struct tp_planner *p, struct dr_err *err)
+enum dr_code manticore_plan_exec(struct table_plan_planner *p, struct dr_err *err)
 {
     if (change_in(p->job->statement) == NULL || change_in(p->job->undo) == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "on Manticore, --do and --undo must begin with ALTER TABLE {shard}, and "
                        "must not rename it");
     }
-    tp_add_first(p);
+    table_plan_add_first(p);
     add_claim(p);
-    for_each_group(p, mc_same_holders, add_serve_from_source);
-    for_each_group(p, mc_same_origin, add_detach);
+    for_each_group(p, manticore_plan_same_holders, add_serve_from_source);
+    for_each_group(p, manticore_plan_same_origin, add_detach);
     add_publish(p, false); /* a wrapper must have the columns of its shards */
-    for_each_group(p, mc_same_origin, add_alter);
+    for_each_group(p, manticore_plan_same_origin, add_alter);
     add_publish(p, true);
-    for_each_group(p, mc_same_transfer, add_attach);
-    tp_add_hold(p, HOLD, "keep the change open for a rollback");
+    for_each_group(p, manticore_plan_same_transfer, add_attach);
+    table_plan_add_hold(p, HOLD, "keep the change open for a rollback");
     add_ending(p);
-    return mc_check(p, err);
+    return manticore_plan_check(p, err);
 }
 
 /* --- adopt, node down and node up --- */
 
-void mc_plan_adopt(struct tp_planner *p)
+void manticore_plan_adopt(struct table_plan_planner *p)
 {
     add(p, 0, COMMAND(p, .verb = DR_COPIES_ADOPT), NULL, "record this data folder on the nodes");
 }
 
-void mc_plan_down(struct tp_planner *p, uint32_t node)
+void manticore_plan_down(struct table_plan_planner *p, uint32_t node)
 {
     add_down(p, 0, node, NULL);
     add_notice(p, 0, p->node[node].manticore != NULL ? p->node[node].name : NULL, NULL);
 }
 
-void mc_plan_survivors(struct tp_planner *p, uint32_t node)
+void manticore_plan_survivors(struct table_plan_planner *p, uint32_t node)
 {
     add_survivors(p, 0, p->node[node].manticore != NULL ? p->node[node].name : NULL, NULL);
 }
 
-void mc_plan_up(struct tp_planner *p, uint32_t node)
+void manticore_plan_up(struct table_plan_planner *p, uint32_t node)
 {
     const char *name = p->node[node].name;
     add(p, 0, COMMAND(p, .verb = DR_COPIES_UP, .source = name), NULL,
-        tp_text(p, "drop the outdated copies of %s on %s", p->table, name));
-    add(p, 0, tp_entry(p, "table_up", json_pack("{s:s}", "node", name)), NULL,
-        tp_text(p, "let %s serve %s again", name, p->table));
+        table_plan_text(p, "drop the outdated copies of %s on %s", p->table, name));
+    add(p, 0, table_plan_entry(p, "table_up", json_pack("{s:s}", "node", name)), NULL,
+        table_plan_text(p, "let %s serve %s again", name, p->table));
     add(p, 0, COMMAND(p, .verb = DR_COPIES_PUBLISH), NULL,
-        tp_text(p, "publish %s on all nodes", p->table));
+        table_plan_text(p, "publish %s on all nodes", p->table));
 }

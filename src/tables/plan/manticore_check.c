@@ -10,16 +10,16 @@
 
 enum { PORTS_PER_CLUSTER = 2 };
 
-const char *mc_table_of(struct tp_planner *p, uint32_t shard)
+const char *manticore_plan_table_of(struct table_plan_planner *p, uint32_t shard)
 {
-    return tp_text(p, "system.%s_s%" PRIu32, p->table, shard);
+    return table_plan_text(p, "system.%s_s%" PRIu32, p->table, shard);
 }
 
 /* Replication replaces a table of the same name. Once a node has the table's notes, all of these
  * names are the table's. */
-static enum dr_code check_names(struct tp_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code check_names(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
-    const struct tp_node *n = &p->node[node];
+    const struct table_plan_node *n = &p->node[node];
     bool is_new = p->record == NULL || n->is_new;
     bool is_claimed = json_object_get(dr_copies_notes(n->manticore, p->table), "uuid") != NULL;
     if (is_new && dr_record_lists(n->manticore, "tables", p->table)) {
@@ -29,17 +29,17 @@ static enum dr_code check_names(struct tp_planner *p, uint32_t node, struct dr_e
                        n->name, p->table);
     }
     for (uint32_t s = 0; s < p->to.shard_count && (is_new || !is_claimed); s++) {
-        if ((is_new || !tp_holds(&p->from, s, node)) &&
-            dr_record_lists(n->manticore, "system_tables", mc_table_of(p, s))) {
+        if ((is_new || !table_plan_holds(&p->from, s, node)) &&
+            dr_record_lists(n->manticore, "system_tables", manticore_plan_table_of(p, s))) {
             return dr_fail(err, DR_EXISTS,
                            "node %s has a table %s already; drop it there if nobody needs it",
-                           n->name, mc_table_of(p, s));
+                           n->name, manticore_plan_table_of(p, s));
         }
     }
     return DR_OK;
 }
 
-static enum dr_code check_address(struct tp_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code check_address(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
     const char *address = dr_record_text(p->node[node].manticore, "binary");
     bool is_own = address[0] != '\0';
@@ -54,7 +54,7 @@ static enum dr_code check_address(struct tp_planner *p, uint32_t node, struct dr
                          p->node[node].name, address);
 }
 
-static enum dr_code check_node(struct tp_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code check_node(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
     enum dr_code rc = check_address(p, node, err);
     return rc == DR_OK ? check_names(p, node, err) : rc;
@@ -62,12 +62,12 @@ static enum dr_code check_node(struct tp_planner *p, uint32_t node, struct dr_er
 
 /* --- ports: this predicts the choices of manticore/transfer.c --- */
 
-static const json_t *clusters_of(const struct tp_planner *p, uint32_t node)
+static const json_t *clusters_of(const struct table_plan_planner *p, uint32_t node)
 {
     return json_object_get(p->node[node].manticore, "clusters");
 }
 
-static bool has_cluster(const struct tp_planner *p, const struct tp_nodes *members)
+static bool has_cluster(const struct table_plan_planner *p, const struct table_plan_nodes *members)
 {
     const char *name;
     json_t *cluster;
@@ -85,11 +85,12 @@ static bool has_cluster(const struct tp_planner *p, const struct tp_nodes *membe
     return false;
 }
 
-static bool may_lock(struct tp_planner *p, const json_t *shards, uint32_t source)
+static bool may_lock(struct table_plan_planner *p, const json_t *shards, uint32_t source)
 {
     bool may = true;
     for (size_t i = 0; may && p->record != NULL && i < json_array_size(shards); i++) {
-        may = dr_copies_fit_fence(tp_seen(p, mc_shard_at(shards, i), source), p->job->fence_ms);
+        may = dr_copies_fit_fence(table_plan_seen(p, manticore_plan_shard_at(shards, i), source),
+                                  p->job->fence_ms);
     }
     return may;
 }
@@ -101,12 +102,13 @@ struct added {
     size_t back;       /* by a rollback */
 };
 
-static void count_way_back(struct tp_planner *p, const json_t *shards, struct added *added)
+static void count_way_back(struct table_plan_planner *p, const json_t *shards, struct added *added)
 {
-    json_t *groups = mc_groups(p, shards, mc_same_origin);
+    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_origin);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
-        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        const struct manticore_plan_move m =
+            manticore_plan_move_of(p, manticore_plan_shard_at(group, 0));
         if (m.from.count > 1 &&
             !(has_cluster(p, &m.from) && may_lock(p, group, m.source.node[0]))) {
             for (uint32_t i = 0; i < m.from.count; i++) {
@@ -118,12 +120,13 @@ static void count_way_back(struct tp_planner *p, const json_t *shards, struct ad
 }
 
 /* `shards` all go to one set of nodes. */
-static void count_set(struct tp_planner *p, const json_t *shards, struct added *added)
+static void count_set(struct table_plan_planner *p, const json_t *shards, struct added *added)
 {
-    json_t *groups = mc_groups(p, shards, mc_same_transfer);
+    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
-        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        const struct manticore_plan_move m =
+            manticore_plan_move_of(p, manticore_plan_shard_at(group, 0));
         const bool exists = g > 0 || has_cluster(p, &m.members);
         if (m.members.count > 1 && !(exists && may_lock(p, group, m.source.node[0]))) {
             for (uint32_t i = 0; i < m.members.count; i++) {
@@ -136,10 +139,10 @@ static void count_set(struct tp_planner *p, const json_t *shards, struct added *
     json_decref(groups);
 }
 
-static enum dr_code check_node_ports(struct tp_planner *p, uint32_t node, const struct added *added,
-                                     struct dr_err *err)
+static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node,
+                                     const struct added *added, struct dr_err *err)
 {
-    const struct tp_node *n = &p->node[node];
+    const struct table_plan_node *n = &p->node[node];
     size_t ports = (size_t)json_integer_value(json_object_get(n->manticore, "replication_ports"));
     size_t clusters = json_object_size(clusters_of(p, node)) + added->forward;
     size_t with_rollback = (clusters + added->back) * PORTS_PER_CLUSTER;
@@ -161,14 +164,14 @@ static enum dr_code check_node_ports(struct tp_planner *p, uint32_t node, const 
     return DR_OK;
 }
 
-static enum dr_code check_ports(struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_ports(struct table_plan_planner *p, struct dr_err *err)
 {
     struct added *added = dr_plan_alloc(p->plan, ((size_t)p->node_count + 1) * sizeof *added);
     if (added == NULL) {
         return dr_fail_nomem(err);
     }
-    json_t *shards = mc_job_shards(p);
-    json_t *sets = mc_groups(p, shards, mc_same_members);
+    json_t *shards = manticore_plan_job_shards(p);
+    json_t *sets = manticore_plan_groups(p, shards, manticore_plan_same_members);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < json_array_size(sets); i++) {
         count_set(p, json_array_get(sets, i), added);
@@ -181,9 +184,9 @@ static enum dr_code check_ports(struct tp_planner *p, struct dr_err *err)
     return rc;
 }
 
-static void warn_of_updates(struct tp_planner *p)
+static void warn_of_updates(struct table_plan_planner *p)
 {
-    const struct tp_node *updating = NULL;
+    const struct table_plan_node *updating = NULL;
     bool has_small = false, has_large = false;
     for (uint32_t n = 0; p->record != NULL && n < p->node_count; n++) {
         updating = dr_copies_takes_updates(p->node[n].manticore) ? &p->node[n] : updating;
@@ -191,11 +194,12 @@ static void warn_of_updates(struct tp_planner *p)
     if (updating == NULL) {
         return;
     }
-    json_t *shards = mc_job_shards(p);
-    json_t *groups = mc_groups(p, shards, mc_same_transfer);
+    json_t *shards = manticore_plan_job_shards(p);
+    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
-        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        const struct manticore_plan_move m =
+            manticore_plan_move_of(p, manticore_plan_shard_at(group, 0));
         if (m.members.count > 1) {
             const bool fits = may_lock(p, group, m.source.node[0]);
             has_small = has_small || fits;
@@ -219,11 +223,11 @@ static void warn_of_updates(struct tp_planner *p)
     }
 }
 
-enum dr_code mc_check(struct tp_planner *p, struct dr_err *err)
+enum dr_code manticore_plan_check(struct table_plan_planner *p, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        uint32_t dead = tp_change_of(p, s).dead.count;
+        uint32_t dead = table_plan_change_of(p, s).dead.count;
         if (2 * dead > p->from.count[s]) {
             return dr_fail(err, DR_REFUSED,
                            "%s: %" PRIu32 " of the %" PRIu32 " holders of shard %" PRIu32

@@ -5,10 +5,10 @@
 #include "base/json_build.h"
 #include "tables/plan/manticore_private.h"
 
-static struct tp_nodes living(const struct tp_planner *p, const struct dr_layout_plan *l,
-                              uint32_t shard)
+static struct table_plan_nodes living(const struct table_plan_planner *p,
+                                      const struct dr_layout_plan *l, uint32_t shard)
 {
-    struct tp_nodes set = {0};
+    struct table_plan_nodes set = {0};
     for (uint32_t i = 0; shard < l->shard_count && i < l->count[shard]; i++) {
         if (p->node[l->holder[shard][i]].is_alive) {
             set.node[set.count++] = l->holder[shard][i];
@@ -17,7 +17,7 @@ static struct tp_nodes living(const struct tp_planner *p, const struct dr_layout
     return set;
 }
 
-static uint32_t lowest(const struct tp_nodes *nodes)
+static uint32_t lowest(const struct table_plan_nodes *nodes)
 {
     uint32_t node = nodes->node[0];
     for (uint32_t i = 1; i < nodes->count; i++) {
@@ -26,7 +26,7 @@ static uint32_t lowest(const struct tp_nodes *nodes)
     return node;
 }
 
-static bool has_node(const struct tp_nodes *nodes, uint32_t node)
+static bool has_node(const struct table_plan_nodes *nodes, uint32_t node)
 {
     bool has = false;
     for (uint32_t i = 0; !has && i < nodes->count; i++) {
@@ -35,7 +35,7 @@ static bool has_node(const struct tp_nodes *nodes, uint32_t node)
     return has;
 }
 
-static bool same_nodes(const struct tp_nodes *a, const struct tp_nodes *b)
+static bool same_nodes(const struct table_plan_nodes *a, const struct table_plan_nodes *b)
 {
     bool is_same = a->count == b->count;
     for (uint32_t i = 0; is_same && i < a->count; i++) {
@@ -46,53 +46,59 @@ static bool same_nodes(const struct tp_nodes *a, const struct tp_nodes *b)
 
 /* Placement keeps one holder of a shard that has several. A single copy stays in a cluster with its
  * successor until the end. */
-struct mc_move mc_move_of(const struct tp_planner *p, uint32_t shard)
+struct manticore_plan_move manticore_plan_move_of(const struct table_plan_planner *p,
+                                                  uint32_t shard)
 {
-    struct mc_move m = {.from = living(p, &p->from, shard), .to = living(p, &p->to, shard)};
-    m.source = (struct tp_nodes){1, {m.to.node[0]}};
+    struct manticore_plan_move m = {.from = living(p, &p->from, shard),
+                                    .to = living(p, &p->to, shard)};
+    m.source = (struct table_plan_nodes){1, {m.to.node[0]}};
     m.members = m.to;
     if (p->record != NULL) {
-        const struct tp_change c = tp_change_of(p, shard);
+        const struct table_plan_change c = table_plan_change_of(p, shard);
         m.fresh = c.fresh;
         m.source.node[0] = c.staying.count > 0 ? lowest(&c.staying) : m.from.node[0];
         if (c.staying.count == 0) {
-            m.members = (struct tp_nodes){2, {m.source.node[0], m.to.node[0]}};
+            m.members = (struct table_plan_nodes){2, {m.source.node[0], m.to.node[0]}};
         }
     }
     return m;
 }
 
-static bool same_order(const struct tp_nodes *a, const struct tp_nodes *b)
+static bool same_order(const struct table_plan_nodes *a, const struct table_plan_nodes *b)
 {
     return a->count == b->count && memcmp(a->node, b->node, a->count * sizeof *a->node) == 0;
 }
 
-bool mc_same_holders(const struct mc_move *a, const struct mc_move *b)
+bool manticore_plan_same_holders(const struct manticore_plan_move *a,
+                                 const struct manticore_plan_move *b)
 {
     return same_order(&a->from, &b->from) && same_order(&a->to, &b->to);
 }
 
-bool mc_same_origin(const struct mc_move *a, const struct mc_move *b)
+bool manticore_plan_same_origin(const struct manticore_plan_move *a,
+                                const struct manticore_plan_move *b)
 {
     return same_nodes(&a->from, &b->from) && same_nodes(&a->source, &b->source);
 }
 
-bool mc_same_members(const struct mc_move *a, const struct mc_move *b)
+bool manticore_plan_same_members(const struct manticore_plan_move *a,
+                                 const struct manticore_plan_move *b)
 {
     return same_nodes(&a->members, &b->members);
 }
 
-bool mc_same_transfer(const struct mc_move *a, const struct mc_move *b)
+bool manticore_plan_same_transfer(const struct manticore_plan_move *a,
+                                  const struct manticore_plan_move *b)
 {
-    return mc_same_members(a, b) && same_nodes(&a->source, &b->source) &&
+    return manticore_plan_same_members(a, b) && same_nodes(&a->source, &b->source) &&
            same_nodes(&a->fresh, &b->fresh);
 }
 
-json_t *mc_job_shards(struct tp_planner *p)
+json_t *manticore_plan_job_shards(struct table_plan_planner *p)
 {
     json_t *shards = json_array();
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        if (p->job->what != DR_TABLE_REBALANCE || tp_is_moved(p, s)) {
+        if (p->job->what != DR_TABLE_REBALANCE || table_plan_is_moved(p, s)) {
             dr_json_push(&shards, json_integer(s));
         }
     }
@@ -100,16 +106,17 @@ json_t *mc_job_shards(struct tp_planner *p)
     return shards;
 }
 
-json_t *mc_groups(struct tp_planner *p, const json_t *shards, mc_alike_fn *are_alike)
+json_t *manticore_plan_groups(struct table_plan_planner *p, const json_t *shards,
+                              manticore_plan_alike_fn *are_alike)
 {
     json_t *groups = json_array();
-    struct mc_move *first =
+    struct manticore_plan_move *first =
         dr_calloc(json_array_size(shards) + 1, sizeof *first); /* of each group */
     bool is_short = groups == NULL || first == NULL;
     for (size_t i = 0; !is_short && i < json_array_size(shards); i++) {
         const size_t count = json_array_size(groups);
         size_t k = 0;
-        first[count] = mc_move_of(p, mc_shard_at(shards, i));
+        first[count] = manticore_plan_move_of(p, manticore_plan_shard_at(shards, i));
         while (k < count && !are_alike(&first[k], &first[count])) {
             k++;
         }

@@ -15,12 +15,12 @@ enum { ABOUT_HOLDERS_MAX = 40 };
 
 static int compare_nodes(const void *a, const void *b)
 {
-    const struct tp_node *x = a;
-    const struct tp_node *y = b;
+    const struct table_plan_node *x = a;
+    const struct table_plan_node *y = b;
     return x->is_front != y->is_front ? x->is_front - y->is_front : strcmp(x->name, y->name);
 }
 
-uint32_t tp_find_node(const struct tp_planner *p, const char *name)
+uint32_t table_plan_find_node(const struct table_plan_planner *p, const char *name)
 {
     for (uint32_t i = 0; i < p->node_count; i++) {
         if (strcmp(p->node[i].name, name) == 0) {
@@ -30,7 +30,7 @@ uint32_t tp_find_node(const struct tp_planner *p, const char *name)
     return UINT32_MAX;
 }
 
-static enum dr_code read_nodes(struct tp_planner *p, const json_t *list, struct dr_err *err)
+static enum dr_code read_nodes(struct table_plan_planner *p, const json_t *list, struct dr_err *err)
 {
     size_t count = json_array_size(list);
     p->node = dr_plan_alloc(p->plan, (count + 1) * sizeof *p->node);
@@ -39,13 +39,14 @@ static enum dr_code read_nodes(struct tp_planner *p, const json_t *list, struct 
     }
     for (size_t i = 0; i < count; i++) {
         const json_t *one = json_array_get(list, i);
-        p->node[i] = (struct tp_node){.name = dr_record_text(one, "name"),
-                                      .url = dr_record_text(one, "url"),
-                                      .is_alive = json_is_true(json_object_get(one, "is_alive")),
-                                      .why = dr_record_text(one, "why"),
-                                      .is_new = json_is_true(json_object_get(one, "is_new")),
-                                      .shards = json_object_get(one, "shards"),
-                                      .manticore = json_object_get(one, "manticore")};
+        p->node[i] =
+            (struct table_plan_node){.name = dr_record_text(one, "name"),
+                                     .url = dr_record_text(one, "url"),
+                                     .is_alive = json_is_true(json_object_get(one, "is_alive")),
+                                     .why = dr_record_text(one, "why"),
+                                     .is_new = json_is_true(json_object_get(one, "is_new")),
+                                     .shards = json_object_get(one, "shards"),
+                                     .manticore = json_object_get(one, "manticore")};
         p->node[i].is_down = dr_record_is_down(p->record, p->node[i].name);
         p->node[i].is_front = dr_record_flag(one, "is_front");
         p->front_count += p->node[i].is_front;
@@ -58,7 +59,7 @@ static enum dr_code read_nodes(struct tp_planner *p, const json_t *list, struct 
     return DR_OK;
 }
 
-static enum dr_code read_layout(struct tp_planner *p, struct dr_err *err)
+static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err)
 {
     const json_t *shards = json_object_get(p->record, "shards");
     uint32_t count = (uint32_t)json_array_size(shards);
@@ -82,7 +83,7 @@ static enum dr_code read_layout(struct tp_planner *p, struct dr_err *err)
         }
         for (uint32_t i = 0; i < copies; i++) {
             const char *name = json_string_value(json_array_get(holders, i));
-            row[i] = name == NULL ? UINT32_MAX : tp_find_node(p, name);
+            row[i] = name == NULL ? UINT32_MAX : table_plan_find_node(p, name);
             if (row[i] == UINT32_MAX) {
                 return dr_fail(err, DR_CORRUPT,
                                "%s: the catalog puts shard %" PRIu32
@@ -96,7 +97,8 @@ static enum dr_code read_layout(struct tp_planner *p, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code tp_read_survey(struct tp_planner *p, const json_t *extra, struct dr_err *err)
+enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *extra,
+                                    struct dr_err *err)
 {
     const json_t *record = json_object_get(extra, "record");
     p->operation = dr_record_text(extra, "operation");
@@ -117,7 +119,7 @@ enum dr_code tp_read_survey(struct tp_planner *p, const json_t *extra, struct dr
 
 /* --- what may be planned --------------------------------------------------------------------- */
 
-enum dr_code tp_check_exists(const struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_check_exists(const struct table_plan_planner *p, struct dr_err *err)
 {
     if (p->record == NULL) {
         return dr_fail(err, DR_NOT_FOUND,
@@ -127,10 +129,10 @@ enum dr_code tp_check_exists(const struct tp_planner *p, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code tp_check_ready(const struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_check_ready(const struct table_plan_planner *p, struct dr_err *err)
 {
     if (p->record == NULL) {
-        return tp_check_exists(p, err);
+        return table_plan_check_exists(p, err);
     }
     if (strcmp(dr_record_text(p->record, "state"), "ready") != 0) {
         return dr_fail(err, DR_REFUSED,
@@ -142,7 +144,7 @@ enum dr_code tp_check_ready(const struct tp_planner *p, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code tp_check_alive(const struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_check_alive(const struct table_plan_planner *p, struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->node_count; i++) {
         if (!p->node[i].is_alive && !p->node[i].is_down) {
@@ -153,11 +155,11 @@ enum dr_code tp_check_alive(const struct tp_planner *p, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
+static enum dr_code mark_leaving(struct table_plan_planner *p, struct dr_err *err)
 {
     const struct dr_table_job *t = p->job;
     for (uint32_t i = 0; i < t->remove_count; i++) {
-        uint32_t n = tp_find_node(p, t->remove[i]);
+        uint32_t n = table_plan_find_node(p, t->remove[i]);
         if (n == UINT32_MAX || p->node[n].is_new) {
             return dr_fail(err, DR_NOT_FOUND,
                            "%s: there is no node \"%s\"; drover table status %s "
@@ -167,7 +169,7 @@ static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
         p->node[n].is_leaving = true;
     }
     for (uint32_t n = 0; n < p->node_count; n++) {
-        const struct tp_node *node = &p->node[n];
+        const struct table_plan_node *node = &p->node[n];
         if (node->is_front && !node->is_alive && !node->is_down) {
             return dr_fail(err, DR_REFUSED,
                            "%s: %s does not answer (%s); wait until it is back, or run: drover "
@@ -185,7 +187,7 @@ static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
 }
 
 /* A front places rows by its database's own hash, so a table has fronts always or never. */
-static enum dr_code check_fronts(const struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_err *err)
 {
     uint32_t staying = 0;
     const char *flaw = NULL;
@@ -211,7 +213,7 @@ static enum dr_code check_fronts(const struct tp_planner *p, struct dr_err *err)
     return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", p->table, flaw);
 }
 
-static enum dr_code want_layout(struct tp_planner *p, struct dr_err *err)
+static enum dr_code want_layout(struct table_plan_planner *p, struct dr_err *err)
 {
     bool *may_hold = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
     bool *is_alive = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
@@ -236,18 +238,18 @@ static enum dr_code want_layout(struct tp_planner *p, struct dr_err *err)
 
 /* --- for people and programs ----------------------------------------------------------------- */
 
-static void add_holders(const struct tp_planner *p, const struct dr_layout_plan *l, uint32_t s,
-                        struct dr_str *out)
+static void add_holders(const struct table_plan_planner *p, const struct dr_layout_plan *l,
+                        uint32_t s, struct dr_str *out)
 {
     for (uint32_t i = 0; i < l->count[s]; i++) {
         dr_str_addf(out, "%s%s", i == 0 ? "" : ", ", p->node[l->holder[s][i]].name);
     }
 }
 
-static void describe_nodes(const struct tp_planner *p, struct dr_str *out)
+static void describe_nodes(const struct table_plan_planner *p, struct dr_str *out)
 {
     for (uint32_t n = 0; n < p->node_count; n++) {
-        const struct tp_node *node = &p->node[n];
+        const struct table_plan_node *node = &p->node[n];
         dr_str_addf(out, "node %s%s%s\n", node->name,
                     node->is_leaving                    ? " (leaves)"
                     : node->is_new && p->record != NULL ? " (new)"
@@ -257,20 +259,22 @@ static void describe_nodes(const struct tp_planner *p, struct dr_str *out)
     }
 }
 
-static bool is_move(const struct tp_planner *p)
+static bool is_move(const struct table_plan_planner *p)
 {
     return p->record != NULL && p->new_names == NULL;
 }
 
 /* Objects attached to the shard on the source that the new copy will lack, or NULL. */
-static json_t *left_behind(struct tp_planner *p, uint32_t shard)
+static json_t *left_behind(struct table_plan_planner *p, uint32_t shard)
 {
-    const bool is_left = shard < p->from.shard_count && (!is_move(p) || tp_is_moved(p, shard));
-    uint32_t source = is_left ? tp_first_alive(p, shard) : UINT32_MAX;
-    return source == UINT32_MAX ? NULL : json_object_get(tp_seen(p, shard, source), "attached");
+    const bool is_left =
+        shard < p->from.shard_count && (!is_move(p) || table_plan_is_moved(p, shard));
+    uint32_t source = is_left ? table_plan_first_alive(p, shard) : UINT32_MAX;
+    return source == UINT32_MAX ? NULL
+                                : json_object_get(table_plan_seen(p, shard, source), "attached");
 }
 
-static void describe(struct tp_planner *p)
+static void describe(struct table_plan_planner *p)
 {
     struct dr_str out;
     uint32_t shown = 0;
@@ -283,7 +287,7 @@ static void describe(struct tp_planner *p)
     }
     describe_nodes(p, &out);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        if (is_move(p) && !tp_is_moved(p, s)) {
+        if (is_move(p) && !table_plan_is_moved(p, s)) {
             continue;
         }
         if (++shown > ABOUT_HOLDERS_MAX) {
@@ -303,7 +307,7 @@ static void describe(struct tp_planner *p)
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         const json_t *left = left_behind(p, s);
         for (size_t i = 0; i < json_array_size(left); i++) {
-            dr_str_addf(&out, "not moved with %s: %s\n", tp_shard_name(p, s),
+            dr_str_addf(&out, "not moved with %s: %s\n", table_plan_shard_name(p, s),
                         json_string_value(json_array_get(left, i)));
         }
     }
@@ -314,14 +318,15 @@ static void describe(struct tp_planner *p)
     p->plan->about = dr_plan_take_text(p->plan, &out);
 }
 
-static enum dr_code make_facts(struct tp_planner *p, struct dr_err *err)
+static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
 {
     json_t *shards = json_array();
     for (uint32_t s = 0; shards != NULL && s < p->to.shard_count; s++) {
-        json_t *from = is_move(p) ? tp_holders_json(p, &p->from, s) : json_array();
-        if (json_array_append_new(shards, json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from",
-                                                    from, "to", tp_holders_json(p, &p->to, s),
-                                                    "not_moved", left_behind(p, s))) != 0) {
+        json_t *from = is_move(p) ? table_plan_holders_json(p, &p->from, s) : json_array();
+        if (json_array_append_new(shards,
+                                  json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from", from,
+                                            "to", table_plan_holders_json(p, &p->to, s),
+                                            "not_moved", left_behind(p, s))) != 0) {
             json_decref(shards);
             shards = NULL;
         }
@@ -334,12 +339,12 @@ static enum dr_code make_facts(struct tp_planner *p, struct dr_err *err)
 
 /* --- the kinds ------------------------------------------------------------------------------- */
 
-static const struct tp_engine *engine_of(const struct tp_planner *p)
+static const struct table_plan_engine *engine_of(const struct table_plan_planner *p)
 {
-    return strcmp(p->engine, "manticore") == 0 ? &tp_manticore : &tp_sql;
+    return strcmp(p->engine, "manticore") == 0 ? &table_plan_manticore : &table_plan_sql;
 }
 
-static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
+static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err)
 {
     if (p->record != NULL && p->job->if_exists) {
         p->to = p->from;
@@ -349,7 +354,7 @@ static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
                        dr_record_text(p->record, "state"));
     }
-    enum dr_code rc = tp_check_alive(p, err);
+    enum dr_code rc = table_plan_check_alive(p, err);
     if (rc == DR_OK) {
         rc = check_fronts(p, err);
     }
@@ -360,11 +365,11 @@ static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
     return rc == DR_OK ? engine_of(p)->create(p, err) : rc;
 }
 
-static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
+static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *err)
 {
     bool changes_nodes =
         p->job->node_count > 0 || p->job->remove_count > 0 || p->job->front_count > 0;
-    enum dr_code rc = tp_check_ready(p, err);
+    enum dr_code rc = table_plan_check_ready(p, err);
     if (rc == DR_OK) {
         rc = mark_leaving(p, err);
     }
@@ -378,7 +383,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
         return rc;
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        if (tp_first_alive(p, s) == UINT32_MAX) {
+        if (table_plan_first_alive(p, s) == UINT32_MAX) {
             return dr_fail(err, DR_REFUSED,
                            "%s: no node that holds shard %" PRIu32
                            " answers; its rows come back with its node",
@@ -388,15 +393,15 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
     return engine_of(p)->rebalance(p, err);
 }
 
-static enum dr_code plan_drop(struct tp_planner *p, struct dr_err *err)
+static enum dr_code plan_drop(struct table_plan_planner *p, struct dr_err *err)
 {
     p->to = p->from;
     if (p->record == NULL && p->job->if_exists) {
         return DR_OK;
     }
-    enum dr_code rc = tp_check_ready(p, err);
+    enum dr_code rc = table_plan_check_ready(p, err);
     if (rc == DR_OK) {
-        rc = tp_check_alive(p, err);
+        rc = table_plan_check_alive(p, err);
     }
     if (rc == DR_OK) {
         engine_of(p)->drop(p);
@@ -404,32 +409,32 @@ static enum dr_code plan_drop(struct tp_planner *p, struct dr_err *err)
     return rc;
 }
 
-enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
+enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
 {
-    static enum dr_code (*const planners[])(struct tp_planner *, struct dr_err *) = {
+    static enum dr_code (*const planners[])(struct table_plan_planner *, struct dr_err *) = {
         [DR_TABLE_CREATE] = plan_create,
         [DR_TABLE_REBALANCE] = plan_rebalance,
         [DR_TABLE_DROP] = plan_drop,
-        [DR_TABLE_EXEC] = tp_plan_exec,
-        [DR_TABLE_HOLD] = tp_plan_hold,
-        [DR_TABLE_ADOPT] = tp_plan_adopt,
+        [DR_TABLE_EXEC] = table_plan_exec,
+        [DR_TABLE_HOLD] = table_plan_hold,
+        [DR_TABLE_ADOPT] = table_plan_adopt,
         [DR_TABLE_RESHARD] = table_plan_reshard,
         [DR_TABLE_DISTRIBUTE] = table_plan_distribute,
         [DR_TABLE_UNDISTRIBUTE] = table_plan_undistribute,
     };
     const struct dr_table_job *job = plan->request->details;
     if (job->named != NULL) {
-        return tp_plan_node(plan, err);
+        return table_plan_for_node(plan, err);
     }
-    struct tp_planner p = {.plan = plan,
-                           .job = job,
-                           .table = job->table,
-                           .columns = job->columns,
-                           .extra = job->extra,
-                           .rf = job->rf};
+    struct table_plan_planner p = {.plan = plan,
+                                   .job = job,
+                                   .table = job->table,
+                                   .columns = job->columns,
+                                   .extra = job->extra,
+                                   .rf = job->rf};
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
-    enum dr_code rc = tp_read_survey(&p, plan->extra, err);
+    enum dr_code rc = table_plan_read_survey(&p, plan->extra, err);
     if (rc == DR_OK) {
         rc = planners[job->what](&p, err);
     }
@@ -437,6 +442,6 @@ enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
         return rc;
     }
     describe(&p);
-    tp_add_warnings(&p);
+    table_plan_add_warnings(&p);
     return make_facts(&p, err);
 }

@@ -559,7 +559,7 @@ static const struct dr_kind_key selecting[] = {
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
     .fixed_store = DR_TABLE_URL, .has_own_database = true, .needs_spec = true,                     \
     .details_bytes = sizeof(struct dr_table_job), .guard = guard_table, .resolve = resolve_table,  \
-    .plan = tp_plan, .selecting = selecting, .schema = schema_yaml
+    .plan = table_plan, .selecting = selecting, .schema = schema_yaml
 
 static const struct dr_kind create = {
     .name = "table.create",

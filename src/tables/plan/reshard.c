@@ -21,20 +21,20 @@ enum {
 /* PostgreSQL has 63 bytes for a name, of which "drover_capture_" takes the rest. */
 enum { SHARD_NAME_BYTES_MAX = 48 };
 
-static uint32_t generation_of(struct tp_planner *p)
+static uint32_t generation_of(struct table_plan_planner *p)
 {
-    const char *suffix = tp_shard_name(p, 0) + strlen(p->table); /* "_s0" or "_g1_s0" */
+    const char *suffix = table_plan_shard_name(p, 0) + strlen(p->table); /* "_s0" or "_g1_s0" */
     return suffix[1] == 'g' ? (uint32_t)(suffix[2] - '0') : 0;
 }
 
-static const char *name_in(struct tp_planner *p, const json_t *layout, uint32_t shard)
+static const char *name_in(struct table_plan_planner *p, const json_t *layout, uint32_t shard)
 {
     char name[DR_LAYOUT_NAME_BYTES];
     dr_layout_name(layout, shard, name);
-    return tp_text(p, "%s", name);
+    return table_plan_text(p, "%s", name);
 }
 
-static json_t *make_layout(struct tp_planner *p, uint32_t generation,
+static json_t *make_layout(struct table_plan_planner *p, uint32_t generation,
                            const struct dr_layout_plan *l, uint32_t rf)
 {
     char stem[DR_TABLE_STEM_BYTES];
@@ -46,30 +46,30 @@ static json_t *make_layout(struct tp_planner *p, uint32_t generation,
 
 /* --- what may be planned --- */
 
-static enum dr_code check_old_shards(struct tp_planner *p, struct dr_err *err)
+static enum dr_code check_old_shards(struct table_plan_planner *p, struct dr_err *err)
 {
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const uint32_t node = p->from.holder[s][i];
-            const json_t *seen = tp_seen(p, s, node);
+            const json_t *seen = table_plan_seen(p, s, node);
             if (!dr_record_flag(seen, "exists") || !dr_record_flag(seen, "owned")) {
                 return dr_fail(err, DR_REFUSED, "%s: node %s lacks %s; see drover health", p->table,
-                               p->node[node].name, tp_shard_name(p, s));
+                               p->node[node].name, table_plan_shard_name(p, s));
             }
         }
     }
-    const char *fixed = json_string_value(
-        json_array_get(json_object_get(tp_seen(p, 0, p->from.holder[0][0]), "fixed_names"), 0));
+    const char *fixed = json_string_value(json_array_get(
+        json_object_get(table_plan_seen(p, 0, p->from.holder[0][0]), "fixed_names"), 0));
     return fixed == NULL ? DR_OK
                          : dr_fail(err, DR_REFUSED,
                                    "%s: \"%s\" belongs to %s but is not named after it, so the new "
                                    "shards could not each have their own; give it a name that "
                                    "contains the shard's",
-                                   p->table, fixed, tp_shard_name(p, 0));
+                                   p->table, fixed, table_plan_shard_name(p, 0));
 }
 
 /* Places the new shards as those of a new table. */
-static enum dr_code place(struct tp_planner *p, uint32_t shards, struct dr_err *err)
+static enum dr_code place(struct table_plan_planner *p, uint32_t shards, struct dr_err *err)
 {
     const uint32_t count = p->node_count - p->front_count;
     for (uint32_t n = 0; n < count; n++) {
@@ -97,61 +97,63 @@ static enum dr_code place(struct tp_planner *p, uint32_t shards, struct dr_err *
 /* --- steps --- */
 
 /* An earlier operation may have left tables of the new generation on a node that was down. */
-static void clear_the_way(struct tp_planner *p, const json_t *to)
+static void clear_the_way(struct table_plan_planner *p, const json_t *to)
 {
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         const char *name = name_in(p, to, s);
         for (uint32_t i = 0; i < p->to.count[s]; i++) {
-            const struct tp_node *node = &p->node[p->to.holder[s][i]];
-            const struct dr_table_command drop = {.verb = DR_TC_RETIRE,
-                                                  .drop = tp_names(p, &p->to.holder[s][i], 1)};
+            const struct table_plan_node *node = &p->node[p->to.holder[s][i]];
+            const struct dr_table_command drop = {
+                .verb = DR_TC_RETIRE, .drop = table_plan_names(p, &p->to.holder[s][i], 1)};
             if (dr_record_flag(dr_record_find(node->shards, "name", name), "owned")) {
-                tp_add_command(p, STAGE_CLEAR, node->name, table_plan_named(p, name, drop),
-                               DR_PLAN_UNDO_NOTHING,
-                               tp_text(p, "drop what was left of %s on %s", name, node->name));
+                table_plan_add_command(
+                    p, STAGE_CLEAR, node->name, table_plan_named(p, name, drop),
+                    DR_PLAN_UNDO_NOTHING,
+                    table_plan_text(p, "drop what was left of %s on %s", name, node->name));
             }
         }
     }
 }
 
-static void add_new_shards(struct tp_planner *p, const json_t *to)
+static void add_new_shards(struct table_plan_planner *p, const json_t *to)
 {
     const struct dr_table_command ensure = {.verb = DR_TC_ENSURE,
                                             .columns = p->columns,
                                             .extra = p->extra,
-                                            .like = tp_shard_name(p, 0),
+                                            .like = table_plan_shard_name(p, 0),
                                             .source = p->node[p->from.holder[0][0]].name};
     const struct dr_table_command drop = {.verb = DR_TC_DROP};
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         const char *name = name_in(p, to, s);
         for (uint32_t i = 0; i < p->to.count[s]; i++) {
             const char *node = p->node[p->to.holder[s][i]].name;
-            tp_add_command(p, STAGE_MAKE, node, table_plan_named(p, name, ensure),
-                           table_plan_named(p, name, drop),
-                           tp_text(p, "make %s on %s", name, node));
+            table_plan_add_command(p, STAGE_MAKE, node, table_plan_named(p, name, ensure),
+                                   table_plan_named(p, name, drop),
+                                   table_plan_text(p, "make %s on %s", name, node));
         }
     }
 }
 
 /* Closing the log of a new shard checks that it is there, before any old one is dropped. */
-static void add_retirement(struct tp_planner *p, const json_t *to)
+static void add_retirement(struct table_plan_planner *p, const json_t *to)
 {
     const struct dr_table_command close = {.verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms};
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         const char *name = name_in(p, to, s);
-        tp_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
-                       table_plan_named(p, name, close), NULL,
-                       tp_text(p, "stop noting changes of %s", name));
+        table_plan_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
+                               table_plan_named(p, name, close), NULL,
+                               table_plan_text(p, "stop noting changes of %s", name));
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        tp_add_command(p, STAGE_RETIRE, p->node[p->from.holder[s][0]].name,
-                       tp_command(p, s, .verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms,
-                                  .drop = tp_names(p, p->from.holder[s], p->from.count[s])),
-                       NULL, tp_text(p, "drop %s", tp_shard_name(p, s)));
+        table_plan_add_command(
+            p, STAGE_RETIRE, p->node[p->from.holder[s][0]].name,
+            table_plan_command(p, s, .verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms,
+                               .drop = table_plan_names(p, p->from.holder[s], p->from.count[s])),
+            NULL, table_plan_text(p, "drop %s", table_plan_shard_name(p, s)));
     }
 }
 
-static void add_steps(struct tp_planner *p, json_t *from, json_t *to)
+static void add_steps(struct table_plan_planner *p, json_t *from, json_t *to)
 {
     uint64_t rows[DR_TABLE_SHARDS_MAX];
     struct dr_table_command there = {
@@ -160,21 +162,21 @@ static void add_steps(struct tp_planner *p, json_t *from, json_t *to)
     back.verb = DR_TC_SWITCH_BACK;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         rows[s] = (uint64_t)json_integer_value(
-            json_object_get(tp_seen(p, s, p->from.holder[s][0]), "rows"));
+            json_object_get(table_plan_seen(p, s, p->from.holder[s][0]), "rows"));
     }
-    tp_add_first(p);
+    table_plan_add_first(p);
     clear_the_way(p, to);
     add_new_shards(p, to);
     table_plan_transfer(p, STAGE_TRANSFER, from, to, rows);
-    tp_add_command(p, STAGE_SWITCH, p->node[p->from.holder[0][0]].name,
-                   table_plan_named(p, p->table, there), table_plan_named(p, p->table, back),
-                   "switch to the new shards");
-    tp_add_hold(p, STAGE_HOLD, "hold the old shards");
+    table_plan_add_command(p, STAGE_SWITCH, p->node[p->from.holder[0][0]].name,
+                           table_plan_named(p, p->table, there),
+                           table_plan_named(p, p->table, back), "switch to the new shards");
+    table_plan_add_hold(p, STAGE_HOLD, "hold the old shards");
     add_retirement(p, to);
-    tp_add_last(p, STAGE_END);
+    table_plan_add_last(p, STAGE_END);
 }
 
-static enum dr_code plan_change(struct tp_planner *p, uint32_t old_rf, struct dr_err *err)
+static enum dr_code plan_change(struct table_plan_planner *p, uint32_t old_rf, struct dr_err *err)
 {
     const uint32_t generation = generation_of(p);
     json_t *from = make_layout(p, generation, &p->from, old_rf);
@@ -186,7 +188,7 @@ static enum dr_code plan_change(struct tp_planner *p, uint32_t old_rf, struct dr
                      SHARD_NAME_BYTES_MAX);
     }
     if (rc == DR_OK) {
-        p->new_names = tp_text(p, "%s to %s", name_in(p, to, 0), last);
+        p->new_names = table_plan_text(p, "%s to %s", name_in(p, to, 0), last);
         add_steps(p, from, to);
     }
     json_decref(from);
@@ -194,11 +196,11 @@ static enum dr_code plan_change(struct tp_planner *p, uint32_t old_rf, struct dr
     return rc;
 }
 
-enum dr_code table_plan_reshard(struct tp_planner *p, struct dr_err *err)
+enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err)
 {
     const uint32_t old_rf = p->rf;
     const uint32_t shards = p->job->shards > 0 ? p->job->shards : p->from.shard_count;
-    enum dr_code rc = tp_check_ready(p, err);
+    enum dr_code rc = table_plan_check_ready(p, err);
     p->rf = p->job->rf > 0 ? p->job->rf : old_rf;
     p->to = p->from;
     if (rc != DR_OK || (shards == p->from.shard_count && p->rf == old_rf)) {
@@ -210,7 +212,7 @@ enum dr_code table_plan_reshard(struct tp_planner *p, struct dr_err *err)
                        "triggers to log changes; create a new table and index the rows again",
                        p->table);
     }
-    rc = tp_check_alive(p, err);
+    rc = table_plan_check_alive(p, err);
     if (rc == DR_OK) {
         rc = place(p, shards, err);
     }

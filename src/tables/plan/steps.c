@@ -8,7 +8,7 @@
 
 /* --- layouts --- */
 
-bool tp_holds(const struct dr_layout_plan *l, uint32_t shard, uint32_t node)
+bool table_plan_holds(const struct dr_layout_plan *l, uint32_t shard, uint32_t node)
 {
     for (uint32_t i = 0; i < l->count[shard]; i++) {
         if (l->holder[shard][i] == node) {
@@ -18,32 +18,33 @@ bool tp_holds(const struct dr_layout_plan *l, uint32_t shard, uint32_t node)
     return false;
 }
 
-bool tp_is_moved(const struct tp_planner *p, uint32_t shard)
+bool table_plan_is_moved(const struct table_plan_planner *p, uint32_t shard)
 {
     return p->from.count[shard] != p->to.count[shard] ||
            memcmp(p->from.holder[shard], p->to.holder[shard],
                   p->to.count[shard] * sizeof(uint32_t)) != 0;
 }
 
-struct tp_change tp_change_of(const struct tp_planner *p, uint32_t shard)
+struct table_plan_change table_plan_change_of(const struct table_plan_planner *p, uint32_t shard)
 {
-    struct tp_change c = {0};
+    struct table_plan_change c = {0};
     for (uint32_t i = 0; i < p->to.count[shard]; i++) {
         uint32_t node = p->to.holder[shard][i];
-        struct tp_nodes *list = tp_holds(&p->from, shard, node) ? &c.staying : &c.fresh;
+        struct table_plan_nodes *list =
+            table_plan_holds(&p->from, shard, node) ? &c.staying : &c.fresh;
         list->node[list->count++] = node;
     }
     for (uint32_t i = 0; i < p->from.count[shard]; i++) {
         uint32_t node = p->from.holder[shard][i];
-        struct tp_nodes *list = p->node[node].is_alive ? &c.leaving : &c.dead;
-        if (!tp_holds(&p->to, shard, node)) {
+        struct table_plan_nodes *list = p->node[node].is_alive ? &c.leaving : &c.dead;
+        if (!table_plan_holds(&p->to, shard, node)) {
             list->node[list->count++] = node;
         }
     }
     return c;
 }
 
-uint32_t tp_first_alive(const struct tp_planner *p, uint32_t shard)
+uint32_t table_plan_first_alive(const struct table_plan_planner *p, uint32_t shard)
 {
     for (uint32_t i = 0; i < p->from.count[shard]; i++) {
         if (p->node[p->from.holder[shard][i]].is_alive) {
@@ -53,7 +54,8 @@ uint32_t tp_first_alive(const struct tp_planner *p, uint32_t shard)
     return UINT32_MAX;
 }
 
-struct dr_table_names tp_names(const struct tp_planner *p, const uint32_t *node, uint32_t count)
+struct dr_table_names table_plan_names(const struct table_plan_planner *p, const uint32_t *node,
+                                       uint32_t count)
 {
     struct dr_table_names names = {.count = count};
     for (uint32_t i = 0; i < count; i++) {
@@ -62,55 +64,59 @@ struct dr_table_names tp_names(const struct tp_planner *p, const uint32_t *node,
     return names;
 }
 
-json_t *tp_holders_json(const struct tp_planner *p, const struct dr_layout_plan *l, uint32_t shard)
+json_t *table_plan_holders_json(const struct table_plan_planner *p, const struct dr_layout_plan *l,
+                                uint32_t shard)
 {
-    const struct dr_table_names names = tp_names(p, l->holder[shard], l->count[shard]);
+    const struct dr_table_names names = table_plan_names(p, l->holder[shard], l->count[shard]);
     return dr_table_names_json(&names);
 }
 
 /* --- texts --- */
 
-const char *tp_shard_name(struct tp_planner *p, uint32_t shard)
+const char *table_plan_shard_name(struct table_plan_planner *p, uint32_t shard)
 {
     const json_t *known = json_array_get(json_object_get(p->record, "shards"), shard);
     if (json_object_get(known, "table") != NULL) {
         return dr_record_text(known, "table");
     }
-    return shard == TP_WHOLE ? p->table : tp_text(p, "%s_s%" PRIu32, p->table, shard);
+    return shard == TABLE_PLAN_WHOLE ? p->table
+                                     : table_plan_text(p, "%s_s%" PRIu32, p->table, shard);
 }
 
-const json_t *tp_seen(struct tp_planner *p, uint32_t shard, uint32_t node)
+const json_t *table_plan_seen(struct table_plan_planner *p, uint32_t shard, uint32_t node)
 {
-    return dr_record_find(p->node[node].shards, "name", tp_shard_name(p, shard));
+    return dr_record_find(p->node[node].shards, "name", table_plan_shard_name(p, shard));
 }
 
-const char *table_plan_named(struct tp_planner *p, const char *name, struct dr_table_command c)
+const char *table_plan_named(struct table_plan_planner *p, const char *name,
+                             struct dr_table_command c)
 {
     c.shard = (struct dr_shard_id){
         .name = name, .table = p->table, .owner = p->uuid, .operation = p->operation};
     return dr_plan_json_text(p->plan, dr_table_command_encode(&c));
 }
 
-const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_command c)
+const char *table_plan_encode(struct table_plan_planner *p, uint32_t shard,
+                              struct dr_table_command c)
 {
     c.number = shard;
-    return table_plan_named(p, tp_shard_name(p, shard), c);
+    return table_plan_named(p, table_plan_shard_name(p, shard), c);
 }
 
-const char *tp_entry(struct tp_planner *p, const char *op, json_t *fields)
+const char *table_plan_entry(struct table_plan_planner *p, const char *op, json_t *fields)
 {
     json_t *entry = json_pack("{s:i,s:s,s:s,s:s,s:s}", "v", 1, "op", op, "name", p->table, "uuid",
                               p->uuid, "operation", p->operation);
     p->plan->is_short |= json_object_update_new(entry, fields) != 0;
-    const char *text = tp_command(p, 0, .verb = DR_TC_CATALOG, .entry = entry);
+    const char *text = table_plan_command(p, 0, .verb = DR_TC_CATALOG, .entry = entry);
     json_decref(entry);
     return text;
 }
 
 /* --- steps --- */
 
-struct dr_plan_step tp_step(uint32_t stage, const char *node, const char *command, const char *undo,
-                            const char *title)
+struct dr_plan_step table_plan_step(uint32_t stage, const char *node, const char *command,
+                                    const char *undo, const char *title)
 {
     return (struct dr_plan_step){.kind = DR_STEP_COMMAND,
                                  .node = node,
@@ -121,24 +127,24 @@ struct dr_plan_step tp_step(uint32_t stage, const char *node, const char *comman
                                  .title = title};
 }
 
-int64_t tp_add_after(struct tp_planner *p, int64_t before, struct dr_plan_step step)
+int64_t table_plan_add_after(struct table_plan_planner *p, int64_t before, struct dr_plan_step step)
 {
     step.wait_for = before;
     return dr_plan_add_step(p->plan, &step);
 }
 
-static void append(struct tp_planner *p, json_t *list, json_t *item)
+static void append(struct table_plan_planner *p, json_t *list, json_t *item)
 {
     p->plan->is_short |= json_array_append_new(list, item) != 0;
 }
 
-static json_t *node_json(const struct tp_node *node)
+static json_t *node_json(const struct table_plan_node *node)
 {
     return json_pack("{s:s,s:s,s:o*}", "name", node->name, "url", node->url, "front",
                      node->is_front ? json_true() : NULL);
 }
 
-static json_t *reserve_fields(struct tp_planner *p)
+static json_t *reserve_fields(struct table_plan_planner *p)
 {
     json_t *nodes = json_array();
     json_t *placement = json_array();
@@ -160,7 +166,7 @@ static json_t *reserve_fields(struct tp_planner *p)
     return fields;
 }
 
-static json_t *begin_fields(struct tp_planner *p)
+static json_t *begin_fields(struct table_plan_planner *p)
 {
     const char *what = p->job->what == DR_TABLE_EXEC        ? "exec"
                        : p->job->what == DR_TABLE_REBALANCE ? "rebalance"
@@ -178,7 +184,7 @@ static json_t *begin_fields(struct tp_planner *p)
 
 static const struct frame {
     const char *first, *undo, *first_title, *last, *last_title;
-    json_t *(*fields)(struct tp_planner *p); /* of the first entry; may be NULL */
+    json_t *(*fields)(struct table_plan_planner *p); /* of the first entry; may be NULL */
 } frames[] = {
     [DR_TABLE_CREATE] = {"table_reserve", "table_release", "reserve the name", "table_ready",
                          "open the table", reserve_fields},
@@ -196,42 +202,43 @@ static const struct frame {
                                "end the gathering", begin_fields},
 };
 
-void tp_add_first(struct tp_planner *p)
+void table_plan_add_first(struct table_plan_planner *p)
 {
     const struct frame *f = &frames[p->job->what];
     json_t *fields = f->fields == NULL ? json_object() : f->fields(p);
-    tp_add_command(p, 0, DR_TABLE_CATALOG_NODE, tp_entry(p, f->first, fields),
-                   tp_entry(p, f->undo, json_object()), f->first_title);
+    table_plan_add_command(p, 0, DR_TABLE_CATALOG_NODE, table_plan_entry(p, f->first, fields),
+                           table_plan_entry(p, f->undo, json_object()), f->first_title);
 }
 
-void tp_add_last(struct tp_planner *p, uint32_t stage)
+void table_plan_add_last(struct table_plan_planner *p, uint32_t stage)
 {
     const struct frame *f = &frames[p->job->what];
-    tp_add_command(p, stage, DR_TABLE_CATALOG_NODE, tp_entry(p, f->last, json_object()), NULL,
-                   f->last_title);
+    table_plan_add_command(p, stage, DR_TABLE_CATALOG_NODE,
+                           table_plan_entry(p, f->last, json_object()), NULL, f->last_title);
 }
 
-void tp_add_hold(struct tp_planner *p, uint32_t stage, const char *title)
+void table_plan_add_hold(struct table_plan_planner *p, uint32_t stage, const char *title)
 {
     if (p->job->hold_s > 0) {
         int64_t until = p->now + (int64_t)p->job->hold_s * 1000;
-        tp_add_command(
-            p, stage, DR_TABLE_CATALOG_NODE,
-            tp_command(p, 0, .verb = DR_TC_HOLD_UNTIL, .until = until, .hold_s = p->job->hold_s),
-            DR_PLAN_UNDO_NOTHING, title);
+        table_plan_add_command(p, stage, DR_TABLE_CATALOG_NODE,
+                               table_plan_command(p, 0, .verb = DR_TC_HOLD_UNTIL, .until = until,
+                                                  .hold_s = p->job->hold_s),
+                               DR_PLAN_UNDO_NOTHING, title);
     }
 }
 
-void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
+void table_plan_add_give_up(struct table_plan_planner *p, uint32_t stage, uint32_t shard,
+                            uint32_t node)
 {
     const struct dr_plan_step step = {
         .kind = DR_STEP_COMMAND,
         .node = DR_TABLE_CATALOG_NODE, /* the node itself does not answer */
-        .query = tp_command(p, shard, .verb = DR_TC_GIVE_UP),
+        .query = table_plan_command(p, shard, .verb = DR_TC_GIVE_UP),
         .stage = stage,
         .is_estimate_known = true,
-        .cleanup = tp_command(p, shard, .verb = DR_TC_CLEAN, .url = p->node[node].url),
-        .title = tp_text(p, "give up shard %" PRIu32 " on %s; cleaned when it is back", shard,
-                         p->node[node].name)};
-    tp_add_after(p, 0, step);
+        .cleanup = table_plan_command(p, shard, .verb = DR_TC_CLEAN, .url = p->node[node].url),
+        .title = table_plan_text(p, "give up shard %" PRIu32 " on %s; cleaned when it is back",
+                                 shard, p->node[node].name)};
+    table_plan_add_after(p, 0, step);
 }
