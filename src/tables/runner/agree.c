@@ -11,7 +11,7 @@ static bool is_decided(enum dr_code rc)
     return rc == DR_CONFLICT || rc == DR_REFUSED || rc == DR_NOT_FOUND;
 }
 
-enum dr_code table_settle_proposals(struct fl_fleet *f, json_t *entry, struct dr_err *err)
+enum dr_code table_settle_proposals(struct fleet *f, json_t *entry, struct dr_err *err)
 {
     enum dr_code rc =
         entry == NULL ? dr_fail_nomem(err) : f->catalog->change(f->catalog->arg, entry, err);
@@ -19,8 +19,8 @@ enum dr_code table_settle_proposals(struct fl_fleet *f, json_t *entry, struct dr
     return is_decided(rc) ? DR_OK : rc;
 }
 
-enum dr_code table_agree(struct fl_fleet *f, json_t *entry, bool (*has_happened)(void *arg),
-                         void *arg, bool *is_open_out, struct dr_err *err)
+enum dr_code table_agree(struct fleet *f, json_t *entry, bool (*has_happened)(void *arg), void *arg,
+                         bool *is_open_out, struct dr_err *err)
 {
     enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : DR_UNKNOWN;
     dr_mono_ms until = dr_mono_now() + AGREE_MS;

@@ -19,8 +19,8 @@ static bool is_caught_up(uint64_t left, uint64_t left_before)
     return left <= LEFT_ENOUGH || (left >= left_before && left < BATCH_ROWS);
 }
 
-enum dr_code fl_catch_up(struct fl_fleet *f, const struct dr_shard_id *id, const char *source_node,
-                         const struct dr_table_names *idle, struct dr_err *err)
+enum dr_code fleet_catch_up(struct fleet *f, const struct dr_shard_id *id, const char *source_node,
+                            const struct dr_table_names *idle, struct dr_err *err)
 {
     const struct dr_budget budget = {
         .items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES, .ms_max = BATCH_MS};
@@ -28,12 +28,12 @@ enum dr_code fl_catch_up(struct fl_fleet *f, const struct dr_shard_id *id, const
     struct dr_store *target[DR_TABLE_NAMES_MAX];
     struct dr_shard_facts facts = {0};
     dr_mono_ms until = dr_mono_now() + TRY_MS;
-    enum dr_code rc = fl_open_node(f, id->table, source_node, &source, err);
+    enum dr_code rc = fleet_open_node(f, id->table, source_node, &source, err);
     if (rc == DR_OK) {
-        rc = fl_note(f, source_node, dr_shard_facts(source, id, &facts, err));
+        rc = fleet_note(f, source_node, dr_shard_facts(source, id, &facts, err));
     }
     for (uint32_t i = 0; rc == DR_OK && i < idle->count; i++) {
-        rc = fl_open_node(f, id->table, idle->name[i], &target[i], err);
+        rc = fleet_open_node(f, id->table, idle->name[i], &target[i], err);
     }
     uint64_t left = facts.log_rows;
     uint64_t left_before = UINT64_MAX;

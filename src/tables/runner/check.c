@@ -63,19 +63,19 @@ static enum dr_code check_thing(const struct dr_table_command *c,
                               node, dr_table_verb_name(c->verb), c->shard.name);
 }
 
-static enum dr_code check_on(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+static enum dr_code check_on(struct fleet *f, const struct dr_table_command *c, const char *node,
                              struct dr_err *err)
 {
     struct dr_store *s = NULL;
     struct dr_shard_facts facts;
-    enum dr_code rc = fl_open_node(f, c->shard.table, node, &s, err);
+    enum dr_code rc = fleet_open_node(f, c->shard.table, node, &s, err);
     if (rc == DR_OK) {
-        rc = fl_note(f, node, dr_shard_facts(s, &c->shard, &facts, err));
+        rc = fleet_note(f, node, dr_shard_facts(s, &c->shard, &facts, err));
     }
     return rc == DR_OK ? check_thing(c, &facts, node, err) : rc;
 }
 
-static enum dr_code check_all_on(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code check_all_on(struct fleet *f, const struct dr_table_command *c,
                                  const struct dr_table_names *names, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -88,13 +88,13 @@ static enum dr_code check_all_on(struct fl_fleet *f, const struct dr_table_comma
 }
 
 /* An entry that makes a record needs none; all others work on one. */
-static enum dr_code check_record(struct fl_fleet *f, const json_t *entry, struct dr_err *err)
+static enum dr_code check_record(struct fleet *f, const json_t *entry, struct dr_err *err)
 {
     json_t *record = NULL;
     if (strcmp(dr_record_text(entry, "op"), "table_reserve") == 0) {
         return DR_OK;
     }
-    enum dr_code rc = fl_read_record(f, dr_record_text(entry, "name"), &record, err);
+    enum dr_code rc = fleet_read_record(f, dr_record_text(entry, "name"), &record, err);
     if (rc == DR_OK && strcmp(dr_record_text(record, "uuid"), dr_record_text(entry, "uuid")) != 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "table %s has been replaced by another of that name",
                      dr_record_text(entry, "name"));
@@ -103,8 +103,8 @@ static enum dr_code check_record(struct fl_fleet *f, const json_t *entry, struct
     return rc;
 }
 
-static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command *c,
-                              const char *node, struct dr_err *err)
+static enum dr_code check_now(struct fleet *f, const struct dr_table_command *c, const char *node,
+                              struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     switch (c->verb) {
@@ -151,19 +151,20 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
 
 /* The node's store checks its own commands. An unknown or silent node cannot be asked beforehand.
  */
-static enum dr_code check_other(struct fl_fleet *f, const char *node, const char *text, bool is_now,
+static enum dr_code check_other(struct fleet *f, const char *node, const char *text, bool is_now,
                                 struct dr_err *err)
 {
     struct dr_store *s = NULL;
     if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0) {
         return dr_fail(err, DR_INPUT, "\"%.60s\" is not a command for the catalog", text);
     }
-    enum dr_code rc = fl_open_node(f, NULL, node, &s, err);
+    enum dr_code rc = fleet_open_node(f, NULL, node, &s, err);
     if (!is_now && (rc == DR_NOT_FOUND || rc == DR_UNREACHABLE)) {
         dr_err_clear(err);
         return DR_OK;
     }
-    return rc == DR_OK ? fl_note(f, node, dr_store_check(s, FL_INNER_NODE, text, is_now, err)) : rc;
+    return rc == DR_OK ? fleet_note(f, node, dr_store_check(s, FLEET_INNER_NODE, text, is_now, err))
+                       : rc;
 }
 
 /* These commands look at the nodes when they run. */
@@ -176,25 +177,25 @@ static enum dr_code check_copies(const char *text, struct dr_err *err)
     return rc;
 }
 
-enum dr_code fl_check(void *impl, const char *node, const char *text, bool is_now,
-                      struct dr_err *err)
+enum dr_code fleet_check(void *impl, const char *node, const char *text, bool is_now,
+                         struct dr_err *err)
 {
-    struct fl_fleet *f = impl;
+    struct fleet *f = impl;
     struct dr_table_command c;
     if (dr_copies_is_command(text)) {
         return check_copies(text, err);
     }
     if (!dr_table_is_command(text)) {
-        return fl_creation_meets_down(f, node) ? DR_OK : check_other(f, node, text, is_now, err);
+        return fleet_creation_meets_down(f, node) ? DR_OK : check_other(f, node, text, is_now, err);
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
     if (rc == DR_OK && c.shard.name != NULL) {
         rc = dr_shard_check_name(c.shard.name, err);
     }
     if (rc == DR_OK) {
-        rc = fl_check_place(&c, node, err);
+        rc = fleet_check_place(&c, node, err);
     }
-    if (rc == DR_OK && is_now && !fl_meets_down(f, &c, node)) {
+    if (rc == DR_OK && is_now && !fleet_meets_down(f, &c, node)) {
         rc = check_now(f, &c, node, err);
     }
     dr_table_command_fini(&c);

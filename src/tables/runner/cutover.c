@@ -28,7 +28,7 @@ enum {
 enum place { PLACE_FROM, PLACE_TO };
 
 struct turn {
-    struct fl_fleet *f;
+    struct fleet *f;
     const struct dr_table_command *c;
     bool is_back;
     const char *home;   /* the step's node, from which the copy was made */
@@ -70,8 +70,8 @@ static struct dr_table_names living_of(const struct dr_table_command *c)
     return living;
 }
 
-static enum dr_code read_place(struct fl_fleet *f, const struct dr_table_command *c,
-                               enum place *out, struct dr_err *err)
+static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c, enum place *out,
+                               struct dr_err *err)
 {
     json_t *record = NULL;
     size_t i;
@@ -79,7 +79,7 @@ static enum dr_code read_place(struct fl_fleet *f, const struct dr_table_command
     const json_t *holders = NULL;
     struct dr_table_names living = living_of(c);
     *out = PLACE_FROM;
-    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -116,8 +116,8 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
 }
 
 /* Finds the shard's holders for certain. Only then may a fence be removed. */
-static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command *c,
-                               enum place *out, struct dr_err *err)
+static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c, enum place *out,
+                               struct dr_err *err)
 {
     enum dr_code rc = read_place(f, c, out, err);
     if (rc != DR_OK || *out == PLACE_TO) {
@@ -148,7 +148,7 @@ static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
 static enum dr_code open_node(struct turn *t, const char *node, struct dr_store **out,
                               struct dr_err *err)
 {
-    return fl_open_node(t->f, t->c->shard.table, node, out, err);
+    return fleet_open_node(t->f, t->c->shard.table, node, out, err);
 }
 
 static enum dr_code fence(struct turn *t, const char *node, bool is_on, uint32_t wait_ms,
@@ -156,8 +156,9 @@ static enum dr_code fence(struct turn *t, const char *node, bool is_on, uint32_t
 {
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_fence(s, &t->c->shard, is_on, wait_ms, err))
-                       : rc;
+    return rc == DR_OK
+               ? fleet_note(t->f, node, dr_shard_fence(s, &t->c->shard, is_on, wait_ms, err))
+               : rc;
 }
 
 /* While writers are held, a lock may be waited for only as long as the fence has left. */
@@ -176,7 +177,7 @@ static enum dr_code hold(struct turn *t, const char *node, bool is_on, struct dr
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
     const struct dr_shard_id id = shard_in_time(t);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_hold(s, &id, is_on, err)) : rc;
+    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_hold(s, &id, is_on, err)) : rc;
 }
 
 static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct dr_err *err)
@@ -184,7 +185,7 @@ static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
     const struct dr_shard_id id = shard_in_time(t);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_capture(s, &id, is_on, err)) : rc;
+    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_capture(s, &id, is_on, err)) : rc;
 }
 
 static enum dr_code is_captured(struct turn *t, const char *node, bool *out, struct dr_err *err)
@@ -193,7 +194,7 @@ static enum dr_code is_captured(struct turn *t, const char *node, bool *out, str
     struct dr_shard_facts facts = {0};
     enum dr_code rc = open_node(t, node, &s, err);
     if (rc == DR_OK) {
-        rc = fl_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
+        rc = fleet_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
     }
     *out = rc == DR_OK && facts.is_captured && facts.is_owned;
     t->rows_most = facts.rows > t->rows_most ? facts.rows : t->rows_most;
@@ -296,7 +297,7 @@ static struct dr_table_names arriving(const struct turn *t)
 static enum dr_code catch_up(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_names idle = arriving(t);
-    return t->source == NULL ? DR_OK : fl_catch_up(t->f, &t->c->shard, t->source, &idle, err);
+    return t->source == NULL ? DR_OK : fleet_catch_up(t->f, &t->c->shard, t->source, &idle, err);
 }
 
 /* ---- writes are held ---- */
@@ -317,7 +318,7 @@ static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names
                               struct dr_err *err)
 {
     t->until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
-    enum dr_code rc = fl_fronts_lock(t->f, &t->c->shard, t->until, err);
+    enum dr_code rc = fleet_fronts_lock(t->f, &t->c->shard, t->until, err);
     for (uint32_t i = 0; rc == DR_OK && i < names->count; i++) {
         uint32_t left = 0;
         if (is_gone(t, names->name[i])) {
@@ -367,7 +368,7 @@ static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shar
 {
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err)) : rc;
+    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err)) : rc;
 }
 
 /* A staying holder can differ only by unacknowledged writes. It gets the source's rows, as far as
@@ -445,7 +446,7 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
         rc = open_node(t, node, &target, err);
     }
     if (rc == DR_OK) {
-        rc = fl_note(
+        rc = fleet_note(
             t->f, node,
             dr_shard_compare(source, &target, 1, &t->c->shard, &budget, cursor, &seen, err));
     }
@@ -463,7 +464,7 @@ static enum dr_code compare(struct turn *t, const struct dr_table_names *names, 
 {
     struct dr_shard_digest wanted = {0};
     uint32_t left = 0;
-    bool is_big = t->rows_most > FL_DIGEST_ROWS_MAX;
+    bool is_big = t->rows_most > FLEET_DIGEST_ROWS_MAX;
     if (t->source == NULL) {
         return DR_OK;
     }
@@ -501,14 +502,14 @@ static enum dr_code settle(struct turn *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) {
-        rc = needs_version(t) ? fl_publish(t->f, &t->c->shard, t->c->to.name[i], err) : DR_OK;
+        rc = needs_version(t) ? fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err) : DR_OK;
         if (rc == DR_OK) {
             rc = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err);
         }
         rc = pass(rc, "fleet.cutover.unfenced", err);
     }
     if (rc == DR_OK) {
-        rc = fl_fronts_follow(t->f, t->c, err);
+        rc = fleet_fronts_follow(t->f, t->c, err);
     }
     t->until = 0;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
@@ -534,7 +535,7 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
             rc = one == DR_OK ? rc : one;
         }
     }
-    fl_fronts_unlock(t->f);
+    fleet_fronts_unlock(t->f);
     t->until = 0;
     if (is_capture_ours) {
         enum dr_code one = capture(t, t->c->to.name[0], false, &other);
@@ -567,7 +568,7 @@ static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err
     return pass(rc, "fleet.cutover.captured", err);
 }
 
-enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err)
+enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c};
     enum place place = PLACE_FROM;
@@ -599,7 +600,7 @@ enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, st
         }
         return rc;
     }
-    fl_forget_record(f);
+    fleet_forget_record(f);
     rc = pass(rc, "fleet.cutover.switched", err);
     return rc == DR_OK ? settle(&t, err) : rc;
 }
@@ -644,11 +645,11 @@ static enum dr_code settle_back(struct turn *t, struct dr_err *err)
         rc = pass(rc, "fleet.cutback.unfenced", err);
     }
     if (rc == DR_OK) {
-        rc = fl_fronts_follow(t->f, t->c, err);
+        rc = fleet_fronts_follow(t->f, t->c, err);
     }
     t->until = 0;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) { /* as in retire.c */
-        rc = fl_publish(t->f, &t->c->shard, t->c->to.name[i], err);
+        rc = fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err);
     }
     /* The log that led back goes last: a dump may be reading it. */
     if (rc == DR_OK && strcmp(t->c->to.name[0], t->home) != 0) {
@@ -665,7 +666,7 @@ static void unfence_new_holders(struct turn *t, struct dr_err *err)
         enum dr_code one = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, &other);
         rc = one == DR_OK ? rc : one;
     }
-    fl_fronts_unlock(t->f);
+    fleet_fronts_unlock(t->f);
     t->until = 0;
     if (rc != DR_OK) {
         dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
@@ -736,8 +737,8 @@ static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
     return rc;
 }
 
-enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
-                        struct dr_err *err)
+enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, const char *node,
+                           struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c, .home = node, .is_back = true};
     enum place place = PLACE_FROM;
@@ -771,7 +772,7 @@ enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, co
         }
         return rc;
     }
-    fl_forget_record(f);
+    fleet_forget_record(f);
     rc = pass(rc, "fleet.cutback.switched", err);
     return rc == DR_OK ? settle_back(&t, err) : rc;
 }

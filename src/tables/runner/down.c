@@ -34,7 +34,7 @@ static struct dr_table_names living_holders(const json_t *record, const char *sh
     return living(record, &all);
 }
 
-bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const char *node)
+bool fleet_meets_down(struct fleet *f, const struct dr_table_command *c, const char *node)
 {
     json_t *record = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
@@ -42,7 +42,7 @@ bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const c
     bool looks_itself =
         c->verb == DR_TC_SWITCH || c->verb == DR_TC_SWITCH_BACK || c->verb == DR_TC_PLAIN;
     if (c->shard.table == NULL || takes_back_in || looks_itself ||
-        fl_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
+        fleet_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
         return false;
     }
     bool meets = dr_record_is_down(record, node) ||
@@ -53,7 +53,7 @@ bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const c
     return meets;
 }
 
-static enum dr_code retire(struct fl_fleet *f, const json_t *record, struct dr_table_command c,
+static enum dr_code retire(struct fleet *f, const json_t *record, struct dr_table_command c,
                            struct dr_err *err)
 {
     c.drop = living(record, &c.drop);
@@ -61,18 +61,18 @@ static enum dr_code retire(struct fl_fleet *f, const json_t *record, struct dr_t
     if (living_holders(record, c.shard.name).count == 0) {
         return DR_OK; /* the replaced copy may be all that is left */
     }
-    return fl_retire(f, &c, err);
+    return fleet_retire(f, &c, err);
 }
 
 /* The holders in the catalog take writes, and the other copies of the move go. */
-static enum dr_code stay(struct fl_fleet *f, const json_t *record, const struct dr_table_command *c,
+static enum dr_code stay(struct fleet *f, const json_t *record, const struct dr_table_command *c,
                          struct dr_err *err)
 {
     struct dr_table_names holders = living_holders(record, c->shard.name);
     struct dr_table_command rest = *c;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < holders.count; i++) {
-        rc = fl_clean(f, c, holders.name[i], err);
+        rc = fleet_clean(f, c, holders.name[i], err);
     }
     for (uint32_t i = 0; i < c->from.count; i++) {
         if (!dr_table_names_has(&holders, c->from.name[i]) &&
@@ -81,7 +81,7 @@ static enum dr_code stay(struct fl_fleet *f, const json_t *record, const struct 
         }
     }
     if (rc == DR_OK) {
-        rc = fl_fronts_follow(f, c, err);
+        rc = fleet_fronts_follow(f, c, err);
     }
     return rc == DR_OK ? retire(f, record, rest, err) : rc;
 }
@@ -98,8 +98,8 @@ static bool is_switched(const json_t *record, const struct dr_table_command *c)
     return is_same;
 }
 
-enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_command *c,
-                                 const char *node, struct dr_err *err)
+enum dr_code fleet_run_without_down(struct fleet *f, const struct dr_table_command *c,
+                                    const char *node, struct dr_err *err)
 {
     static const bool is_skipped[DR_TC_COUNT] = {
         [DR_TC_DROP] = true,    [DR_TC_UNCAPTURE] = true, [DR_TC_HOLD] = true,
@@ -125,7 +125,7 @@ enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_comma
 /* --- creations on Manticore in older queues, whose steps are addressed to single nodes --- */
 
 /* Such a step does not name its table, so every table that is held by an operation must agree. */
-bool fl_creation_meets_down(struct fl_fleet *f, const char *node)
+bool fleet_creation_meets_down(struct fleet *f, const char *node)
 {
     json_t *all = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
@@ -147,7 +147,7 @@ bool fl_creation_meets_down(struct fl_fleet *f, const char *node)
     return held > 0 && meeting == held;
 }
 
-enum dr_code fl_create_without_down(const char *node, const char *text, struct dr_err *err)
+enum dr_code fleet_create_without_down(const char *node, const char *text, struct dr_err *err)
 {
     static const char *const undos[] = {"DELETE CLUSTER *", "ALTER CLUSTER * DROP *",
                                         "{\"manticore\":*\"only_empty\":true}"};

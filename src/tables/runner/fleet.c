@@ -11,17 +11,17 @@ enum { HEALTH_VALID_MS = 1000 };
 
 /* ---- nodes that are open ---- */
 
-static void close_at(struct fl_fleet *f, uint32_t i)
+static void close_at(struct fleet *f, uint32_t i)
 {
     dr_store_close(f->node[i].store);
     dr_free(f->node[i].name);
     dr_free(f->node[i].url);
     f->node[i] = f->node[--f->node_count];
-    f->node[f->node_count] = (struct fl_node){0};
+    f->node[f->node_count] = (struct fleet_node){0};
 }
 
 /* A command uses far fewer nodes than the limit, so the oldest one is not in use. */
-static void close_oldest(struct fl_fleet *f)
+static void close_oldest(struct fleet *f)
 {
     uint32_t oldest = 0;
     for (uint32_t i = 1; i < f->node_count; i++) {
@@ -30,7 +30,7 @@ static void close_oldest(struct fl_fleet *f)
     close_at(f, oldest);
 }
 
-void fl_close_node(struct fl_fleet *f, const char *node)
+void fleet_close_node(struct fleet *f, const char *node)
 {
     for (uint32_t i = f->node_count; i > 0 && !f->is_lending; i--) {
         if (strcmp(f->node[i - 1].name, node) == 0) {
@@ -39,22 +39,22 @@ void fl_close_node(struct fl_fleet *f, const char *node)
     }
 }
 
-void table_close_nodes(struct fl_fleet *f)
+void table_close_nodes(struct fleet *f)
 {
     while (f->node_count > 0) {
         close_at(f, 0);
     }
 }
 
-enum dr_code fl_note(struct fl_fleet *f, const char *node, enum dr_code rc)
+enum dr_code fleet_note(struct fleet *f, const char *node, enum dr_code rc)
 {
     if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN || rc == DR_READONLY) {
-        fl_close_node(f, node);
+        fleet_close_node(f, node);
     }
     return rc;
 }
 
-static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *url,
+static enum dr_code open_url(struct fleet *f, const char *node, const char *url,
                              struct dr_store **out, struct dr_err *err)
 {
     for (uint32_t i = 0; i < f->node_count; i++) {
@@ -64,11 +64,11 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
             return DR_OK;
         }
     }
-    fl_close_node(f, node); /* its URL has changed */
-    if (f->node_count == FL_NODES_OPEN_MAX) {
+    fleet_close_node(f, node); /* its URL has changed */
+    if (f->node_count == FLEET_NODES_OPEN_MAX) {
         close_oldest(f);
     }
-    struct fl_node *n = &f->node[f->node_count];
+    struct fleet_node *n = &f->node[f->node_count];
     enum dr_code rc = dr_shard_open(url, &n->store, NULL, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", node);
@@ -88,18 +88,18 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
 
 /* ---- the catalog's records ---- */
 
-void fl_forget_record(struct fl_fleet *f)
+void fleet_forget_record(struct fleet *f)
 {
     json_decref(f->seen.record);
     dr_free(f->seen.name);
-    f->seen = (struct fl_table){0};
+    f->seen = (struct fleet_table){0};
 }
 
-enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out, struct dr_err *err)
+enum dr_code fleet_read_record(struct fleet *f, const char *table, json_t **out, struct dr_err *err)
 {
     json_t *record = NULL;
     *out = NULL;
-    fl_forget_record(f);
+    fleet_forget_record(f);
     enum dr_code rc = f->catalog->read(f->catalog->arg, table, &record, err);
     if (rc != DR_OK) {
         dr_wrap(err, "catalog");
@@ -108,7 +108,7 @@ enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
     f->seen.name = dr_strdup(table);
     f->seen.record = record;
     if (f->seen.name == NULL) {
-        fl_forget_record(f);
+        fleet_forget_record(f);
         return dr_fail_nomem(err);
     }
     *out = json_incref(record);
@@ -116,7 +116,7 @@ enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
 }
 
 /* Finds any table that has a node of this name. */
-static enum dr_code find_table_of(struct fl_fleet *f, const char *node, char **table_out,
+static enum dr_code find_table_of(struct fleet *f, const char *node, char **table_out,
                                   struct dr_err *err)
 {
     json_t *all = NULL;
@@ -141,14 +141,14 @@ static enum dr_code find_table_of(struct fl_fleet *f, const char *node, char **t
                : rc;
 }
 
-static enum dr_code open_by_record(struct fl_fleet *f, const char *table, const char *node,
+static enum dr_code open_by_record(struct fleet *f, const char *table, const char *node,
                                    struct dr_store **out, struct dr_err *err)
 {
     json_t *record = NULL;
     bool is_seen = f->seen.name != NULL && strcmp(f->seen.name, table) == 0;
     const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : NULL;
     if (url == NULL) { /* not read yet, or the node was added since */
-        enum dr_code rc = fl_read_record(f, table, &record, err);
+        enum dr_code rc = fleet_read_record(f, table, &record, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -162,12 +162,12 @@ static enum dr_code open_by_record(struct fl_fleet *f, const char *table, const 
     return open_url(f, node, url, out, err);
 }
 
-static enum dr_code claim(struct fl_fleet *f, const char *table, struct dr_store *store,
+static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *store,
                           struct dr_err *err)
 {
     const char *uuid = dr_record_text(f->seen.record, "uuid");
     const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
-    struct fl_node *n = f->node;
+    struct fleet_node *n = f->node;
     bool is_claimed = false;
     while (n->store != store) {
         n++;
@@ -194,8 +194,8 @@ static enum dr_code claim(struct fl_fleet *f, const char *table, struct dr_store
     return rc;
 }
 
-enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *node,
-                          struct dr_store **out, struct dr_err *err)
+enum dr_code fleet_open_node(struct fleet *f, const char *table, const char *node,
+                             struct dr_store **out, struct dr_err *err)
 {
     char *found = NULL;
     *out = NULL;
@@ -208,34 +208,34 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
         rc = open_by_record(f, table == NULL ? found : table, node, out, err);
     }
     dr_free(found);
-    return rc == DR_OK && table != NULL ? fl_note(f, node, claim(f, table, *out, err)) : rc;
+    return rc == DR_OK && table != NULL ? fleet_note(f, node, claim(f, table, *out, err)) : rc;
 }
 
-enum dr_code fl_publish(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
-                        struct dr_err *err)
+enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const char *node,
+                           struct dr_err *err)
 {
     struct dr_store *s = NULL;
     if (f->catalog->data_dir == NULL) {
         return DR_OK;
     }
-    fl_forget_record(f);
-    enum dr_code rc = fl_open_node(f, id->table, node, &s, err);
+    fleet_forget_record(f);
+    enum dr_code rc = fleet_open_node(f, id->table, node, &s, err);
     json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
     if (rc != DR_OK || !dr_shard_is_supported(s)) {
         return rc;
     }
-    return fl_note(f, node, dr_shard_publish(s, id, version, err));
+    return fleet_note(f, node, dr_shard_publish(s, id, version, err));
 }
 
 /* ---- the handle ---- */
 
 static void close_fleet(void *impl)
 {
-    struct fl_fleet *f = impl;
+    struct fleet *f = impl;
     while (f->node_count > 0) {
         close_at(f, f->node_count - 1);
     }
-    fl_forget_record(f);
+    fleet_forget_record(f);
     dr_free(f);
 }
 
@@ -248,7 +248,7 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
                        "sharded tables need the catalog, which this process does not have; use "
                        "drover table");
     }
-    struct fl_fleet *f = dr_calloc(1, sizeof *f);
+    struct fleet *f = dr_calloc(1, sizeof *f);
     if (f == NULL) {
         return dr_fail_nomem(err);
     }
@@ -259,7 +259,7 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
 }
 
 /* The steps of such a node end without it, so its health must not hold them back. */
-static bool is_down_or_forgotten(struct fl_fleet *f, const char *node)
+static bool is_down_or_forgotten(struct fleet *f, const char *node)
 {
     json_t *all = NULL;
     struct dr_err ignored = {0};
@@ -279,18 +279,18 @@ static bool is_down_or_forgotten(struct fl_fleet *f, const char *node)
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
                                 struct dr_err *err)
 {
-    struct fl_fleet *f = impl;
+    struct fleet *f = impl;
     struct dr_store *store = NULL;
     if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0 || is_down_or_forgotten(f, node)) {
         *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
         return DR_OK;
     }
-    enum dr_code rc = fl_open_node(f, NULL, node, &store, err);
+    enum dr_code rc = fleet_open_node(f, NULL, node, &store, err);
     if (rc == DR_OK) {
-        rc = fl_note(f, node, dr_store_health(store, FL_INNER_NODE, out, err));
+        rc = fleet_note(f, node, dr_store_health(store, FLEET_INNER_NODE, out, err));
     }
     if (rc != DR_OK || !out->is_ok) { /* a failover may have given the node another URL */
-        fl_forget_record(f);
+        fleet_forget_record(f);
     }
     return rc;
 }
@@ -302,8 +302,8 @@ const struct dr_runner dr_table_runner = {
     .open = open_fleet,
     .close = close_fleet,
     .health = read_health,
-    .check = fl_check,
-    .command = fl_command,
-    .survey = fl_survey,
-    .batch = fl_copy,
+    .check = fleet_check,
+    .command = fleet_command,
+    .survey = fleet_survey,
+    .batch = fleet_copy,
 };

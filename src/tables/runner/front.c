@@ -68,23 +68,23 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
 }
 
 /* Reads the record anew: another shard may have moved while this one waited for the lock. */
-static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+static enum dr_code act(struct fleet *f, const struct dr_shard_id *id, const char *node,
                         enum action action, dr_mono_ms wait_ms, struct dr_err *err)
 {
     json_t *record = NULL;
     struct dr_store *s = NULL;
     struct dr_store *model = NULL;
-    enum dr_code rc = fl_read_record(f, id->table, &record, err);
+    enum dr_code rc = fleet_read_record(f, id->table, &record, err);
     if (rc != DR_OK) {
         return rc;
     }
     struct dr_front front = describe(record, id, node);
     rc = front.tables == NULL || front.urls == NULL || front.node_urls == NULL
              ? dr_fail_nomem(err)
-             : fl_open_node(f, id->table, node, &s, err);
+             : fleet_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
         /* A front that is there already needs no model. */
-        if (fl_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
+        if (fleet_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
             model = NULL;
         }
     }
@@ -111,7 +111,7 @@ static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const 
 out:
     if (rc != DR_OK) {
         dr_wrap(err, "%s", node);
-        fl_close_node(f, node); /* which releases its lock */
+        fleet_close_node(f, node); /* which releases its lock */
     }
     json_decref(front.tables);
     json_decref(front.urls);
@@ -120,13 +120,13 @@ out:
     return rc;
 }
 
-enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr_mono_ms until,
-                            struct dr_err *err)
+enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr_mono_ms until,
+                               struct dr_err *err)
 {
     if (f->locked_record != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = fl_read_record(f, id->table, &f->locked_record, err);
+    enum dr_code rc = fleet_read_record(f, id->table, &f->locked_record, err);
     const json_t *nodes = json_object_get(f->locked_record, "nodes");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
@@ -142,7 +142,7 @@ enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr
     return rc;
 }
 
-void fl_fronts_unlock(struct fl_fleet *f)
+void fleet_fronts_unlock(struct fleet *f)
 {
     for (uint32_t i = 0; i < f->node_count; i++) {
         if (dr_table_names_has(&f->locked, f->node[i].name)) {
@@ -154,35 +154,35 @@ void fl_fronts_unlock(struct fl_fleet *f)
     f->locked.count = 0;
 }
 
-enum dr_code fl_fronts_follow(struct fl_fleet *f, const struct dr_table_command *c,
-                              struct dr_err *err)
+enum dr_code fleet_fronts_follow(struct fleet *f, const struct dr_table_command *c,
+                                 struct dr_err *err)
 {
-    enum dr_code rc = fl_fronts_lock(f, &c->shard, dr_mono_now() + (dr_mono_ms)c->fence_ms, err);
+    enum dr_code rc = fleet_fronts_lock(f, &c->shard, dr_mono_now() + (dr_mono_ms)c->fence_ms, err);
     for (uint32_t i = f->locked.count; rc == DR_OK && i > 0; i--) {
         rc = act(f, &c->shard, f->locked.name[i - 1], POINT, 0, err);
     }
-    fl_fronts_unlock(f);
+    fleet_fronts_unlock(f);
     return rc;
 }
 
-static enum dr_code reach(struct fl_fleet *f, const struct dr_shard_id *id, const char *front_name,
+static enum dr_code reach(struct fleet *f, const struct dr_shard_id *id, const char *front_name,
                           const json_t *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     const struct dr_front front = {.id = *id};
-    enum dr_code rc = fl_open_node(f, id->table, front_name, &s, err);
+    enum dr_code rc = fleet_open_node(f, id->table, front_name, &s, err);
     if (rc == DR_OK) {
         rc = dr_front_reach(s, &front, dr_record_text(node, "url"), err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "%s cannot reach node %s", front_name, dr_record_text(node, "name"));
-        fl_close_node(f, front_name);
+        fleet_close_node(f, front_name);
     }
     return rc;
 }
 
-enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const struct dr_shard_id *id,
-                             const char *node, struct dr_err *err)
+enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const struct dr_shard_id *id,
+                                const char *node, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
     enum dr_code rc = DR_OK;
@@ -196,17 +196,17 @@ enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const str
     return rc;
 }
 
-static enum dr_code facts_on(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+static enum dr_code facts_on(struct fleet *f, const struct dr_shard_id *id, const char *node,
                              const char *table, json_t **out, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = fl_open_node(f, id->table, node, &s, err);
-    return rc == DR_OK ? fl_note(f, node, dr_front_describe(s, table, out, err)) : rc;
+    enum dr_code rc = fleet_open_node(f, id->table, node, &s, err);
+    return rc == DR_OK ? fleet_note(f, node, dr_front_describe(s, table, out, err)) : rc;
 }
 
 /* A column without a collation takes that of its database. A front would then compare and sort
  * other than the node does. */
-static enum dr_code match(struct fl_fleet *f, const struct dr_shard_id *id, const json_t *front,
+static enum dr_code match(struct fleet *f, const struct dr_shard_id *id, const json_t *front,
                           const char *node, const char *shard, struct dr_err *err)
 {
     json_t *facts = NULL;
@@ -223,8 +223,8 @@ static enum dr_code match(struct fl_fleet *f, const struct dr_shard_id *id, cons
 }
 
 /* A table that differs from its front already may move to a node where it stays as it is. */
-enum dr_code fl_fronts_accept(struct fl_fleet *f, const json_t *record,
-                              const struct dr_shard_id *id, const char *node, struct dr_err *err)
+enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
+                                 const struct dr_shard_id *id, const char *node, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
     const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
@@ -257,8 +257,8 @@ enum dr_code fl_fronts_accept(struct fl_fleet *f, const json_t *record,
 }
 
 /* Compares a new front with one shard of each node, and with the rows. */
-static enum dr_code check_new(struct fl_fleet *f, const json_t *record,
-                              const struct dr_shard_id *id, const char *name, struct dr_err *err)
+static enum dr_code check_new(struct fleet *f, const json_t *record, const struct dr_shard_id *id,
+                              const char *name, struct dr_err *err)
 {
     json_t *facts = NULL;
     json_t *compared = json_object();
@@ -279,7 +279,7 @@ static enum dr_code check_new(struct fl_fleet *f, const json_t *record,
 }
 
 /* A new front must reach all nodes, and gets the grants of the fronts that were there before. */
-static enum dr_code complete_new(struct fl_fleet *f, const json_t *record,
+static enum dr_code complete_new(struct fleet *f, const json_t *record,
                                  const struct dr_shard_id *id, const char *name, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
@@ -292,20 +292,20 @@ static enum dr_code complete_new(struct fl_fleet *f, const json_t *record,
         if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
             rc = reach(f, id, name, node, err);
         } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
-            rc = fl_open_node(f, id->table, dr_record_text(node, "name"), &model, err);
+            rc = fleet_open_node(f, id->table, dr_record_text(node, "name"), &model, err);
         }
     }
     if (rc == DR_OK) {
         rc = check_new(f, record, id, name, err);
     }
     if (rc == DR_OK && model != NULL) {
-        rc = fl_open_node(f, id->table, name, &s, err);
+        rc = fleet_open_node(f, id->table, name, &s, err);
     }
     return rc == DR_OK && model != NULL ? dr_front_copy_grants(s, &front, model, err) : rc;
 }
 
-enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
-                      struct dr_err *err)
+enum dr_code fleet_front(struct fleet *f, const struct dr_table_command *c, const char *node,
+                         struct dr_err *err)
 {
     if (c->verb == DR_TC_UNFRONT) {
         return act(f, &c->shard, node, DROP, 0, err);
@@ -323,6 +323,6 @@ enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, cons
     if (rc == DR_OK) {
         rc = act(f, &c->shard, node, POINT, 0, err);
     }
-    fl_close_node(f, node);
+    fleet_close_node(f, node);
     return rc;
 }

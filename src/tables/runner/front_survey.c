@@ -90,7 +90,7 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
     return rc;
 }
 
-enum dr_code fl_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err)
+enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err)
 {
     const char *engine = dr_record_text(survey, "engine");
     const json_t *record = json_object_get(survey, "record");

@@ -22,7 +22,7 @@ enum {
 
 /* Two layouts whose nodes are open. */
 struct transfer {
-    struct fl_fleet *f;
+    struct fleet *f;
     const struct dr_shard_id *id;
     const json_t *from_json, *to_json;
     struct dr_arena *arena;
@@ -70,7 +70,7 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
             place[i].id = *t->id;
             place[i].id.name = name;
-            rc = fl_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err);
+            rc = fleet_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err);
         }
     }
     return rc;
@@ -82,7 +82,7 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
     json_t *record = NULL;
     t->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc =
-        t->arena == NULL ? dr_fail_nomem(err) : fl_read_record(t->f, t->id->table, &record, err);
+        t->arena == NULL ? dr_fail_nomem(err) : fleet_read_record(t->f, t->id->table, &record, err);
     if (rc == DR_OK && (strcmp(dr_record_text(record, "uuid"), t->id->owner) != 0 ||
                         strcmp(dr_record_text(record, "operation"), t->id->operation) != 0)) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
@@ -98,11 +98,11 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
     return rc;
 }
 
-static void note_layout(struct fl_fleet *f, const json_t *layout, enum dr_code rc)
+static void note_layout(struct fleet *f, const json_t *layout, enum dr_code rc)
 {
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
         for (size_t i = 0; holder_at(layout, s, i) != NULL; i++) {
-            (void)fl_note(f, holder_at(layout, s, i), rc);
+            (void)fleet_note(f, holder_at(layout, s, i), rc);
         }
     }
 }
@@ -162,7 +162,7 @@ static enum dr_code catch_up(const struct transfer *t, dr_mono_ms until, bool *i
     return rc;
 }
 
-enum dr_code table_layout_catch_up(struct fl_fleet *f, const struct dr_shard_id *id,
+enum dr_code table_layout_catch_up(struct fleet *f, const struct dr_shard_id *id,
                                    const json_t *from, const json_t *to, struct dr_err *err)
 {
     struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
@@ -199,9 +199,8 @@ static enum dr_code fail_different(const struct transfer *t, const struct dr_sha
         t->id->table, seen->range);
 }
 
-enum dr_code table_layout_drain(struct fl_fleet *f, const struct dr_shard_id *id,
-                                const json_t *from, const json_t *to, dr_mono_ms until,
-                                struct dr_err *err)
+enum dr_code table_layout_drain(struct fleet *f, const struct dr_shard_id *id, const json_t *from,
+                                const json_t *to, dr_mono_ms until, struct dr_err *err)
 {
     struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
     struct round round = {.left = 1};
@@ -261,7 +260,7 @@ static enum dr_code verify_range(const struct transfer *t, const struct dr_budge
     return fail_different(t, &seen, err);
 }
 
-enum dr_code table_layout_batch(struct fl_fleet *f, const struct dr_table_command *c,
+enum dr_code table_layout_batch(struct fleet *f, const struct dr_table_command *c,
                                 const struct dr_budget *budget, struct dr_cursor *cursor,
                                 struct dr_step_report *out, struct dr_err *err)
 {
@@ -286,7 +285,7 @@ enum dr_code table_layout_batch(struct fl_fleet *f, const struct dr_table_comman
     return rc;
 }
 
-enum dr_code table_layout_fill(struct fl_fleet *f, const struct dr_shard_id *id, const json_t *from,
+enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, const json_t *from,
                                const json_t *to, uint32_t shard, size_t copy, struct dr_err *err)
 {
     const struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
@@ -354,7 +353,7 @@ static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
     return dr_shard_analyze(s, id, err);
 }
 
-static enum dr_code act_on_node(struct fl_fleet *f, struct dr_shard_id id, const char *node,
+static enum dr_code act_on_node(struct fleet *f, struct dr_shard_id id, const char *node,
                                 enum table_layout_action action, dr_mono_ms until,
                                 struct dr_err *err)
 {
@@ -365,14 +364,14 @@ static enum dr_code act_on_node(struct fl_fleet *f, struct dr_shard_id id, const
         id.lock_ms = until == 0 ? DR_SHARD_FENCE_WAIT_MS : (uint32_t)left;
     }
     if (rc == DR_OK) {
-        rc = fl_open_node(f, id.table, node, &s, err);
+        rc = fleet_open_node(f, id.table, node, &s, err);
     }
-    return rc == DR_OK ? fl_note(f, node, act(s, &id, action, err)) : rc;
+    return rc == DR_OK ? fleet_note(f, node, act(s, &id, action, err)) : rc;
 }
 
-enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
-                               const json_t *layout, enum table_layout_action action,
-                               dr_mono_ms until, struct dr_err *err)
+enum dr_code table_layout_each(struct fleet *f, const struct dr_shard_id *id, const json_t *layout,
+                               enum table_layout_action action, dr_mono_ms until,
+                               struct dr_err *err)
 {
     const bool is_log = action == TABLE_LAYOUT_CAPTURE || action == TABLE_LAYOUT_UNCAPTURE ||
                         action == TABLE_LAYOUT_CHECK_LOG;
@@ -381,7 +380,7 @@ enum dr_code table_layout_each(struct fl_fleet *f, const struct dr_shard_id *id,
     struct dr_shard_id one = *id;
     struct dr_err later;
     json_t *record = NULL;
-    enum dr_code rc = fl_read_record(f, id->table, &record, err);
+    enum dr_code rc = fleet_read_record(f, id->table, &record, err);
     one.name = name;
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
         dr_layout_name(layout, s, name);

@@ -20,7 +20,7 @@ static bool keeps_rows(const char *statement)
     return is_so;
 }
 
-enum dr_code table_guard_legal(const struct fl_fleet *f, const char *table, const char *statement,
+enum dr_code table_guard_legal(const struct fleet *f, const char *table, const char *statement,
                                struct dr_err *err)
 {
     return statement != NULL && keeps_rows(statement)

@@ -11,7 +11,7 @@
 enum { ARENA_BYTES = 16 * 1024 };
 
 struct task {
-    struct fl_fleet *f;
+    struct fleet *f;
     const struct dr_table_command *c;
     const char *node;
     json_t *record;
@@ -30,7 +30,7 @@ static struct dr_shard_id named(const struct task *t, const char *name)
 static enum dr_code open_node(const struct task *t, const char *node, struct dr_store **out,
                               struct dr_err *err)
 {
-    return fl_open_node(t->f, t->id.table, node, out, err);
+    return fleet_open_node(t->f, t->id.table, node, out, err);
 }
 
 /* --- making and dropping --- */
@@ -45,8 +45,8 @@ static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
     json_t *definition = NULL;
     enum dr_code rc = model_node[0] == '\0' ? DR_OK : open_node(t, model_node, &source, err);
     if (source != NULL && rc == DR_OK) {
-        rc = fl_note(t->f, model_node,
-                     dr_plain_definition(source, &model, id->name, &definition, err));
+        rc = fleet_note(t->f, model_node,
+                        dr_plain_definition(source, &model, id->name, &definition, err));
     }
     if (rc == DR_OK) {
         rc = dr_shard_ensure_as(s, id, dr_record_text(t->record, "columns"),
@@ -111,7 +111,7 @@ static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
     }
     rc = open_node(t, home_node, &home, err);
     if (rc == DR_OK) {
-        rc = fl_note(t->f, home_node, dr_swap_is_plain(home, &t->id, &is_plain, err));
+        rc = fleet_note(t->f, home_node, dr_swap_is_plain(home, &t->id, &is_plain, err));
     }
     if (rc != DR_OK) {
         return rc;
@@ -192,7 +192,7 @@ static enum dr_code renew_front(const struct task *t, struct dr_err *err)
     char name[DR_LAYOUT_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s" DR_FRONT_SPARE, t->id.table);
     const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, name)};
-    return fl_front(t->f, &c, t->node, err);
+    return fleet_front(t->f, &c, t->node, err);
 }
 
 static enum dr_code open_passage(struct passage *p, struct dr_err *err)
@@ -314,12 +314,12 @@ static enum dr_code run_action(struct task *t, const struct action *a, struct dr
         rc = open_node(t, t->node, &s, err);
     }
     if (rc == DR_OK) {
-        rc = fl_note(t->f, t->node, a->run(t, s, err));
+        rc = fleet_note(t->f, t->node, a->run(t, s, err));
     }
     return rc == DR_OK ? pass_point(a, ".done", err) : rc;
 }
 
-enum dr_code table_plain_run(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, const char *node,
                              struct dr_err *err)
 {
     struct task t = {.f = f, .c = c, .node = node, .id = c->shard};
@@ -333,7 +333,7 @@ enum dr_code table_plain_run(struct fl_fleet *f, const struct dr_table_command *
     t.id.name = t.id.table;
     t.id.lock_ms = (uint32_t)c->fence_ms / DR_SWAP_LOCK_SHARE;
     (void)snprintf(t.parked, sizeof t.parked, "%s" DR_PARKED_PLAIN, t.id.table);
-    enum dr_code rc = fl_read_record(f, t.id.table, &t.record, err);
+    enum dr_code rc = fleet_read_record(f, t.id.table, &t.record, err);
     if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
                      t.id.table);

@@ -9,7 +9,7 @@
 #define REBUILDING "rebuilding"
 
 struct rebuild {
-    struct fl_fleet *f;
+    struct fleet *f;
     struct dr_shard_id id;
     const json_t *current, *old;
     uint32_t shard;
@@ -26,10 +26,10 @@ static enum dr_code make_table(const struct rebuild *r, struct dr_store *s,
     const char *node = json_string_value(json_array_get(dr_layout_holders(r->current, 0), 0));
     dr_layout_name(r->current, 0, name);
     model.name = name;
-    enum dr_code rc = fl_open_node(r->f, r->id.table, node, &source, err);
+    enum dr_code rc = fleet_open_node(r->f, r->id.table, node, &source, err);
     if (rc == DR_OK) {
-        rc = fl_note(r->f, node,
-                     dr_shard_definition_as(source, &model, r->id.name, &definition, err));
+        rc = fleet_note(r->f, node,
+                        dr_shard_definition_as(source, &model, r->id.name, &definition, err));
     }
     if (rc == DR_OK) {
         const json_t *record = r->f->seen.record;
@@ -70,7 +70,7 @@ static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node
     struct dr_shard_id marked = r->id;
     bool is_partial = false;
     marked.operation = REBUILDING;
-    enum dr_code rc = fl_open_node(r->f, r->id.table, node, &s, err);
+    enum dr_code rc = fleet_open_node(r->f, r->id.table, node, &s, err);
     if (rc == DR_OK) {
         rc = dr_shard_facts(s, &r->id, &facts, err);
     }
@@ -78,15 +78,15 @@ static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node
         rc = table_is_made_by(s, &marked, &is_partial, err);
     }
     if (rc == DR_OK && !facts.is_held && (!facts.exists || is_partial)) {
-        rc = fl_publish(r->f, &r->id, node, err); /* writers with the old map must not use it */
+        rc = fleet_publish(r->f, &r->id, node, err); /* writers with the old map must not use it */
         if (rc == DR_OK) {
             rc = rebuild(r, s, &marked, err);
         }
     }
-    return fl_note(r->f, node, rc);
+    return fleet_note(r->f, node, rc);
 }
 
-enum dr_code table_rebuild_missing(struct fl_fleet *f, const struct dr_shard_id *id,
+enum dr_code table_rebuild_missing(struct fleet *f, const struct dr_shard_id *id,
                                    const json_t *current, const json_t *old, struct dr_err *err)
 {
     char name[DR_LAYOUT_NAME_BYTES];

@@ -36,8 +36,8 @@ enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, 
     return rc;
 }
 
-enum dr_code fl_is_in_use(struct dr_store *s, const struct dr_table_command *c,
-                          const json_t *record, bool *out, struct dr_err *err)
+enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *c,
+                             const json_t *record, bool *out, struct dr_err *err)
 {
     struct dr_shard_facts facts = {0};
     bool is_new = false;
@@ -92,7 +92,7 @@ static bool has_lost_shard(const json_t *record)
 
 /* Removes the move's logs, and checks that a holder has the shard, so that the last copy is never
  * dropped. */
-static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
+static enum dr_code close_logs(struct fleet *f, const json_t *record,
                                const struct dr_table_command *c, struct dr_err *err)
 {
     size_t i;
@@ -105,7 +105,7 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
         struct dr_shard_facts facts = {0};
         struct dr_store *s = NULL;
         const char *node = json_string_value(holder);
-        rc = fl_open_node(f, c->shard.table, node, &s, err);
+        rc = fleet_open_node(f, c->shard.table, node, &s, err);
         if (rc == DR_OK) {
             rc = dr_shard_facts(s, &c->shard, &facts, err);
         }
@@ -116,7 +116,7 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
             /* Removes a fence that a reader allowed only to be switched off. */
             rc = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err);
         }
-        if (fl_note(f, node, rc) != DR_OK) {
+        if (fleet_note(f, node, rc) != DR_OK) {
             return rc;
         }
         is_safe = is_safe || (facts.exists && facts.is_owned);
@@ -149,25 +149,25 @@ static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *
 
 /* The shard may move back here later. The version then keeps a writer that still has the old map
  * from being acknowledged by the unfinished copy. */
-static enum dr_code retire_copy(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code retire_copy(struct fleet *f, const struct dr_table_command *c,
                                 const json_t *record, const char *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     enum dr_code rc = dr_fault_pass("fleet.retire.drop", err);
     if (rc == DR_OK && !is_dropping(record, c)) {
-        rc = fl_publish(f, &c->shard, node, err);
+        rc = fleet_publish(f, &c->shard, node, err);
     }
     if (rc == DR_OK) {
-        rc = fl_open_node(f, c->shard.table, node, &s, err);
+        rc = fleet_open_node(f, c->shard.table, node, &s, err);
     }
-    return rc == DR_OK ? fl_note(f, node, drop_all(s, c, record, err)) : rc;
+    return rc == DR_OK ? fleet_note(f, node, drop_all(s, c, record, err)) : rc;
 }
 
-enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err)
+enum dr_code fleet_retire(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     json_t *record = NULL;
     struct dr_store *s = NULL;
-    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     if (rc == DR_OK) {
         rc = check_retire(record, c, err);
     }
@@ -176,9 +176,9 @@ enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, str
         rc = err->code = DR_BRAKED; /* until the hold is released */
     }
     if (rc == DR_OK && c->uncapture != NULL) {
-        rc = fl_open_node(f, c->shard.table, c->uncapture, &s, err);
+        rc = fleet_open_node(f, c->shard.table, c->uncapture, &s, err);
         if (rc == DR_OK) {
-            rc = fl_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err));
+            rc = fleet_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err));
         }
     }
     if (rc == DR_OK && !is_dropping(record, c)) {
@@ -233,7 +233,7 @@ static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store
                                const json_t *record, bool is_holder, struct dr_err *err)
 {
     if (c->command != NULL) {
-        return is_holder ? DR_OK : dr_store_command(s, FL_INNER_NODE, c->command, err);
+        return is_holder ? DR_OK : dr_store_command(s, FLEET_INNER_NODE, c->command, err);
     }
     return dr_shard_is_supported(s) ? clean_store(s, c, record, is_holder, err) : DR_OK;
 }
@@ -254,7 +254,7 @@ static bool is_held_at(const json_t *record, const struct dr_table_command *c)
 }
 
 /* For a node that the catalog may have forgotten. */
-static enum dr_code clean_at_url(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code clean_at_url(struct fleet *f, const struct dr_table_command *c,
                                  const json_t *record, struct dr_err *err)
 {
     const struct dr_identity self = dr_identity_of(f->catalog);
@@ -276,24 +276,24 @@ static enum dr_code clean_at_url(struct fl_fleet *f, const struct dr_table_comma
     return rc;
 }
 
-static enum dr_code clean_by_name(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code clean_by_name(struct fleet *f, const struct dr_table_command *c,
                                   const json_t *record, const char *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     bool is_holder =
         is_of(record, "uuid", c->shard.owner) && dr_record_is_holder(record, c->shard.name, node);
-    enum dr_code rc = fl_publish(f, &c->shard, node, err);
+    enum dr_code rc = fleet_publish(f, &c->shard, node, err);
     if (rc == DR_OK) {
-        rc = fl_open_node(f, c->shard.table, node, &s, err);
+        rc = fleet_open_node(f, c->shard.table, node, &s, err);
     }
-    return rc == DR_OK ? fl_note(f, node, clean_node(c, s, record, is_holder, err)) : rc;
+    return rc == DR_OK ? fleet_note(f, node, clean_node(c, s, record, is_holder, err)) : rc;
 }
 
-enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
-                      struct dr_err *err)
+enum dr_code fleet_clean(struct fleet *f, const struct dr_table_command *c, const char *node,
+                         struct dr_err *err)
 {
     json_t *record = NULL;
-    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     if (rc == DR_OK || rc == DR_NOT_FOUND) { /* a table that is gone has no holders */
         rc = c->url != NULL ? clean_at_url(f, c, record, err)
                             : clean_by_name(f, c, record, node, err);

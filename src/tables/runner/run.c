@@ -45,20 +45,20 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
 }
 
 /* A shard of a new layout gets the definition of an old one. */
-static enum dr_code read_model(struct fl_fleet *f, const struct dr_table_command *c, json_t **out,
+static enum dr_code read_model(struct fleet *f, const struct dr_table_command *c, json_t **out,
                                struct dr_err *err)
 {
     struct dr_store *source = NULL;
     struct dr_shard_id model = c->shard;
     model.name = c->like;
-    enum dr_code rc = fl_open_node(f, c->shard.table, c->source, &source, err);
-    return rc == DR_OK ? fl_note(f, c->source,
-                                 dr_shard_definition_as(source, &model, c->shard.name, out, err))
+    enum dr_code rc = fleet_open_node(f, c->shard.table, c->source, &source, err);
+    return rc == DR_OK ? fleet_note(f, c->source,
+                                    dr_shard_definition_as(source, &model, c->shard.name, out, err))
                        : rc;
 }
 
 /* A further copy of a shard gets the definition that its first living holder has now. */
-static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *node,
+static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node,
                            const struct dr_table_command *c, struct dr_err *err)
 {
     json_t *record = json_incref(f->seen.record);
@@ -70,19 +70,19 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
     for (size_t i = 0; is_move && definition == NULL && i < json_array_size(holders); i++) {
         struct dr_store *source = NULL;
         const char *holder = json_string_value(json_array_get(holders, i));
-        rc = fl_open_node(f, c->shard.table, holder, &source, err);
+        rc = fleet_open_node(f, c->shard.table, holder, &source, err);
         if (rc == DR_OK) {
-            rc = fl_note(f, holder, dr_shard_definition(source, &c->shard, &definition, err));
+            rc = fleet_note(f, holder, dr_shard_definition(source, &c->shard, &definition, err));
         }
     }
     if (rc == DR_OK && is_move) { /* after the switch, the application would find out */
-        rc = fl_fronts_reach(f, record, &c->shard, node, err);
+        rc = fleet_fronts_reach(f, record, &c->shard, node, err);
     }
     if (rc == DR_OK) {
         rc = dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err);
     }
     if (rc == DR_OK && is_move) {
-        rc = fl_fronts_accept(f, record, &c->shard, node, err);
+        rc = fleet_fronts_accept(f, record, &c->shard, node, err);
     }
     json_decref(definition);
     json_decref(record);
@@ -92,7 +92,7 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
 /* A hold begins when this step is reached, however long the moves took. Its end is kept in the
  * catalog, where `table hold` can change it. Closing it there makes sure that a hold which was
  * prolonged is never ended by its old date. */
-static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c,
                                struct dr_err *err)
 {
     json_t *record = NULL;
@@ -100,7 +100,7 @@ static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command
     if (c->shard.table == NULL) {
         return dr_store_hold_until(c->until, now, err);
     }
-    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     int64_t noted = dr_record_hold(json_object_get(record, "options"), c->shard.operation);
     int64_t end = now + (int64_t)c->hold_s * 1000;
     int64_t until = noted != DR_HOLD_NONE ? noted : end > c->until ? end : c->until;
@@ -122,7 +122,7 @@ static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command
     return rc == DR_OK ? dr_store_hold_until(until, now, err) : rc;
 }
 
-static enum dr_code adopt(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_table_command *c,
                           struct dr_err *err)
 {
     json_t *record = NULL;
@@ -130,18 +130,18 @@ static enum dr_code adopt(struct fl_fleet *f, const char *node, const struct dr_
     enum dr_code rc = dr_identity_adopt(f->catalog, err);
     const struct dr_identity self = dr_identity_of(f->catalog);
     if (rc == DR_OK) {
-        rc = fl_read_record(f, c->shard.table, &record, err);
+        rc = fleet_read_record(f, c->shard.table, &record, err);
     }
     json_decref(record);
     if (rc == DR_OK) { /* by the record just read, without asking whose the table is */
-        rc = fl_open_node(f, NULL, node, &s, err);
+        rc = fleet_open_node(f, NULL, node, &s, err);
     }
-    return rc == DR_OK ? fl_note(f, node, dr_shard_claim(s, &c->shard, self.text, err)) : rc;
+    return rc == DR_OK ? fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err)) : rc;
 }
 
 /* A move's copy is a holder by now if its switch was not taken back (down.c). If the only holder is
  * down, it may be all that is left of the shard. */
-static enum dr_code drop_unless_needed(struct fl_fleet *f, struct dr_store *s, const char *node,
+static enum dr_code drop_unless_needed(struct fleet *f, struct dr_store *s, const char *node,
                                        const struct dr_table_command *c, struct dr_err *err)
 {
     const json_t *record = f->seen.record;
@@ -152,15 +152,15 @@ static enum dr_code drop_unless_needed(struct fl_fleet *f, struct dr_store *s, c
     if (c->is_only_empty) {
         return drop_ours(s, c, err);
     }
-    enum dr_code rc = is_needed ? DR_OK : fl_is_in_use(s, c, record, &is_needed, err);
+    enum dr_code rc = is_needed ? DR_OK : fleet_is_in_use(s, c, record, &is_needed, err);
     return rc != DR_OK || is_needed ? rc : drop_ours(s, c, err);
 }
 
-static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
-                                const struct dr_table_command *c, struct dr_err *err)
+static enum dr_code run_on_node(struct fleet *f, const char *node, const struct dr_table_command *c,
+                                struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = fl_open_node(f, c->shard.table, node, &s, err);
+    enum dr_code rc = fleet_open_node(f, c->shard.table, node, &s, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -177,19 +177,20 @@ static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
         assert(c->verb == DR_TC_HOLD || c->verb == DR_TC_UNHOLD);
         rc = dr_shard_hold(s, &c->shard, c->verb == DR_TC_HOLD, err);
     }
-    return fl_note(f, node, rc);
+    return fleet_note(f, node, rc);
 }
 
 /* `node down` does not lock the table, so a rollback or a drop may have removed the node since. */
-static enum dr_code publish(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+static enum dr_code publish(struct fleet *f, const char *node, const struct dr_table_command *c,
                             struct dr_err *err)
 {
-    enum dr_code rc = fl_publish(f, &c->shard, node, err);
+    enum dr_code rc = fleet_publish(f, &c->shard, node, err);
     bool is_forgotten = rc == DR_NOT_FOUND && dr_record_node_url(f->seen.record, node) == NULL;
     return is_forgotten ? DR_OK : rc;
 }
 
-enum dr_code fl_check_place(const struct dr_table_command *c, const char *node, struct dr_err *err)
+enum dr_code fleet_check_place(const struct dr_table_command *c, const char *node,
+                               struct dr_err *err)
 {
     bool is_anywhere = c->verb == DR_TC_HOLD_UNTIL || c->verb == DR_TC_GIVE_UP ||
                        (c->verb == DR_TC_CLEAN && c->url != NULL);
@@ -200,20 +201,20 @@ enum dr_code fl_check_place(const struct dr_table_command *c, const char *node, 
                    node);
 }
 
-static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+static enum dr_code run(struct fleet *f, const char *node, const struct dr_table_command *c,
                         struct dr_err *err)
 {
-    enum dr_code rc = fl_check_place(c, node, err);
+    enum dr_code rc = fleet_check_place(c, node, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (fl_meets_down(f, c, node)) {
-        return fl_run_without_down(f, c, node, err);
+    if (fleet_meets_down(f, c, node)) {
+        return fleet_run_without_down(f, c, node, err);
     }
     switch (c->verb) {
     case DR_TC_FRONT:
     case DR_TC_UNFRONT:
-        return fl_front(f, c, node, err);
+        return fleet_front(f, c, node, err);
     case DR_TC_PUBLISH:
         return publish(f, node, c, err);
     case DR_TC_ADOPT:
@@ -221,9 +222,9 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_CATALOG:
         return f->catalog->change(f->catalog->arg, c->entry, err);
     case DR_TC_CUTOVER:
-        return fl_cutover(f, c, err);
+        return fleet_cutover(f, c, err);
     case DR_TC_CUTBACK:
-        return fl_cutback(f, c, node, err);
+        return fleet_cutback(f, c, node, err);
     case DR_TC_SWITCH:
     case DR_TC_SWITCH_BACK:
         return table_switch_layout(f, c, err);
@@ -232,9 +233,9 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_HOLD_UNTIL:
         return hold_until(f, c, err);
     case DR_TC_RETIRE:
-        return fl_retire(f, c, err);
+        return fleet_retire(f, c, err);
     case DR_TC_CLEAN:
-        return fl_clean(f, c, node, err);
+        return fleet_clean(f, c, node, err);
     case DR_TC_GIVE_UP: /* a clean-up record covers what it leaves */
         return DR_OK;
     case DR_TC_COPY:
@@ -281,21 +282,22 @@ static enum dr_code lose_answer(const struct dr_table_command *c, struct dr_err 
                          dr_table_verb_name(c->verb));
 }
 
-enum dr_code fl_command(void *impl, const char *node, const char *text, struct dr_err *err)
+enum dr_code fleet_command(void *impl, const char *node, const char *text, struct dr_err *err)
 {
-    struct fl_fleet *f = impl;
+    struct fleet *f = impl;
     struct dr_table_command c;
     struct dr_store *store = NULL;
     if (dr_copies_is_command(text)) {
         return dr_copies_run(f->catalog, text, err);
     }
     if (!dr_table_is_command(text)) {
-        if (fl_creation_meets_down(f, node)) {
-            return fl_create_without_down(node, text, err);
+        if (fleet_creation_meets_down(f, node)) {
+            return fleet_create_without_down(node, text, err);
         }
-        enum dr_code rc = fl_open_node(f, NULL, node, &store, err);
-        return rc == DR_OK ? fl_note(f, node, dr_store_command(store, FL_INNER_NODE, text, err))
-                           : rc;
+        enum dr_code rc = fleet_open_node(f, NULL, node, &store, err);
+        return rc == DR_OK
+                   ? fleet_note(f, node, dr_store_command(store, FLEET_INNER_NODE, text, err))
+                   : rc;
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
     if (rc == DR_OK) {
@@ -307,13 +309,13 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
     if (rc == DR_OK) {
         rc = run(f, node, &c, err);
     }
-    fl_fronts_unlock(f);
+    fleet_fronts_unlock(f);
     if (rc == DR_OK) {
         rc = lose_answer(&c, err);
     }
     dr_table_command_fini(&c);
     if (rc == DR_NOT_FOUND) { /* the command may have changed the record */
-        fl_forget_record(f);
+        fleet_forget_record(f);
     }
     return rc;
 }
@@ -321,7 +323,7 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
 /* ---- copy steps ---- */
 
 /* One batch of a shard that moves. */
-static enum dr_code move_batch(struct fl_fleet *f, const struct dr_table_command *c,
+static enum dr_code move_batch(struct fleet *f, const struct dr_table_command *c,
                                const struct dr_budget *budget, struct dr_cursor *cursor,
                                struct dr_step_report *out, struct dr_err *err)
 {
@@ -329,12 +331,12 @@ static enum dr_code move_batch(struct fl_fleet *f, const struct dr_table_command
     struct dr_store *target[DR_TABLE_NAMES_MAX];
     uint64_t left = 0;
     enum dr_code rc =
-        fl_meets_down(f, c, c->source) ? fl_run_without_down(f, c, c->source, err) : DR_OK;
+        fleet_meets_down(f, c, c->source) ? fleet_run_without_down(f, c, c->source, err) : DR_OK;
     if (rc == DR_OK) {
-        rc = fl_open_node(f, c->shard.table, c->source, &source, err);
+        rc = fleet_open_node(f, c->shard.table, c->source, &source, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < c->to.count; i++) {
-        rc = fl_open_node(f, c->shard.table, c->to.name[i], &target[i], err);
+        rc = fleet_open_node(f, c->shard.table, c->to.name[i], &target[i], err);
     }
     if (rc == DR_OK && c->verb == DR_TC_COPY) {
         rc = dr_shard_copy(source, target, c->to.count, &c->shard, budget, cursor, &out->items,
@@ -343,22 +345,22 @@ static enum dr_code move_batch(struct fl_fleet *f, const struct dr_table_command
             rc = dr_shard_analyze(target[i], &c->shard, err);
         }
     } else if (rc == DR_OK && c->verb == DR_TC_VERIFY) {
-        rc = fl_verify(f, c, source, target, budget, cursor, out, err);
+        rc = fleet_verify(f, c, source, target, budget, cursor, out, err);
     } else if (rc == DR_OK) {
         rc = dr_shard_follow(source, target, c->to.count, &c->shard, budget, &out->items, &left,
                              err);
         out->is_done = rc == DR_OK && left <= c->left_max;
     }
-    (void)fl_note(f, c->source, rc); /* whichever it was */
+    (void)fleet_note(f, c->source, rc); /* whichever it was */
     for (uint32_t i = 0; i < c->to.count; i++) {
-        (void)fl_note(f, c->to.name[i], rc);
+        (void)fleet_note(f, c->to.name[i], rc);
     }
     return rc;
 }
 
-enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
-                     const struct dr_budget *budget, struct dr_cursor *cursor,
-                     struct dr_step_report *out, struct dr_err *err)
+enum dr_code fleet_copy(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                        const struct dr_budget *budget, struct dr_cursor *cursor,
+                        struct dr_step_report *out, struct dr_err *err)
 {
     struct dr_table_command c = {0};
     (void)env;

@@ -389,13 +389,12 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
     *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
                      "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
                      "record", copy_record(p->record), "nodes", p->nodes);
-    rc = *out == NULL ? dr_fail_nomem(err) : fl_fronts_survey(p->request, *out, err);
+    rc = *out == NULL ? dr_fail_nomem(err) : fleet_fronts_survey(p->request, *out, err);
     return rc == DR_OK ? table_plain_survey(p->request, out, err) : rc;
 }
 
 /* {"tables": [the survey of each table that has the node]} */
-static enum dr_code survey_node(struct fl_fleet *f, struct prober *p, json_t **out,
-                                struct dr_err *err)
+static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out, struct dr_err *err)
 {
     json_t *all = NULL;
     *out = json_pack("{s:s, s:[]}", "operation", p->operation, "tables");
@@ -418,8 +417,7 @@ static enum dr_code survey_node(struct fl_fleet *f, struct prober *p, json_t **o
     return rc;
 }
 
-static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **out,
-                               struct dr_err *err)
+static enum dr_code survey_job(struct fleet *f, struct prober *p, json_t **out, struct dr_err *err)
 {
     p->table = dr_table_without_schema(dr_record_text(p->request, "table"));
     p->kind = dr_record_text(p->request, "kind");
@@ -434,7 +432,7 @@ static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **ou
     if (p->table[0] == '\0') {
         return dr_fail(err, DR_INPUT, "request.table is missing");
     }
-    enum dr_code rc = fl_read_record(f, p->table, &p->record, err);
+    enum dr_code rc = fleet_read_record(f, p->table, &p->record, err);
     if (rc == DR_OK && (strcmp(p->kind, "table.drop") == 0 || strcmp(p->kind, "table.exec") == 0)) {
         rc = table_guard_legal(f, p->table, json_string_value(json_object_get(p->request, "do")),
                                err);
@@ -465,7 +463,7 @@ static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *s
     return rc;
 }
 
-enum dr_code fl_survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
+enum dr_code fleet_survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     *out = NULL;

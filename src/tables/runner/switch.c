@@ -9,7 +9,7 @@
 #include "tables/runner/fleet_private.h"
 
 struct turn {
-    struct fl_fleet *f;
+    struct fleet *f;
     const struct dr_table_command *c;
     bool is_back;
     bool is_pointed;   /* this try has pointed the fronts at `to` */
@@ -28,7 +28,7 @@ static enum dr_code read_record(struct turn *t, struct dr_err *err)
 {
     const struct dr_shard_id *id = &t->c->shard;
     json_decref(t->record);
-    enum dr_code rc = fl_read_record(t->f, id->table, &t->record, err);
+    enum dr_code rc = fleet_read_record(t->f, id->table, &t->record, err);
     if (rc == DR_OK && (strcmp(dr_record_text(t->record, "uuid"), id->owner) != 0 ||
                         strcmp(dr_record_text(t->record, "operation"), id->operation) != 0 ||
                         is_in_use(t->record, t->from) == is_in_use(t->record, t->to))) {
@@ -118,7 +118,7 @@ static enum dr_code stop_writes(const struct turn *t, struct dr_err *err)
 {
     const struct dr_shard_id *id = &t->c->shard;
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
-    enum dr_code rc = fl_fronts_lock(t->f, id, until, err);
+    enum dr_code rc = fleet_fronts_lock(t->f, id, until, err);
     if (rc == DR_OK) {
         rc = table_layout_each(t->f, id, t->from, TABLE_LAYOUT_FENCE, until, err);
     }
@@ -136,7 +136,7 @@ static enum dr_code publish(const struct turn *t, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
-            rc = fl_publish(t->f, &t->c->shard, dr_record_text(node, "name"), err);
+            rc = fleet_publish(t->f, &t->c->shard, dr_record_text(node, "name"), err);
         }
     }
     return rc;
@@ -148,7 +148,7 @@ static enum dr_code open_layout(const struct turn *t, const json_t *layout, stru
     enum dr_code rc =
         pass(each(t, layout, TABLE_LAYOUT_UNFENCE, err), "fleet.switch.unfenced", err);
     if (rc == DR_OK && !t->is_pointed) {
-        rc = fl_fronts_follow(t->f, t->c, err);
+        rc = fleet_fronts_follow(t->f, t->c, err);
     }
     rc = pass(rc, "fleet.switch.pointed", err);
     return rc == DR_OK ? publish(t, err) : rc;
@@ -199,7 +199,7 @@ static enum dr_code turn_over(struct turn *t, struct dr_err *err)
         rc = each(t, t->to, TABLE_LAYOUT_ARM, err);
     }
     if (rc == DR_OK) { /* the least that writers need; the rest is done while they work */
-        rc = fl_fronts_follow(t->f, t->c, err);
+        rc = fleet_fronts_follow(t->f, t->c, err);
         t->is_pointed = rc == DR_OK;
     }
     return rc == DR_OK ? settle(t, err) : rc;
@@ -219,7 +219,7 @@ static enum dr_code run_turn(struct turn *t, struct dr_err *err)
     return turn_over(t, err);
 }
 
-enum dr_code table_switch_layout(struct fl_fleet *f, const struct dr_table_command *c,
+enum dr_code table_switch_layout(struct fleet *f, const struct dr_table_command *c,
                                  struct dr_err *err)
 {
     const bool is_back = c->verb == DR_TC_SWITCH_BACK;

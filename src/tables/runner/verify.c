@@ -25,7 +25,7 @@ enum {
 };
 
 struct verify {
-    struct fl_fleet *f;
+    struct fleet *f;
     const struct dr_table_command *c;
     struct dr_store *source;
     struct dr_store *const *target; /* as in c->to */
@@ -42,7 +42,7 @@ struct verify {
 static enum dr_code find_fresh(struct verify *v, struct dr_err *err)
 {
     json_t *record = NULL;
-    enum dr_code rc = fl_read_record(v->f, v->c->shard.table, &record, err);
+    enum dr_code rc = fleet_read_record(v->f, v->c->shard.table, &record, err);
     for (uint32_t i = 0; rc == DR_OK && i < v->c->to.count; i++) {
         if (!dr_record_is_holder(record, v->c->shard.name, v->c->to.name[i])) {
             v->fresh[v->fresh_count++] = v->target[i];
@@ -125,7 +125,7 @@ static enum dr_code leave_to_cutover(struct verify *v, const char *node, struct 
 {
     struct dr_shard_facts facts;
     enum dr_code rc = dr_shard_facts(v->source, &v->c->shard, &facts, err);
-    if (rc == DR_OK && (facts.rows > FL_DIGEST_ROWS_MAX || v->fresh_count == 0)) {
+    if (rc == DR_OK && (facts.rows > FLEET_DIGEST_ROWS_MAX || v->fresh_count == 0)) {
         return dr_fail(
             err, DR_CONFLICT,
             "shard %s: row contents differ: node %s, a holder that stays, does not have what "
@@ -209,10 +209,10 @@ static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr
     return rc;
 }
 
-enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
-                       struct dr_store *source, struct dr_store *const *target,
-                       const struct dr_budget *budget, struct dr_cursor *cursor,
-                       struct dr_step_report *out, struct dr_err *err)
+enum dr_code fleet_verify(struct fleet *f, const struct dr_table_command *c,
+                          struct dr_store *source, struct dr_store *const *target,
+                          const struct dr_budget *budget, struct dr_cursor *cursor,
+                          struct dr_step_report *out, struct dr_err *err)
 {
     struct verify v = {
         .f = f, .c = c, .source = source, .target = target, .budget = *budget, .cursor = cursor};
