@@ -6,16 +6,16 @@
 #include "base/str.h"
 #include "tables/catalog/apply_private.h"
 
-void ta_read_head(struct dr_apply *a, struct ta_head *h)
+void table_apply_read_head(struct dr_apply *a, struct table_apply_head *h)
 {
-    *h = (struct ta_head){"", "", ""};
+    *h = (struct table_apply_head){"", "", ""};
     (void)dr_jr_string(&a->fields, "name", true, &h->name);
     (void)dr_jr_string(&a->fields, "uuid", true, &h->uuid);
     (void)dr_jr_string(&a->fields, "operation", true, &h->operation);
 }
 
 /* Finishes reading the entry and checks that both UUIDs are valid. False if it is refused. */
-bool ta_end_head(struct dr_apply *a, const struct ta_head *h)
+bool table_apply_end_head(struct dr_apply *a, const struct table_apply_head *h)
 {
     if (!dr_apply_fields_end(a)) {
         return false;
@@ -28,7 +28,8 @@ bool ta_end_head(struct dr_apply *a, const struct ta_head *h)
     return true;
 }
 
-const struct dr_table *ta_find_namesake(const struct dr_apply *a, const struct ta_head *h)
+const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
+                                                 const struct table_apply_head *h)
 {
     const struct dr_table_info *info = dr_table_set_find(a->before, h->name);
     return info == NULL ? NULL : dr_table_of(info);
@@ -46,16 +47,16 @@ static enum dr_code refuse_held(struct dr_apply *a, const struct dr_table_info *
                            info->operation, info->what);
 }
 
-bool ta_is_owner(const struct dr_table_info *info, const struct ta_head *h)
+bool table_apply_is_owner(const struct dr_table_info *info, const struct table_apply_head *h)
 {
     return strcmp(info->operation, h->operation) == 0;
 }
 
 /* The entry's table. Refuses the entry and returns NULL if the table is missing, was replaced, or
  * is held by another operation. */
-const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h)
+const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = ta_find_namesake(a, h);
+    const struct dr_table *t = table_apply_find_namesake(a, h);
     if (t == NULL) {
         (void)dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
         return NULL;
@@ -67,7 +68,7 @@ const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h
                               t->info.name);
         return NULL;
     }
-    if (t->info.state != DR_TABLE_READY && !ta_is_owner(&t->info, h)) {
+    if (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h)) {
         (void)refuse_held(a, &t->info);
         return NULL;
     }
@@ -91,7 +92,7 @@ static enum dr_code change_set(struct dr_apply *a, const char *name, struct dr_t
     return rc;
 }
 
-enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d)
+enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
 {
     struct dr_err why = {0};
     struct dr_table *made = NULL;
@@ -143,7 +144,7 @@ static bool is_same_lists(const struct dr_table_info *x, const struct dr_table_d
 }
 
 /* The name is taken. That is fine only if this entry is a repeat. */
-static enum dr_code judge_namesake(struct dr_apply *a, const struct ta_head *h,
+static enum dr_code judge_namesake(struct dr_apply *a, const struct table_apply_head *h,
                                    const struct dr_table *t, const struct dr_table_draft *d)
 {
     const struct dr_table_info *info = &t->info;
@@ -235,13 +236,13 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
 
 static enum dr_code apply_reserve(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d = {.arena = a->arena};
     const json_t *nodes = NULL;
     const json_t *placement = NULL;
     enum dr_code rc = DR_OK;
-    ta_read_head(a, &h);
-    if (!read_table(a, &d, &nodes, &placement, &rc) || !ta_end_head(a, &h) ||
+    table_apply_read_head(a, &h);
+    if (!read_table(a, &d, &nodes, &placement, &rc) || !table_apply_end_head(a, &h) ||
         !read_lists(a, &d, nodes, placement, &rc)) {
         return rc;
     }
@@ -251,7 +252,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
                                    i, d.shard[i].holder_count, d.info.rf);
         }
     }
-    const struct dr_table *there = ta_find_namesake(a, &h);
+    const struct dr_table *there = table_apply_find_namesake(a, &h);
     if (there != NULL) {
         return judge_namesake(a, &h, there, &d);
     }
@@ -266,23 +267,23 @@ static enum dr_code apply_reserve(struct dr_apply *a)
     d.info.version = 1;
     d.creator = h.operation;
     dr_copy_text(d.info.uuid, sizeof d.info.uuid, h.uuid);
-    return ta_finish(a, &d);
+    return table_apply_finish(a, &d);
 }
 
 /* Returns NULL without a refusal if the table is already gone or was replaced. */
-static const struct dr_table *find_to_remove(struct dr_apply *a, const struct ta_head *h)
+static const struct dr_table *find_to_remove(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = ta_find_namesake(a, h);
-    return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : ta_find_table(a, h);
+    const struct dr_table *t = table_apply_find_namesake(a, h);
+    return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : table_apply_find_table(a, h);
 }
 
 /* The operation that created a table may still release it when it is ready, unless another has
  * changed it since. Its knowledge of the shards would be outdated then. */
 static enum dr_code apply_release(struct dr_apply *a)
 {
-    struct ta_head h;
-    ta_read_head(a, &h);
-    const struct dr_table *t = ta_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
+    struct table_apply_head h;
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -300,8 +301,9 @@ static enum dr_code apply_release(struct dr_apply *a)
 }
 
 /* Moves the table to `state`, held by this operation or by none. */
-static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, const struct ta_head *h,
-                              enum dr_table_state state, const char *what)
+static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t,
+                              const struct table_apply_head *h, enum dr_table_state state,
+                              const char *what)
 {
     struct dr_table_draft d;
     enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
@@ -311,14 +313,14 @@ static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, cons
     d.info.state = state;
     d.info.operation = state == DR_TABLE_READY ? "" : h->operation;
     d.info.what = what;
-    return ta_finish(a, &d);
+    return table_apply_finish(a, &d);
 }
 
 static enum dr_code apply_ready(struct dr_apply *a)
 {
-    struct ta_head h;
-    ta_read_head(a, &h);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    struct table_apply_head h;
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -328,7 +330,7 @@ static enum dr_code apply_ready(struct dr_apply *a)
 
 /* --- changing --- */
 
-uint32_t ta_find_node(const struct dr_table_info *info, const char *name)
+uint32_t table_apply_find_node(const struct dr_table_info *info, const char *name)
 {
     for (uint32_t i = 0; i < info->node_count; i++) {
         if (strcmp(info->node[i].name, name) == 0) {
@@ -352,13 +354,13 @@ static bool is_same_change(const struct dr_table_info *info, const json_t *add,
     for (size_t i = 0; is_same && i < coming; i++) {
         const char *name = json_string_value(json_object_get(json_array_get(add, i), "name"));
         const char *url = json_string_value(json_object_get(json_array_get(add, i), "url"));
-        uint32_t at = name == NULL || url == NULL ? UINT32_MAX : ta_find_node(info, name);
+        uint32_t at = name == NULL || url == NULL ? UINT32_MAX : table_apply_find_node(info, name);
         is_same =
             at != UINT32_MAX && info->node[at].is_coming && strcmp(info->node[at].url, url) == 0;
     }
     for (size_t i = 0; is_same && i < leaving; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : ta_find_node(info, name);
+        uint32_t at = name == NULL ? UINT32_MAX : table_apply_find_node(info, name);
         is_same = at != UINT32_MAX && info->node[at].is_leaving;
     }
     return is_same;
@@ -371,7 +373,7 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
     size_t count = json_array_size(remove);
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
+        uint32_t at = name == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
         if (at == UINT32_MAX || d->node[at].is_leaving) {
             (void)dr_apply_refuse(a, DR_INPUT,
                                   "entry.remove: \"%.128s\" is not a node of table `%s`, or named "
@@ -392,16 +394,16 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
 
 static enum dr_code apply_begin(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     const char *what = "";
     const json_t *add = NULL;
     const json_t *remove = NULL;
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "what", true, &what);
     (void)dr_jr_array(&a->fields, "add", true, DR_TABLE_NODES_MAX, &add);
     (void)dr_jr_array(&a->fields, "remove", true, DR_TABLE_NODES_MAX, &remove);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -426,7 +428,7 @@ static enum dr_code apply_begin(struct dr_apply *a)
     d.info.operation = h.operation;
     d.info.what = what;
     rc = dr_table_draft_sort(&d, NULL, a->err);
-    return rc == DR_OK ? ta_finish(a, &d) : rc;
+    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
 }
 
 bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
@@ -434,7 +436,7 @@ bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *in
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        holder[i] = name == NULL ? UINT32_MAX : ta_find_node(info, name);
+        holder[i] = name == NULL ? UINT32_MAX : table_apply_find_node(info, name);
         if (holder[i] == UINT32_MAX) {
             (void)dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" names no node of table `%s`",
                                   field, name == NULL ? "" : name, info->name);
@@ -484,18 +486,18 @@ static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *
 
 static enum dr_code apply_switch(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     uint64_t shard = 0;
     const json_t *from = NULL;
     const json_t *to = NULL;
     uint32_t *from_holder = NULL;
     uint32_t *to_holder = NULL;
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_u64(&a->fields, "shard", true, 0, DR_TABLE_SHARDS_MAX - 1, &shard);
     (void)dr_jr_array(&a->fields, "from", true, DR_TABLE_HOLDERS_MAX, &from);
     (void)dr_jr_array(&a->fields, "to", true, DR_TABLE_HOLDERS_MAX, &to);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -530,7 +532,7 @@ static enum dr_code apply_switch(struct dr_apply *a)
     d.shard[shard].holder = to_holder;
     d.shard[shard].holder_count = (uint32_t)json_array_size(to);
     d.info.version++;
-    return ta_finish(a, &d);
+    return table_apply_finish(a, &d);
 }
 
 static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t *shard_out)
@@ -548,11 +550,11 @@ static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t 
 
 /* The table on which to undo this operation. NULL if there is nothing to undo, because the table is
  * gone or another operation holds it. */
-static const struct dr_table *find_to_undo(struct dr_apply *a, const struct ta_head *h)
+static const struct dr_table *find_to_undo(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = ta_find_namesake(a, h);
+    const struct dr_table *t = table_apply_find_namesake(a, h);
     bool is_another = t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ||
-                      (t->info.state != DR_TABLE_READY && !ta_is_owner(&t->info, h));
+                      (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h));
     return is_another ? NULL : t;
 }
 
@@ -570,13 +572,13 @@ static bool has_down_node(const struct dr_table_info *info)
  * with a node that is down is not taken back, so new nodes may have to stay. */
 static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     bool *is_gone = NULL;
-    ta_read_head(a, &h);
-    const struct dr_table *t = !ta_end_head(a, &h) ? NULL
-                               : is_cancelled      ? find_to_undo(a, &h)
-                                                   : ta_find_table(a, &h);
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = !table_apply_end_head(a, &h) ? NULL
+                               : is_cancelled               ? find_to_undo(a, &h)
+                                                            : table_apply_find_table(a, &h);
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -606,7 +608,7 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     d.info.state = DR_TABLE_READY;
     d.info.operation = d.info.what = "";
     rc = dr_table_draft_sort(&d, is_gone, a->err);
-    return rc == DR_OK ? ta_finish(a, &d) : rc;
+    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
 }
 
 static enum dr_code apply_end(struct dr_apply *a)
@@ -623,9 +625,9 @@ static enum dr_code apply_cancel(struct dr_apply *a)
 
 static enum dr_code apply_drop(struct dr_apply *a)
 {
-    struct ta_head h;
-    ta_read_head(a, &h);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    struct table_apply_head h;
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_DROPPING) {
         return DR_OK;
     }
@@ -635,9 +637,9 @@ static enum dr_code apply_drop(struct dr_apply *a)
 
 static enum dr_code apply_undrop(struct dr_apply *a)
 {
-    struct ta_head h;
-    ta_read_head(a, &h);
-    const struct dr_table *t = ta_end_head(a, &h) ? find_to_undo(a, &h) : NULL;
+    struct table_apply_head h;
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_undo(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -647,9 +649,9 @@ static enum dr_code apply_undrop(struct dr_apply *a)
 
 static enum dr_code apply_remove(struct dr_apply *a)
 {
-    struct ta_head h;
-    ta_read_head(a, &h);
-    const struct dr_table *t = ta_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
+    struct table_apply_head h;
+    table_apply_read_head(a, &h);
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -660,10 +662,10 @@ static enum dr_code apply_remove(struct dr_apply *a)
 static const struct dr_apply_named operations[] = {
     {"table_begin", apply_begin},
     {"table_cancel", apply_cancel},
-    {"table_down", ta_apply_down},
+    {"table_down", table_apply_down},
     {"table_drop", apply_drop},
     {"table_end", apply_end},
-    {"table_hold", ta_apply_hold},
+    {"table_hold", table_apply_hold},
     {"table_layout", table_apply_layout},
     {"table_ready", apply_ready},
     {"table_release", apply_release},
@@ -671,8 +673,8 @@ static const struct dr_apply_named operations[] = {
     {"table_reserve", apply_reserve},
     {"table_switch", apply_switch},
     {"table_undrop", apply_undrop},
-    {"table_up", ta_apply_up},
-    {"table_failover", ta_apply_failover},
+    {"table_up", table_apply_up},
+    {"table_failover", table_apply_failover},
     {0},
 };
 

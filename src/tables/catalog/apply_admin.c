@@ -30,16 +30,17 @@ static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struc
 
 static enum dr_code set_down(struct dr_apply *a, bool is_down)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     const char *name = "";
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "node", true, &name);
-    if (!ta_end_head(a, &h)) {
+    if (!table_apply_end_head(a, &h)) {
         return DR_OK;
     }
-    const struct dr_table *t = is_down ? ta_find_namesake(a, &h) : ta_find_table(a, &h);
-    uint32_t node = t == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
+    const struct dr_table *t =
+        is_down ? table_apply_find_namesake(a, &h) : table_apply_find_table(a, &h);
+    uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         t->info.node[node].is_down == is_down) {
         return DR_OK;
@@ -49,30 +50,31 @@ static enum dr_code set_down(struct dr_apply *a, bool is_down)
         d.node[node].is_down = is_down;
         rc = is_down ? remove_holder(&d, node, a->err) : DR_OK;
     }
-    return rc == DR_OK ? ta_finish(a, &d) : rc;
+    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
 }
 
-enum dr_code ta_apply_down(struct dr_apply *a)
+enum dr_code table_apply_down(struct dr_apply *a)
 {
     return set_down(a, true);
 }
 
-enum dr_code ta_apply_up(struct dr_apply *a)
+enum dr_code table_apply_up(struct dr_apply *a)
 {
     return set_down(a, false);
 }
 
-enum dr_code ta_apply_failover(struct dr_apply *a)
+enum dr_code table_apply_failover(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     const char *name = "";
     const char *url = "";
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "node", true, &name);
     (void)dr_jr_string(&a->fields, "url", true, &url);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_namesake(a, &h) : NULL;
-    uint32_t node = t == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_namesake(a, &h) : NULL;
+    uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         strcmp(t->info.node[node].url, url) == 0) {
         return DR_OK;
@@ -83,19 +85,19 @@ enum dr_code ta_apply_failover(struct dr_apply *a)
     }
     d.node[node].url = url;
     d.info.version++;
-    return ta_finish(a, &d);
+    return table_apply_finish(a, &d);
 }
 
-enum dr_code ta_apply_hold(struct dr_apply *a)
+enum dr_code table_apply_hold(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     int64_t from = 0;
     int64_t until = 0;
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_i64(&a->fields, "from", true, DR_HOLD_NONE, INT64_MAX, &from);
     (void)dr_jr_i64(&a->fields, "until", true, DR_HOLD_OVER, INT64_MAX, &until);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -108,8 +110,9 @@ enum dr_code ta_apply_hold(struct dr_apply *a)
         text == NULL ? dr_fail_nomem(a->err) : dr_table_draft_begin(&d, a->arena, t, 0, a->err);
     if (rc == DR_OK && now != until) {
         d.options = text;
-        rc = now == from && ta_is_owner(&t->info, &h) && strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
-                 ? ta_finish(a, &d)
+        rc = now == from && table_apply_is_owner(&t->info, &h) &&
+                     strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
+                 ? table_apply_finish(a, &d)
                  : dr_apply_refuse(a, DR_CONFLICT,
                                    "the hold of table `%s` has ended or was changed meanwhile",
                                    t->info.name);

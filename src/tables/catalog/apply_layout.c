@@ -39,23 +39,23 @@ static enum dr_code replace_shards(struct dr_apply *a, struct dr_table_draft *d,
         }
         d->shard[s] = (struct dr_table_shard){.holder_count = count, .holder = holder};
     }
-    return d->shard == NULL ? dr_fail_nomem(a->err) : ta_finish(a, d);
+    return d->shard == NULL ? dr_fail_nomem(a->err) : table_apply_finish(a, d);
 }
 
 enum dr_code table_apply_layout(struct dr_apply *a)
 {
-    struct ta_head h;
+    struct table_apply_head h;
     struct dr_table_draft d;
     const char *from = "";
     const char *to = "";
     const json_t *holders = NULL;
     uint64_t rf = 0;
-    ta_read_head(a, &h);
+    table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "from", true, &from);
     (void)dr_jr_string(&a->fields, "to", true, &to);
     (void)dr_jr_u64(&a->fields, "rf", true, 1, DR_TABLE_HOLDERS_MAX, &rf);
     (void)dr_jr_array(&a->fields, "holders", true, DR_TABLE_SHARDS_MAX, &holders);
-    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }

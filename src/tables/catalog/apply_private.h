@@ -6,18 +6,19 @@
 #include "tables/catalog/table_private.h"
 
 /* The fields that every entry has. */
-struct ta_head {
+struct table_apply_head {
     const char *name, *uuid, *operation;
 };
 
 /* apply.c */
-void ta_read_head(struct dr_apply *a, struct ta_head *h);
-bool ta_end_head(struct dr_apply *a, const struct ta_head *h);
-const struct dr_table *ta_find_namesake(const struct dr_apply *a, const struct ta_head *h);
-bool ta_is_owner(const struct dr_table_info *info, const struct ta_head *h);
-const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h);
-enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d);
-uint32_t ta_find_node(const struct dr_table_info *info, const char *name);
+void table_apply_read_head(struct dr_apply *a, struct table_apply_head *h);
+bool table_apply_end_head(struct dr_apply *a, const struct table_apply_head *h);
+const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
+                                                 const struct table_apply_head *h);
+bool table_apply_is_owner(const struct dr_table_info *info, const struct table_apply_head *h);
+const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h);
+enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d);
+uint32_t table_apply_find_node(const struct dr_table_info *info, const char *name);
 /* Converts the names of nodes to their numbers. False: refused. */
 bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
                               const char *field, const json_t *names, uint32_t *holder);
@@ -26,9 +27,9 @@ bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *in
 enum dr_code table_apply_layout(struct dr_apply *a);
 
 /* apply_admin.c */
-enum dr_code ta_apply_down(struct dr_apply *a);
-enum dr_code ta_apply_up(struct dr_apply *a);
-enum dr_code ta_apply_hold(struct dr_apply *a);
-enum dr_code ta_apply_failover(struct dr_apply *a);
+enum dr_code table_apply_down(struct dr_apply *a);
+enum dr_code table_apply_up(struct dr_apply *a);
+enum dr_code table_apply_hold(struct dr_apply *a);
+enum dr_code table_apply_failover(struct dr_apply *a);
 
 #endif
