@@ -28,7 +28,8 @@ struct dr_legal_count {
 };
 
 struct dr_legal_ops {
-    const char *keys; /* of a selection that this store takes, separated by spaces */
+    const char *keys;         /* of a selection that this store takes, separated by spaces */
+    bool restore_can_replace; /* so a rollback must know the holds too */
     /* Checks a new hold's selection against the server, completes its names, and counts. */
     enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err);
@@ -42,6 +43,7 @@ struct dr_legal_ops {
 /* Keeps a reference to `list`, which may be NULL or empty. */
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list);
 struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s); /* never NULL */
+bool dr_store_restore_needs_holds(const struct dr_store *s);
 /* DR_REFUSED if there are holds that the adapter cannot honour. */
 DR_MUST enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err);
 /* DR_REFUSED if a hold concerns any item of the table; `table` NULL: of the database. */

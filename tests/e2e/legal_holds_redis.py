@@ -46,4 +46,19 @@ def held_statistics_stay(site):
     assert list(server.contents()) == [keys[3].encode()]
 
 
+@case(REDIS)
+def a_rollback_overwrites_no_held_key(site):
+    server = site.server()
+    keys = [f"stats/{{service:7}}/metric:{n}/eternity" for n in range(3)]
+    server.many(("SET", key, 1) for key in keys)
+    site.purge(server.url, overwrite=True)
+    server("SET", keys[1], 2)
+    hold(site, "metric", server.url, "--key", keys[1])
+    assert site.rollback() == (2, 1, 0)
+    assert [server("GET", key) for key in keys] == [b"1", b"2", b"1"]
+    site.run("legal-hold", "release", "metric", "--reason", "settled")
+    site.rollback()
+    assert server("GET", keys[1]) == b"1"
+
+
 sys.exit(main())

@@ -7,10 +7,16 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/step/step_private.h"
 
+static bool can_destroy(const struct dr_step_run *run)
+{
+    const struct dr_store *store = run->env->session.store;
+    return !run->lease->is_undo || (store != NULL && dr_store_restore_needs_holds(store));
+}
+
 enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
-    struct dr_queue *q = run->lease->is_undo ? NULL : run->env->queue;
+    struct dr_queue *q = can_destroy(run) ? run->env->queue : NULL;
     if (s->store == NULL) {
         return dr_legal_hold_version(q, &run->legal_version, err);
     }
@@ -22,7 +28,7 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err)
 {
     int64_t version = 0;
-    const bool is_harmless = run->lease->is_undo && run->move == NULL;
+    const bool is_harmless = !can_destroy(run) && run->move == NULL;
     enum dr_code rc = dr_legal_hold_version(is_harmless ? NULL : run->env->queue, &version, err);
     return rc != DR_OK || version == run->legal_version
                ? rc

@@ -380,7 +380,7 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
     run->parts = range->parts;
     run->batch = batch;
     run->tally = tally;
-    run->overwrite = p != NULL && p->overwrite;
+    run->overwrite = p != NULL && p->overwrite && !dr_legal_has_holds(s->holds);
     run->is_dry_run = mode == DR_RESTORE_DRY_RUN;
     run->is_wanted = NULL;
     if (p != NULL && p->expiry_from_ms > 0) {
