@@ -83,6 +83,7 @@ def other_people_stay_and_parents_go_after_their_children(s):
       homes: {store: db, find: {id: people.home}}
       visits: {store: db, find: {person: "p-{people.id}"}}""")
     assert s.counts("id=1") == {"people": 1, "homes": 1, "posts": 1, "likes": 2, "visits": 2}
+    assert "p-1" not in s.subject("erase", "id=1", "--dry-run", "--json")  # a plan shows no values of rows
     facts = s.erase_and_undo(["id=1"], {"homes": "2", "people": "2 3", "posts": "2", "likes": "2", "visits": "2"})
     assert (facts["deleted"], facts["references_cleared"], facts["verified"]) == (7, 2, True)
     assert ":5:" in s.subject("erase", "id=2", "--yes", code=REFUSED)  # a shared home

@@ -138,6 +138,9 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
     enum dr_code rc = dr_plan_begin(p, &it, err);
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
+        if (p->request->erasure != NULL) { /* they quote rows, which a plan's reader may not see */
+            step.query = step.rollback_query = NULL;
+        }
         if (rc == DR_OK && has_step && json_array_append_new(list, step_json(&step)) != 0) {
             rc = dr_fail_nomem(err);
         }
