@@ -179,7 +179,7 @@ static void a_configured_name_must_be_a_host(void **state)
         (void)snprintf(text, sizeof text, "{\"allowed_hosts\": %s}", lists[i]);
         write_text(path, text, 0600);
         assert_int_equal(dr_config_load(&config, path, &err), DR_INPUT);
-        assert_non_null(strstr(err.msg, ".allowed_hosts"));
+        assert_non_null(strstr(err.msg, ":1: allowed_hosts"));
         dr_config_fini(&config);
     }
     drop_bench(b);

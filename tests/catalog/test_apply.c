@@ -151,7 +151,7 @@ static void what_was_asked_of_one_collection_is_not_done_to_its_successor(void *
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(apply(&w, late[i]), DR_CONFLICT);
-        assert_names(w.message, "again");
+        assert_names(w.message, "`c`");
         dr_free(late[i]);
     }
     assert_int_equal(find(&w, "c")->method, DR_SHARDING_AUTO);

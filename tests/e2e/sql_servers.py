@@ -159,7 +159,7 @@ def a_filter_on_the_integer_primary_key_needs_no_other_index(db):
     db.sql("CREATE INDEX numbered_v ON numbered (v);")
     shutil.rmtree(db.data, ignore_errors=True)
     job = "purge", "--store", db.url, "--database", "main", "--collection", "numbered", "--yes", "--filter"
-    assert "numbered_v" in db.drover(*job, '{"id": {"gt": 5}, "v": 3}', "--dry-run")
+    assert "numbered_v" in db.drover(*job, '{"id": {"gt": 5}, "v": 3}', "--dry-run", "--verbose")
     whole, kept = db.rows("numbered"), db.rows("numbered", "id <= 5 OR id > 590")
     db.drover(*job, '{"id": {"gt": 5, "le": 590}}')
     assert db.rows("numbered") == kept

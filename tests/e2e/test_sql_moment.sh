@@ -178,7 +178,7 @@ test_postgres() {
        ALTER TABLE jobs ADD PRIMARY KEY (id); ANALYZE jobs"
     like_delete autumn "word = 'now' AND day = 'today' AND at < 'today' AND age(now(), at) > '1 day' AND id < 9"
     expect 0 "postgres: a table is not sorted for each batch" 'Index Scan on jobs_pkey\)' -- \
-        purge --table jobs --where "j->>'k' = '1'" --allow-scan --dry-run
+        purge --table jobs --where "j->>'k' = '1'" --allow-scan --dry-run --verbose
     repeated_hour
     stands_still 'now()' 'pg_catalog.now()' "'now'" 'clock_timestamp()' LOCALTIMESTAMP "'now'::text::timestamp"
     clocks_agree 'CURRENT_TIMESTAMP(0)' CURRENT_DATE "timestamptz 'yesterday 06:00'" "date '2020-01-01' + age(date '2020-01-01')"
