@@ -60,8 +60,9 @@ TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account te
 ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
 # These mostly wait for servers that were killed, or repeat one path hundreds of times. `make soak` adds ASan.
 ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", "test_queue_io"}
-# The fuzzers need a build of their own, and the matrix only meets stand-ins.
-ONLY_IN_SOAK = {"fuzz", "crash table manticore"}
+# The fuzzers need a build of their own, and the matrix only meets stand-ins. The others repeat at length what
+# test_nights, test_mongodb_filters and test_queue_trouble show.
+ONLY_IN_SOAK = {"fuzz", "crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
                   "points|page|docs|released|cluster|nights)|"
@@ -70,21 +71,18 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_erasure_final",
-                  "test_subject_shop", "test_subject_sql",
-                  "test_ages_sql", "test_nights",
-                  "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting", "test_daemons",
-                  "test_encryption", "test_export", "test_export_readers", "test_import", "test_mongodb_purge",
-                  "test_legal_holds_daemons", "test_legal_holds_redis", "test_legal_holds_sql",
-                  "test_named_stores", "test_passwords", "test_peers", "test_policies",
-                  "test_redis", "test_redis_archive",
+WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting",
+                  "test_daemons", "test_drafts", "test_encryption", "test_erasure_final", "test_export",
+                  "test_export_readers", "test_import", "test_legal_holds_daemons", "test_legal_holds_redis",
+                  "test_legal_holds_sql", "test_look", "test_mongodb_purge", "test_named_stores", "test_nights",
+                  "test_passwords", "test_peers", "test_policies", "test_redis", "test_redis_archive",
                   "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_restore",
                   "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",
-                  "test_sql_indexes", "test_sql_mask",
-                  "test_sql_moment", "test_sql_move", "test_sql_night", "test_sql_partitions",
-                  "test_sql_proxy", "test_sql_rollback", "test_sql_selection", "test_sql_servers", "test_table",
-                  "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
-                  "test_table_reshard", "test_tokenserver", "test_week"}
+                  "test_sql_indexes", "test_sql_mask", "test_sql_moment", "test_sql_move", "test_sql_night",
+                  "test_sql_partitions", "test_sql_proxy", "test_sql_rollback", "test_sql_selection",
+                  "test_sql_servers", "test_subject_shop", "test_subject_sql", "test_table", "test_table_distribute",
+                  "test_table_life", "test_table_manticore", "test_table_purge", "test_table_reshard",
+                  "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()

@@ -250,9 +250,9 @@ static void a_switch_is_a_compare_and_set(void **state)
     make_ready();
     refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "`t`*ready*switched");
     moves(BEGIN("[]", "[]"));
-    refuses(SWITCH(OP2, "0", "['n2']", "['n2','n1']"), DR_CONFLICT, "shard 0* n1 ");
-    refuses(SWITCH(OP2, "0", "['n1','n2']", "['n2']"), DR_CONFLICT, "shard 0* n1 ");
-    refuses(SWITCH(OP2, "0", "[]", "['n2']"), DR_CONFLICT, "shard 0* n1 ");
+    refuses(SWITCH(OP2, "0", "['n2']", "['n2','n1']"), DR_CONFLICT, "shard 0* n1,");
+    refuses(SWITCH(OP2, "0", "['n1','n2']", "['n2']"), DR_CONFLICT, "shard 0* n1,");
+    refuses(SWITCH(OP2, "0", "[]", "['n2']"), DR_CONFLICT, "shard 0* n1,");
     refuses(SWITCH(OP2, "0", "['n1']", "[]"), DR_INPUT, "holders");
     refuses(SWITCH(OP2, "0", "['n1']", "['n2','n2']"), DR_INPUT, "twice");
     refuses(SWITCH(OP2, "0", "['n1']", "['n9']"), DR_INPUT, "n9");

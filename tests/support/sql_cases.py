@@ -5,12 +5,14 @@
     @case("postgres", long=ALL)     on PostgreSQL, and with --long on the others too
 
 A kind is "sqlite" or one that sql_server.sh knows. The words after the script's first argument are --long and NAMEs;
-a case runs if "KIND FUNCTION" contains one of the NAMEs."""
+a case runs if "KIND FUNCTION" contains one of the NAMEs. Without any such word, MySQL runs only a third of the cases
+that it shares with MariaDB."""
 import multiprocessing
 import os
 import sys
 import tempfile
 import traceback
+import zlib
 from concurrent.futures import ProcessPoolExecutor
 
 from sql_database import why_missing
@@ -27,8 +29,9 @@ cases = {}  # of each kind
 def case(*kinds, long=()):
     def register(function):
         names = [word for word in sys.argv[2:] if word != "--long"] or [""]
+        is_spared = not sys.argv[2:] and "mariadb" in kinds and zlib.crc32(function.__name__.encode()) % 3
         for kind in dict.fromkeys((*kinds, *(long if IS_LONG else ()))):
-            if any(name in f"{kind} {function.__name__}" for name in names):
+            if any(name in f"{kind} {function.__name__}" for name in names) and not (is_spared and kind == "mysql"):
                 cases.setdefault(kind, []).append(function)
         return function
     return register

@@ -57,7 +57,7 @@ static void a_newer_queue_is_refused_and_left_alone(void **state)
     r->q = NULL;
     raw_exec(r, "PRAGMA user_version=99");
     refuse_open(r, DR_UNSUPPORTED, "version 99");
-    raw_exec(r, "PRAGMA user_version=9");
+    raw_exec(r, "PRAGMA user_version=10");
     open_queue(r);
     assert_int_equal(run_all(r), 1);
     free_rig(r);

@@ -453,7 +453,7 @@ static void print_reads_well(void **state)
     plan_ok(w);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
     assert_names(dr_str_text(&text), "redis.purge-stats*1006*redis://h1:1\n");
-    assert_names(dr_str_text(&text), "db0.stats   key-list  high            2 *58  3,000,000\n"
+    assert_names(dr_str_text(&text), "db0.stats  key-list  high            2 *58  3,000,000\n"
                                      "    why: *58*3,000,000"
                                      "\n");
     assert_names(dr_str_text(&text), "total: 2 *up to 58 *3,000,000 keys");
