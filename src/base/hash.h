@@ -17,4 +17,14 @@ static inline uint64_t dr_fnv1a(uint64_t hash, const void *data, size_t bytes)
     return hash;
 }
 
+static inline uint64_t dr_fnv1a_numbers(uint64_t hash, const int64_t *number, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (unsigned shift = 0; shift < 64; shift += 8) {
+            hash = dr_fnv1a(hash, &(uint8_t){(uint8_t)((uint64_t)number[i] >> shift)}, 1);
+        }
+    }
+    return hash;
+}
+
 #endif

@@ -6,21 +6,21 @@
 
 static const struct topic {
     enum dr_policy_trouble trouble;
-    const char *type;
     bool is_issue;
+    const char *type;
     const char *part, *key; /* of the policy, for the details; without a part, its own key */
     const char *advice;
 } topics[] = {
-    {DR_POLICY_FAILED, "failed_policies", true, "last_run", "reason",
+    {DR_POLICY_FAILED, true, "failed_policies", "last_run", "reason",
      "drover policy plan POLICY shows whether the cause is gone, and drover policy run POLICY "
      "tries again"},
-    {DR_POLICY_SILENT, "silent_policies", true, NULL, "last_success_at",
+    {DR_POLICY_SILENT, true, "silent_policies", NULL, "last_success_at",
      "see drover policy list; a daemon must run, or drover policy run --due from cron"},
-    {DR_POLICY_OVERDUE, "overdue_policies", true, NULL, "oldest_overdue",
+    {DR_POLICY_OVERDUE, true, "overdue_policies", NULL, "oldest_overdue",
      "see drover policy runs POLICY; it may need a longer run_time or a higher rate"},
-    {DR_POLICY_WAITING, "waiting_policies", false, "approval", "reason",
+    {DR_POLICY_WAITING, false, "waiting_policies", "approval", "reason",
      "drover policy approve POLICY shows what it waits for"},
-    {DR_POLICY_SUSPENDED, "suspended_policies", false, NULL, "reason",
+    {DR_POLICY_SUSPENDED, false, "suspended_policies", NULL, "reason",
      "check with drover policy plan POLICY, then drover policy resume POLICY"},
 };
 

@@ -187,7 +187,7 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
 {
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
-    struct dr_erasure e;
+    struct dr_erasure e = {0};
     struct dr_op op;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {

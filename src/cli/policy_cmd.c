@@ -301,7 +301,7 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
     add_time(&cell[2], run, "started_at", p);
     dr_str_add(&cell[3], json_is_object(run) ? dr_cli_text_of(run, "status") : "-");
     add_count(&cell[4], run, "items");
-    if (overdue_s >= 2 * (DR_DAY_MS / 1000)) {
+    if (overdue_s >= INT64_C(2) * (DR_DAY_MS / 1000)) {
         dr_str_addf(&cell[5], "%lld days", (long long)overdue_s / (DR_DAY_MS / 1000));
     } else {
         dr_str_add(&cell[5], overdue_s > 0

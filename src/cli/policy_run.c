@@ -268,7 +268,7 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
 {
     char owner[DR_NAME_BYTES];
     const int64_t op_id = number_of(active, "operation");
-    struct dr_op op;
+    struct dr_op op = {0};
     enum dr_code rc = dr_queue_owner_of(s->c->queue, op_id, owner, err);
     if (rc == DR_OK) {
         rc = dr_queue_op(s->c->queue, op_id, &op, err);

@@ -160,7 +160,8 @@ def list_commands(drover):
         return [[f"{name}={value}" if value else name for name, value, alias in found if bool(alias) == is_alias]
                 for is_alias in (False, True)]
     overview = drover.run("help")
-    commands, _, common = (drover.run("help", "all") if "help all" in overview else overview).partition("options of all commands:")
+    listed = drover.run("help", "all") if "help all" in overview else overview
+    commands, _, common = listed.partition("options of all commands:")
     lines = options(common)[:1]
     for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
         text = drover.run("help", *command.split()).partition("options of all commands:")[0]

@@ -15,7 +15,7 @@ static uint64_t signature_of(const char *path)
     const int64_t facts[] = {(int64_t)s.st_dev, (int64_t)s.st_ino, s.st_size,
                              s.st_mtim.tv_sec,  s.st_mtim.tv_nsec, s.st_ctim.tv_sec,
                              s.st_ctim.tv_nsec};
-    return dr_fnv1a(DR_FNV_START, facts, sizeof facts) | 1;
+    return dr_fnv1a_numbers(DR_FNV_START, facts, sizeof facts / sizeof facts[0]) | 1;
 }
 
 bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c)

@@ -29,7 +29,7 @@ static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct d
     if (e->is_traced || !erasure_is_in_force(e)) {
         return DR_OK;
     }
-    t->work = dr_fnv1a(t->work, facts, sizeof facts);
+    t->work = dr_fnv1a_numbers(t->work, facts, sizeof facts / sizeof facts[0]);
     return erasure_marks_add(t->queue, e, false, &t->list, err);
 }
 

@@ -74,7 +74,7 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
 enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
                                       struct dr_err *err)
 {
-    struct dr_op op;
+    struct dr_op op = {0};
     json_t *summary = NULL;
     enum dr_code rc = dr_queue_held(q, op_id, out, err);
     if (rc == DR_OK) {

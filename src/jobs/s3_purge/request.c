@@ -61,8 +61,10 @@ enum dr_code dr_s3_purge_guard(const struct dr_request *r, struct dr_err *err)
 static const char *find_archives(const struct dr_request *r, const struct dr_context *context)
 {
     const struct dr_s3_purge *d = r->details;
-    const char *place =
-        context == NULL || context->archive_url == NULL ? "" : after_scheme(context->archive_url);
+    if (context == NULL || context->archive_url == NULL) {
+        return NULL;
+    }
+    const char *place = after_scheme(context->archive_url);
     const size_t bytes = strcspn(place, "/");
     if (bytes != strlen(d->bucket) || strncmp(place, d->bucket, bytes) != 0) {
         return NULL;

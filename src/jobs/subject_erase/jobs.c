@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the ordinary jobs that read, delete or mask a site's items. Values go into lists of the
  * job, never into a text that a store would parse. Pure. */
+#include <assert.h>
 #include <string.h>
 
 #include "jobs/redis_purge/kind.h"
@@ -92,6 +93,7 @@ static json_t *relations_json(const struct writer *w)
 static json_t *sql_job(const struct writer *w, const struct selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
+    assert(t != NULL);
     const bool is_family = !is_masking(w) && t->child_count > 0;
     json_t *keys = json_array();
     json_t *columns = names_json(sel->column, sel->column_count);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads people's rows from SQL tables, some thousand values to a statement. A row is an object of
  * texts. The server finds candidates in the column's collation; a text must then be equal here. */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -306,7 +307,8 @@ static size_t add_condition(const struct query *q, const json_t *tuples, size_t 
                             struct dr_str *sql)
 {
     uint32_t varying = q->compared_count;
-    for (; is_constant(q, varying - 1); varying--) {
+    assert(varying > 0);
+    for (; varying > 1 && is_constant(q, varying - 1); varying--) {
         add_column(q, varying - 1, sql);
         dr_str_add(sql, " = ");
         add_literal(q, varying - 1, json_array_get(tuples, 0), sql);

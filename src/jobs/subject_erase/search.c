@@ -31,14 +31,6 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
     return subject_ok(s);
 }
 
-bool subject_have(struct subject_search *s, bool has_memory)
-{
-    if (!has_memory && subject_ok(s)) {
-        s->rc = dr_fail_nomem(&s->err);
-    }
-    return has_memory && subject_ok(s);
-}
-
 void subject_push(struct subject_search *s, json_t *list, json_t *value)
 {
     (void)subject_have(s, json_array_append_new(list, value) == 0);

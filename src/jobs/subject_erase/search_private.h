@@ -98,6 +98,15 @@ static inline bool subject_ok(const struct subject_search *s)
     return s->rc == DR_OK;
 }
 
+/* Whether the search goes on. */
+static inline bool subject_have(struct subject_search *s, bool has_memory)
+{
+    if (!has_memory && subject_ok(s)) {
+        s->rc = dr_fail_nomem(&s->err);
+    }
+    return has_memory && subject_ok(s);
+}
+
 /* ---- search.c ---- */
 
 /* Fills a search whose fields down to `has_holds` are set. Only reads; blocks. */
@@ -107,7 +116,6 @@ void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, 
     DR_PRINTF(3, 4);
 /* Takes the result of a call that got &s->err, and adds the site's place to a failure. */
 bool subject_check(struct subject_search *s, const struct subject_site *site, enum dr_code rc);
-bool subject_have(struct subject_search *s, bool has_memory); /* whether the search goes on */
 /* Both take the reference of `value`. */
 void subject_push(struct subject_search *s, json_t *list, json_t *value);
 void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);

@@ -24,15 +24,16 @@ static bool overlaps(const char *a, const char *b)
 static enum dr_code check_path(const struct mongodb_coll *c, const struct dr_masks *masks,
                                const struct dr_mask *m, struct dr_err *err)
 {
-    for (const char *part = m->name; part != NULL; part = strchr(part, '.')) {
-        part += part != m->name;
+    const char *part = m->name;
+    do {
         if (part[0] == '$' || strspn(part, "0123456789") == strcspn(part, ".")) {
             return refuse(c, m,
                           "write its path as in address.street, without positions or $; a mask "
                           "applies to all elements of an array",
                           err);
         }
-    }
+        part += strcspn(part, ".");
+    } while (*part++ != '\0');
     bool is_key = overlaps(m->name, "_id");
     for (uint32_t i = 0; i < c->key_count; i++) {
         is_key = is_key || overlaps(m->name, c->key[i]);
@@ -155,7 +156,7 @@ static enum dr_code try_masks(struct mongodb_restorer *r, struct dr_masks masks,
                               const bson_t *validator, bool *is_valid_out, struct dr_err *err)
 {
     struct mongodb_masker masker = {.masks = masks};
-    bson_t *masked[SAMPLE_ITEMS];
+    bson_t *masked[SAMPLE_ITEMS] = {0};
     for (uint32_t k = 0; k < r->count; k++) {
         masked[k] = bson_new();
         mongodb_mask_copy(&masker, &r->batch->item[r->at[k]], masked[k]);

@@ -159,7 +159,7 @@ static enum dr_code delete_unchanged(struct look *l, struct dr_err *err)
         return rc;
     }
     /* A repeated request is also refused when the first one has deleted the object. */
-    for (size_t i = 0, k = 0; rc == DR_OK && i < l->batch->count; i++) {
+    for (size_t i = 0, k = 0; rc == DR_OK && i < l->batch->count && k < latest_count; i++) {
         if (l->state[i] == SAME && latest[k++].is_changed) {
             rc = look_at(l, i, err);
             l->state[i] = l->state[i] == ABSENT ? SAME : CHANGED;

@@ -57,7 +57,7 @@ static void add_hex(const unsigned char digest[DIGEST_BYTES], struct dr_str *out
 /* Adds the hash of the canonical request to `out`, and the signed names to `names`. */
 static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, struct dr_str *out)
 {
-    const char *lines[S3_LINES_MAX + S3_OWN_LINES_MAX];
+    const char *lines[S3_LINES_MAX + S3_OWN_LINES_MAX] = {0};
     const char *path = strchr(strstr(s->url, "://") + strlen("://"), '/');
     const int path_bytes = (int)strcspn(path, "?");
     struct dr_str text = {0};

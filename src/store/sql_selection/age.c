@@ -399,7 +399,7 @@ enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wal
         x->age->reading = describe(&w);
         rc = add_condition(&w, err);
     }
-    if (rc == DR_OK && w.sql.len > DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
+    if (rc == DR_OK && w.sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
         rc = dr_fail(err, DR_INPUT,
                      "older_than.ages: the condition would exceed %d bytes; use fewer different "
                      "ages, or leave out the tenants that have the default",

@@ -398,9 +398,12 @@ static enum dr_code find_table(struct dr_sqldb *db, const char *schema, const ch
                                struct dr_arena *a, struct dr_sql_table **out, struct dr_err *err)
 {
     const char *dot = strchr(name, '.');
-    enum dr_code rc = schema == NULL
-                          ? dr_fail(err, DR_NOT_FOUND, "the URL names no database")
-                          : dr_sql_table_read(db, schema, name, DR_SQL_STORAGE, out, err);
+    enum dr_code rc = DR_NOT_FOUND;
+    if (schema != NULL) {
+        rc = dr_sql_table_read(db, schema, name, DR_SQL_STORAGE, out, err);
+    } else {
+        (void)dr_fail(err, rc, "the URL names no database");
+    }
     if (rc == DR_NOT_FOUND && dot != NULL) {
         schema = dr_arena_printf(a, "%.*s", (int)(dot - name), name);
         rc = schema == NULL ? dr_fail_nomem(err)
