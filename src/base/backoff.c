@@ -10,7 +10,8 @@
 
 #include "base/clock.h"
 
-enum { WAIT_SLICE_MS = 20 }; /* how late a request to stop may be noticed */
+/* A slice is how late a request to stop may be noticed. Longer ones keep an idle daemon cheap. */
+enum { WAIT_SLICE_MS = 20, LONG_WAIT_MS = 200, LONG_SLICE_MS = 100 };
 
 uint64_t dr_backoff_ms(const struct dr_backoff *b, uint32_t failures, uint64_t random)
 {
@@ -43,7 +44,8 @@ bool dr_wait_ms(uint64_t ms, bool (*is_over)(void *arg), void *arg)
         if (passed >= ms) {
             return false;
         }
-        uint64_t slice = ms - passed < WAIT_SLICE_MS ? ms - passed : WAIT_SLICE_MS;
+        uint64_t slice = passed < LONG_WAIT_MS ? WAIT_SLICE_MS : LONG_SLICE_MS;
+        slice = ms - passed < slice ? ms - passed : slice;
         struct timespec pause = {.tv_nsec = (long)(slice * 1000000)};
         (void)clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL); /* a signal only shortens it */
     }

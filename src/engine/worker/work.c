@@ -15,6 +15,8 @@
 
 enum {
     IDLE_WAIT_MS = 50,
+    DROWSY_ROUNDS = 40, /* without work; then a thread looks less often */
+    DROWSY_WAIT_MS = 400,
     SHARED_IDLE_WAIT_MS = 10000, /* the keeper and the heartbeat ring when there is work */
     RATE_SLICES_S = 4,
     HEALTH_RETRY_MS = 1000,
@@ -713,10 +715,17 @@ static enum dr_code lease_step(struct worker *w, const struct dr_lease_rules *ru
     return rc;
 }
 
+static uint64_t idle_ms(const struct pool *p, uint64_t idle_rounds)
+{
+    if (p->control->is_shared) {
+        return SHARED_IDLE_WAIT_MS;
+    }
+    return idle_rounds > DROWSY_ROUNDS && p->control->only_op == 0 ? DROWSY_WAIT_MS : IDLE_WAIT_MS;
+}
+
 void *dr_worker_main(void *arg)
 {
     struct worker *w = arg;
-    const uint64_t idle_ms = w->pool->control->is_shared ? SHARED_IDLE_WAIT_MS : IDLE_WAIT_MS;
     struct dr_lease_rules rules = {.worker = w->name,
                                    .lease_ms = w->pool->lease_ms,
                                    .per_node_default = 1,
@@ -724,6 +733,7 @@ void *dr_worker_main(void *arg)
                                    .may_start_arg = w->pool->control,
                                    .only_op = w->pool->control->only_op};
     bool was_busy = false;
+    uint64_t idle_rounds = 0;
     while (!dr_pool_is_over(w->pool)) {
         struct dr_lease lease = {0};
         uint32_t count = 0;
@@ -737,10 +747,11 @@ void *dr_worker_main(void *arg)
             if (was_busy && atomic_load(&w->pool->busy) == 0) {
                 dr_bell_ring(&w->pool->no_work);
             }
-            (void)dr_bell_wait(&w->pool->more_work,
-                               rc == DR_OK ? idle_ms : UINT64_C(4) * IDLE_WAIT_MS);
+            (void)dr_bell_wait(&w->pool->more_work, rc == DR_OK ? idle_ms(w->pool, idle_rounds)
+                                                                : UINT64_C(4) * IDLE_WAIT_MS);
         }
         was_busy = count > 0;
+        idle_rounds = was_busy || atomic_load(&w->pool->busy) > 0 ? 0 : idle_rounds + 1;
     }
     return NULL;
 }
