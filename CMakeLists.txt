@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # The build of drover: one library, one program, the tests. The Makefile has the entry points.
 cmake_minimum_required(VERSION 3.25)
-project(drover VERSION 0.2.0 LANGUAGES C)
+file(STRINGS src/base/version.h VERSION_LINE REGEX "^#define DROVER_VERSION ")
+string(REGEX MATCH "[0-9.]+" VERSION_NUMBER "${VERSION_LINE}")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/base/version.h)
+project(drover VERSION ${VERSION_NUMBER} LANGUAGES C)
 
 option(DROVER_STORE_SQLITE "Store adapter for SQLite files" ON)
 option(DROVER_STORE_REDIS "Store adapter for Redis servers and clusters" ON)
@@ -149,8 +152,7 @@ add_dependencies(libdrover generated_sources)
 target_include_directories(libdrover PUBLIC ${CMAKE_BINARY_DIR}/generated)
 set_target_properties(libdrover PROPERTIES OUTPUT_NAME drover)
 target_include_directories(libdrover PUBLIC src)
-target_compile_definitions(libdrover PUBLIC _GNU_SOURCE DROVER_VERSION="${PROJECT_VERSION}"
-    ${DROVER_PARTS})
+target_compile_definitions(libdrover PUBLIC _GNU_SOURCE ${DROVER_PARTS})
 target_link_libraries(libdrover PUBLIC PkgConfig::LIBRARIES Threads::Threads m unistring)
 
 add_executable(drover src/drover/main.c)
@@ -272,7 +274,7 @@ if(DROVER_FUZZ)
     add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${FUZZED} src/raft/transport_hello.c)
     add_dependencies(fuzzed generated_sources)
     target_include_directories(fuzzed PUBLIC src ${CMAKE_BINARY_DIR}/generated)
-    target_compile_definitions(fuzzed PUBLIC _GNU_SOURCE DROVER_FAULTS DROVER_VERSION="${PROJECT_VERSION}")
+    target_compile_definitions(fuzzed PUBLIC _GNU_SOURCE DROVER_FAULTS)
     pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
     target_link_libraries(fuzzed PUBLIC PkgConfig::LIBRARIES PkgConfig::CRYPTO Threads::Threads m unistring)
     add_custom_target(fuzzers)

@@ -54,7 +54,7 @@ cmake --build build/check --target generated_sources >/dev/null || exit 1 # head
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
     --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
-    -DDROVER_VERSION='"x"' -Isrc -j "$(nproc)"
+    -Isrc -j "$(nproc)"
 run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check "$states"
 [ "$fail" = 0 ] && echo "check: all clean"
 exit "$fail"

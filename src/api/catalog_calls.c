@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 
 enum { INTERNAL_NAME_BYTES = 128 };
 

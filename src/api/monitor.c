@@ -7,6 +7,7 @@
 #include "api/api_private.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "care/health.h"
 #include "care/policy/policy.h"
 #include "collections/peer/cluster.h"

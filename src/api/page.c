@@ -29,6 +29,7 @@
 #include <text/api/page/style.css.h>
 
 #include "api/api_private.h"
+#include "base/version.h"
 
 #define SCRIPT "text/javascript; charset=utf-8"
 

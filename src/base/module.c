@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/version.h"
+
 /* Writes PREFIX/lib/drover/NAME. The prefix follows from the program's own path. */
 static bool find_path(const char *name, const char *suffix, char path[PATH_MAX])
 {

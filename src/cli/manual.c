@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cli/examples.h"
 #include "cli/exits.h"
 #include "cli/help.h"

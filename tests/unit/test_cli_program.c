@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/sql.h"
 #include "base/str.h"
+#include "base/version.h"
 #include "cli/cli.h"
 #include "support/asserts.h"
 #include "support/names.h"

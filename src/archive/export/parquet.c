@@ -6,6 +6,7 @@
 
 #include "archive/export/parquet_private.h"
 #include "base/bytes.h"
+#include "base/version.h"
 
 enum {
     MIB = 1024 * 1024,

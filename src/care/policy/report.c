@@ -6,6 +6,7 @@
 
 #include "base/instant.h"
 #include "base/json_build.h"
+#include "base/version.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/request/parse.h"
 

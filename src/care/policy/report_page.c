@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/html.h"
+#include "base/version.h"
 #include "care/policy/report.h"
 #include "engine/kind.h"
 

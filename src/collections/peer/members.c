@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/version.h"
 #include "collections/peer/peer.h"
 
 enum { ANNOUNCE_MS = 3000, JOIN_MS = 15000, ASK_AGAIN_MS = 100 };

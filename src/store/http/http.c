@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/version.h"
 
 enum {
     CONNECTIONS_MAX = 64,
