@@ -186,6 +186,20 @@ def children_and_history_tables_follow_the_age(site):
     assert (ids(site), ids(site, "child")) == ([3], [3])
 
 
+@case(*USUAL, long=ALL)
+def an_age_with_children_may_ask_a_subquery(site):
+    """Such a subquery makes the plan fix the keys, and the oldest row is looked for afterwards."""
+    for where in "id NOT IN (SELECT t_id FROM child WHERE id > 1)", "id < (SELECT max(id) FROM t WHERE id < 3)":
+        create(site, "at bigint", [(epoch(40),), (epoch(50),), (epoch(1),)])
+        site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT, FOREIGN KEY (t_id) REFERENCES t (id));"
+                 "INSERT INTO child VALUES (1, 1), (2, 2);")
+        family = {"kind": "sql.purge-family", "with_children": True, "older_than": older(), "where": where,
+                  "allow_scan": True}
+        assert seconds_between(plan(site, **family)["oldest_overdue"], ago(40)) < 1
+        run(site, **family)
+        assert (ids(site), ids(site, "child")) == ([2, 3], [2])
+
+
 @case(*SERVERS[::2], long=SERVERS)
 def old_partitions_are_dropped(site):
     ends = [clock(ago(days))[:10] for days in (90, 60, -9)]

@@ -458,8 +458,10 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
                        .fixed = out,
                        .scratch = dr_arena_create(BLOCK_BYTES),
                        .is_last_new = true};
-    *out = (struct dr_sql_fixed){.chosen = s->list == NULL ? s->where : NULL};
-    enum dr_code rc = x.scratch == NULL ? dr_fail_nomem(err) : judge(&x, err);
+    const bool is_chosen = s->list == NULL && s->where != NULL;
+    *out = (struct dr_sql_fixed){.chosen = is_chosen ? dr_arena_strdup(a, s->where) : NULL};
+    enum dr_code rc = x.scratch == NULL || (is_chosen && out->chosen == NULL) ? dr_fail_nomem(err)
+                                                                              : judge(&x, err);
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);
     }
