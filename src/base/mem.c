@@ -11,6 +11,21 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* ASan sees an arena's block as one allocation, so it is told which bytes were handed out. */
+#if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
+#if __has_feature(address_sanitizer)
+#define HAS_ASAN
+#endif
+#endif
+#if defined(HAS_ASAN) || defined(__SANITIZE_ADDRESS__)
+#include <sanitizer/asan_interface.h>
+enum { ARENA_GAP_BYTES = 1 };
+#else
+#define ASAN_POISON_MEMORY_REGION(at, bytes) ((void)0)
+#define ASAN_UNPOISON_MEMORY_REGION(at, bytes) ((void)0)
+enum { ARENA_GAP_BYTES = 0 };
+#endif
+
 static _Atomic uint64_t allocations_made;
 static _Atomic uint64_t fail_countdown; /* 0 is off, 1 fails the next allocation */
 
@@ -140,6 +155,7 @@ static struct arena_block *make_block(size_t room)
     block->next = NULL;
     block->room = room;
     block->used = 0;
+    ASAN_POISON_MEMORY_REGION(block->data, room);
     return block;
 }
 
@@ -172,6 +188,7 @@ void dr_arena_reset(struct dr_arena *a)
 {
     free_blocks(a->first->next);
     a->first->next = NULL;
+    ASAN_POISON_MEMORY_REGION(a->first->data, a->first->used);
     a->first->used = 0;
     a->last = a->first;
     a->handed_out = 0;
@@ -192,7 +209,7 @@ void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
         return NULL;
     }
     /* Zero bytes still get an address of their own, so NULL always means failure. */
-    size_t padded = (bytes == 0 ? 1 : bytes) + (ARENA_ALIGN - 1);
+    size_t padded = (bytes == 0 ? 1 : bytes) + ARENA_GAP_BYTES + (ARENA_ALIGN - 1);
     padded -= padded % ARENA_ALIGN;
 
     struct arena_block *block = a->last;
@@ -205,6 +222,7 @@ void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
         a->last = block;
     }
     void *p = block->data + block->used;
+    ASAN_UNPOISON_MEMORY_REGION(p, bytes);
     block->used += padded;
     a->handed_out += bytes;
     assert(block->used <= block->room);
