@@ -2,13 +2,15 @@
 """Runs builds one after another and, beside them, the tests whose builds are done. Nothing is retried.
 
 A test names each thing that it leaves out on a line "SKIP what: why". Every such line counts as a skip, and a test
-that passed no case does not count as passed."""
+that passed no case does not count as passed. A sanitizer's report fails the test, whichever process made it."""
 import os
 import re
 import subprocess
 import tempfile
 import time
 from dataclasses import dataclass, field
+
+from sanitizers import Reports
 
 COUNTS = re.compile(r"(?:^| )(\d+) passed, \d+ failed(?:, (\d+) skipped)?")
 CMOCKA_COUNT = re.compile(r"^\[  (PASSED |SKIPPED) \] (\d+) test")
@@ -49,7 +51,9 @@ class Task:
     def start(self):
         self.log = tempfile.TemporaryFile()
         self.begun = time.monotonic()
-        self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log)
+        self.reports = Reports()
+        self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log,
+                                        env={**os.environ, **self.reports.environment})
 
     def judge(self, lines):
         """Sets the outcome of a test that exited with 0, and returns what to show of it."""
@@ -69,7 +73,11 @@ class Task:
         with self.log:
             self.log.seek(0)
             lines = self.log.read().decode(errors="replace").splitlines()
-        if code != 0:
+        if reports := self.reports.collect():
+            self.outcome, self.reasons = "FAIL", [f"{len(reports)} reports of a sanitizer in {self.reports.folder}",
+                                                  *reports[0].splitlines()[:RECALLED_LINES]]
+            shown = "\n".join([*self.reasons, f"exit {code}", *find_reasons(lines)])
+        elif code != 0:
             earlier = list(filter(COMPLAINT.search, lines[:-TAIL_LINES]))
             shown = "\n".join([f"exit {code}", *earlier[:TAIL_LINES], *lines[-TAIL_LINES:]])
             self.outcome, self.reasons = "FAIL", find_reasons(lines)

@@ -12,25 +12,25 @@ import sys
 import tempfile
 from pathlib import Path
 
+import slices
 from runner import Task, run
 
 CORES = len(os.sched_getaffinity(0))
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 
 # Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
-# gRPC hands work over by atomics that are not instrumented, so TSan would report every call.
 VARIANTS = {
     "plain": ("build/test", "-O2", []),
     "asan": ("build/asan", "-O1", ["-DDROVER_SANITIZE=address"]),
-    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread", "-DDROVER_GRPC=OFF"]),
+    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread"]),
     "coverage": ("build/coverage", "-O0 --coverage", []),
 }
 MODES = {"quick": ["plain"], "test": ["plain", "asan", "tsan"], "soak": ["plain", "asan", "tsan"],
          "coverage": ["coverage"]}
 
-# Each source file that starts threads, and the programs that run them under TSan. Nothing else runs under TSan.
+# Each source file that starts threads, and the C programs or scripts that run them under TSan.
 THREADS = {
-    "src/api/grpc_server.c": "",
+    "src/api/grpc_server.c": "test_grpc",
     "src/api/server.c": "test_api test_api_door",
     "src/archive/remote/request.c": "test_s3_segments",
     "src/care/mirror.c": "test_mirror",
@@ -42,17 +42,20 @@ THREADS = {
     "src/engine/step/ahead.c": "test_move_threads",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
-    "src/engine/worker/member.c": "",
+    "src/engine/worker/member.c": "test_daemons.sh",
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_obs test_metrics "
                                 "test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/store/mongodb/reader.c": "test_mongodb_reader",
-    "src/store/objects/objects_store.c": "",
-    "src/store/shard_admin/swap.c": "",
+    "src/store/objects/objects_store.c": "test_s3_purge.sh",
+    "src/store/shard_admin/swap.c": "test_table_distribute.sh",
     "src/store/sql/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
 }
+# The cases of those scripts that `make test` runs under TSan. `make soak` runs their whole short forms.
+TSAN_CASES = {"test_daemons": "a_daemon_leaves_what_it_cannot_run", "test_s3_purge": "a_hold_that_comes",
+              "test_table_distribute": "mariadb a_table_in_a_schema"}
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 # These run the same threads again, and TSan makes them slow.
 TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account test_fleet_verify test_worker_seeds "
@@ -60,6 +63,10 @@ TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account te
 ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
 # These mostly wait for servers that were killed, or repeat one path hundreds of times. `make soak` adds ASan.
 ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", "test_queue_io"}
+# No C program tests most of the code behind these, so `make test` runs them under ASan.
+# `make soak` runs every script so.
+UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
+                        "policies)")
 # The fuzzers need a build of their own, and the matrix only meets stand-ins. The others repeat at length what
 # test_nights, test_mongodb_filters and test_queue_trouble show.
 ONLY_IN_SOAK = {"fuzz", "crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
@@ -88,11 +95,18 @@ ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_s
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()
 # e2e/shared_state.py runs the first three of these on PostgreSQL, and all of them in `make soak`.
 ON_POSTGRES = [f"test_queue{name}" for name in ("_rounds", "_trouble", "_sim", "", "_keep", "_rollback", "_undo")]
+# The options of each crash test's short form, and of the parts of its long form.
+CRASH = {
+    "crash": ("--random 60", ["--random 5000"]),
+    "crash_sql": ("--random 15", [f"--random 2000 --long --kind {kind}" for kind in ("mariadb", "postgres", "mysql")]),
+    "crash_table": ("--matrix small", ["--matrix full"]),
+    "crash_table_manticore": ("--matrix small", ["--matrix full"]),
+    "crash_mongodb": ("--random 12", ["--random 1000 --long"]),
+}
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|"
                           "passwords|redis|tokenserver|week|nights|ages|qdrant_promote$)")
-INSTALLED = "build/test/as-installed"
 
 
 def link(name, target):
@@ -103,8 +117,9 @@ def link(name, target):
 
 def prepare_programs():
     """Start-up is much of the tests' time. A version manager's Python takes several times as long as the system's."""
-    link(f"{INSTALLED}/drover", "../installed/bin/drover")
-    link(f"{INSTALLED}/drover-sample", "../drover-sample")
+    for folder, _, _ in VARIANTS.values():
+        link(f"{folder}/as-installed/drover", "../installed/bin/drover")
+        link(f"{folder}/as-installed/drover-sample", "../drover-sample")
     link("build/python/python3", shutil.which("python3", path=os.defpath) or sys.executable)
     compileall.compile_dir("tests", quiet=1)
 
@@ -116,8 +131,7 @@ def set_environment(templates):
         GCOV_ERROR_FILE=os.devnull,  # programs that run as another user cannot write their counts
         MONGOC_DISABLE_SHM="1",  # killed programs would leave libmongoc's segments in /dev/shm
         PATH=f"{os.path.abspath('build/python')}:{os.environ['PATH']}",
-        SQL_SERVER_TEMPLATES=os.path.abspath(templates),
-        TSAN_OPTIONS=f"halt_on_error=1:suppressions={os.path.abspath('tests/tsan.supp')}")
+        SQL_SERVER_TEMPLATES=os.path.abspath(templates))
     if shutil.which("ccache"):
         os.environ.update(CMAKE_C_COMPILER_LAUNCHER="ccache", CCACHE_BASEDIR=os.getcwd(), CCACHE_NOHASHDIR="1",
                           CCACHE_DEPEND="1")
@@ -137,17 +151,17 @@ def build(name, variant, targets):
     return Task(f"build {name}", ["nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
 
 
-def threaded_programs(mode):
+def threaded_tests(mode):
     found = {str(source) for source in Path("src").rglob("*.c") if STARTS_THREADS.search(source.read_text())}
-    if found != set(THREADS):
-        sys.exit(f"THREADS in tests/suite.py must list exactly the files that start threads: {found ^ set(THREADS)}")
+    if wrong := found ^ {source for source, tests in THREADS.items() if tests}:
+        sys.exit(f"THREADS in tests/suite.py must give tests for exactly the files that start threads: {wrong}")
     return set(" ".join([*THREADS.values(), TSAN_IN_SOAK if mode == "soak" else ""]).split())
 
 
 def programs(mode, variant):
     """The names of the C test programs that run in this variant."""
     if variant == "tsan":
-        return threaded_programs(mode)
+        return {name for name in threaded_tests(mode) if not name.endswith(".sh")}
     names = {source.stem for source in Path("tests").glob("unit/test_*.c" if mode == "quick" else "*/test_*.c")}
     if mode != "test":
         return names
@@ -159,28 +173,36 @@ def soak_seed():
     return int(subprocess.check_output(["git", "rev-parse", "HEAD"])[:7], 16)
 
 
-def scripts(mode):
-    """Name and command of each test that runs the program from outside."""
+def scripts(mode, variant):
+    """Name and command of each test that runs this variant of the program from outside."""
     def folder_of(script):
-        is_installed = mode != "coverage" and ON_INSTALLED.match(script)
-        return INSTALLED if is_installed else VARIANTS[MODES[mode][0]][0]
+        is_installed = variant != "coverage" and ON_INSTALLED.match(script)
+        return VARIANTS[variant][0] + "/as-installed" * bool(is_installed)
 
-    for name, option, short, long in (("crash", "random", 60, 5000),
-                                      ("crash_sql", "random", 15, "2000 --long"),
-                                      ("crash_table", "matrix", "small", "full"),
-                                      ("crash_table_manticore", "matrix", "small", "full"),
-                                      ("crash_mongodb", "random", 12, "1000 --long")):
-        amount = f"{long} --seed {soak_seed()}" if mode == "soak" else short
-        yield name.replace("_", " "), f"python3 tests/crash/{name}.py {folder_of(name)} --{option} {amount}"
+    def is_run(script):
+        if variant == "tsan":
+            return f"{script}.sh" in threaded_tests(mode)
+        if mode == "test":
+            return bool(UNDER_ASAN.match(script)) == (variant == "asan")
+        return mode != "quick" and (variant, script) != ("coverage", "test_install")
+
+    is_long = (mode, variant) == ("soak", "plain")
+    prefix = f"{variant} " if variant in ("asan", "tsan") else "long " * is_long
+    for script, (short, long) in CRASH.items():
+        for n, options in enumerate(long if is_long else [short]) if is_run(script) else ():
+            name = prefix + script.replace("_", " ") + f" {n + 1}" * (is_long and len(long) > 1)
+            seed = f"--seed {soak_seed() + n}" * is_long
+            yield name, f"python3 tests/crash/{script}.py {folder_of(script)} {options} {seed}"
     for script in sorted(Path("tests/e2e").glob("test_*.sh")):
-        form = "--long" if mode == "soak" and script.stem in WITH_LONG_FORM else ""
-        if (mode, script.stem) != ("coverage", "test_install"):
-            yield f"e2e {script.stem}", f"{script} {folder_of(script.stem)} {form}"
+        form = "--long" * (is_long and script.stem in WITH_LONG_FORM)
+        if is_run(script.stem):
+            cases = TSAN_CASES[script.stem] if (mode, variant) == ("test", "tsan") else ""
+            yield f"{prefix}e2e {script.stem}", f"{script} {folder_of(script.stem)} {form} {cases}"
 
 
 def other_tests(mode):
     """Name and command of each test that needs no build of the suite's."""
-    yield "fuzz", f"tests/fuzz/run.sh {1800 if mode == 'soak' else ''}"
+    yield "fuzz", "tests/fuzz/run.sh 1200"
     yield "parts left out", "tests/e2e/options.sh"
     yield "stand-in of a Manticore node", "python3 tests/support/test_manticore_standin.py"
     yield "proxy that loses things", "python3 tests/support/test_tcp_proxy.py"
@@ -188,33 +210,36 @@ def other_tests(mode):
 
 def choose_tasks(mode, is_wanted):
     one = ["tests/one.sh", str(SOAK_SECONDS_MAX if mode == "soak" else TEST_SECONDS_MAX)]
-    program = build("drover", MODES[mode][0], ["drover", "drover-sample", *["installed"] * (mode != "coverage"),
-                                               *ON_POSTGRES[:{"quick": 0, "soak": None}.get(mode, 3)]])
     # Tests have no network: they install their clients from npm's cache, which this fills.
     npm = Task("fetch npm clients",
                ["sh", "-c", "mkdir -p build/npm && cd build/npm && for lock in ../../tests/e2e/*/package-lock.json; do "
                 "cp ${lock%/*}/package*.json . && "
                 "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"],
                is_test=False)
-    builds, tests = [program, npm], []
-    if mode != "quick":
-        tests += [Task(name, one + command.split(), [program, npm] if name.split()[-1] in WITH_NPM else [program])
-                  for name, command in scripts(mode)]
+    builds, tests = [], []
+    for variant in MODES[mode]:
+        queues = ON_POSTGRES[:None if (mode, variant) == ("soak", "plain") else 3] * (variant != "tsan")
+        builds.append(build(f"{variant} drover", variant,
+                            ["drover", "drover-sample", *["installed"] * (variant != "coverage"), *queues]))
+        tests += [Task(name, one + command.split(), [builds[-1], *[npm] * (name.split()[-1] in WITH_NPM)])
+                  for name, command in scripts(mode, variant)]
+    builds.insert(1, npm)
     if mode in ("test", "soak"):
         tests += [Task(name, one + command.split()) for name, command in other_tests(mode)]
         # Not isolated, because it downloads Debian's base system.
         cached = [] if mode == "soak" else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
-        tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], [program]))
+        tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], builds[:1]))
     tests = [test for test in tests if is_wanted(test.name) and (mode != "test" or test.name not in ONLY_IN_SOAK)]
     for variant in MODES[mode]:
-        names = sorted(name for name in programs(mode, variant) if is_wanted(f"{variant} {name}"))
-        builds.append(build(variant, variant, ["drover", "drover-sample", *names]))
-        tests += [Task(f"{variant} {name}", [*one, f"{VARIANTS[variant][0]}/{name}"], [builds[-1]]) for name in names]
+        runs = [(variant, name, []) for name in sorted(programs(mode, variant))]
         if (mode, variant) == ("soak", "plain"):
-            tests += [Task(f"valkey {name}", [*one, "tests/support/on_valkey.sh", f"build/test/{name}"], [builds[-1]])
-                      for name in names if Path(f"tests/redis/{name}.c").exists()]
-            tests += [Task(f"mysql {name}", [*one, "tests/support/on_mysql.sh", f"build/test/{name}"], [builds[-1]])
-                      for name in names if name in ON_MYSQL]
+            runs += [("valkey", path.stem, ["tests/support/on_valkey.sh"]) for path in Path("tests/redis").glob("test_*.c")]
+            runs += [("mysql", name, ["tests/support/on_mysql.sh"]) for name in ON_MYSQL]
+        runs = [(f"{place} {name}", name, wrapper) for place, name, wrapper in runs if is_wanted(f"{place} {name}")
+                and (mode != "test" or f"{place} {name}" not in ONLY_IN_SOAK)]
+        builds.append(build(variant, variant, ["drover", "drover-sample", *(name for _, name, _ in runs)]))
+        tests += [Task(title, [*one, *wrapper, f"{VARIANTS[variant][0]}/{name}"], [builds[-1]])
+                  for title, name, wrapper in runs]
     for test in tests:
         test.load = 0.25 if IDLE.match(test.name) else 1
     tests.sort(key=lambda test: not SLOW.search(test.name))
@@ -224,11 +249,13 @@ def choose_tasks(mode, is_wanted):
 def main():
     parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [--list] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
+    parser.add_argument("--slice", help="with soak: the slice to run, or 'list'")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan test_raft$'")
     words = sys.argv[1:]
     mode = words.pop(0) if words and words[0] in MODES else "test"
     args = parser.parse_args(words)
-    tasks = choose_tasks(mode, re.compile("|".join(args.patterns)).search)
+    matches = re.compile("|".join(args.patterns)).search
+    tasks = choose_tasks(mode, lambda name: matches(name) and args.slice in (None, slices.find(name)))
     if not tasks:
         parser.error("no test matches; --list names them all")
     if args.list:

@@ -243,8 +243,8 @@ static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
     op[count++].data.send_status_from_server.status_details = &details;
     op[count].op = GRPC_OP_RECV_CLOSE_ON_SERVER;
     op[count++].data.recv_close_on_server.cancelled = &s->is_cancelled;
-    set_stage(s, STAGE_ANSWER);
     s->status = out->status;
+    set_stage(s, STAGE_ANSWER);
     grpc_call_error rc = grpc_call_start_batch(s->call, op, count, s, NULL);
     grpc_slice_unref(details);
     dr_free(out->data);
@@ -335,7 +335,10 @@ static void on_read(struct slot *s)
 
 static void on_event(struct slot *s, bool is_ok)
 {
-    switch (s->stage) {
+    (void)pthread_mutex_lock(&s->mutex); /* the slot comes from another thread */
+    const enum stage stage = s->stage;
+    (void)pthread_mutex_unlock(&s->mutex);
+    switch (stage) {
     case STAGE_ACCEPT:
         if (is_ok) {
             on_accepted(s);
