@@ -104,9 +104,9 @@ CRASH = {
     "crash_mongodb": ("--random 12", ["--random 1000 --long"]),
 }
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
-# These start drover hundreds of times. The installed program loads only the libraries that it needs.
-ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|"
-                          "passwords|redis|tokenserver|week|nights|ages|qdrant_promote$)")
+# Scripts run the installed program, which loads only the libraries that it needs and starts ten times as fast.
+# These run the one that `make` builds, or need other files of its folder.
+NOT_ON_INSTALLED = {"test_catalog", "test_guards", "test_install", "test_kinds", "test_serve", "test_shared_state"}
 
 
 def link(name, target):
@@ -176,8 +176,7 @@ def soak_seed():
 def scripts(mode, variant):
     """Name and command of each test that runs this variant of the program from outside."""
     def folder_of(script):
-        is_installed = variant != "coverage" and ON_INSTALLED.match(script)
-        return VARIANTS[variant][0] + "/as-installed" * bool(is_installed)
+        return VARIANTS[variant][0] + "/as-installed" * (variant != "coverage" and script not in NOT_ON_INSTALLED)
 
     def is_run(script):
         if variant == "tsan":
