@@ -300,6 +300,8 @@ def a_sharded_table_is_held_on_every_shard(s):
     s.drover("table", "drop", "users", "--hold", "0s", "--yes", code=REFUSED)
     s.drover("table", "exec", "users", "--do", "DELETE FROM {shard}", "--undo", "SELECT 1 FROM {shard}", "--yes",
              code=REFUSED)
+    assert "legal hold h" in s.drover("table", "exec", "users", "--do", "ALTER TABLE {shard} /* it's */ DROP account",
+                                      "--undo", "ALTER TABLE {shard} ADD account INTEGER", "--yes", code=REFUSED)
 
 
 @case("postgres")

@@ -2,6 +2,7 @@
 /* Shards on MariaDB and PostgreSQL: the same promises on both. What happens under load and to lost
  * connections is in test_shard_load.c. */
 #include "sql/shard_help.h"
+#include "store/shard_script.h"
 
 static const char *const plain = "id BIGINT PRIMARY KEY, name VARCHAR(100), n INT";
 
@@ -728,6 +729,42 @@ static void a_log_that_is_dropped_while_it_is_counted_is_gone(void **state)
     }
 }
 
+static void a_statement_keeps_its_question_marks(void **state)
+{
+    static const char *const statements[] = {
+        "SELECT $$why?$$",
+        "/* it's */ SELECT 'why?'",
+        "-- it's\nSELECT 'why?' WHERE '{\"k\": 1}'::jsonb ? 'k'",
+        "SELECT right(E'it''s \\'why?', 4) WHERE '[\"k\"]'::jsonb ?| array['k']",
+        "SELECT $q$why?$q$ AS a$$b$ /* /* */ it's */ WHERE '[\"k\"]'::jsonb ? 'k'",
+    };
+    struct admin_script x = admin_begin(store[PG][SOURCE], NULL, &err);
+    (void)state;
+    for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
+        assert_string_equal(admin_at(admin_query(&x, statements[i]), 0), "why?");
+    }
+    MUST(PG, admin_end(&x));
+}
+
+static void quotes_and_comments_do_not_hide_a_new_shard_key(void **state)
+{
+    static const char *const values[KINDS][2] = {
+        [MARIA] = {"'it\\'s'", "'' # it's\n"}, [PG] = {"$$it's$$", "E'it\\'s'"}};
+    struct dr_shard_id id = id_of("t_quotes");
+    char sql[128];
+    (void)state;
+    for (int k = 0; k < KINDS; k++) {
+        ensure_both(k, &id, plain);
+        for (int i = 0; i < 4; i++) {
+            (void)snprintf(sql, sizeof sql, "UPDATE {shard} SET name = %s, %s = 1",
+                           values[k][i / 2], i % 2 ? "id" : "n");
+            assert_int_equal(dr_front_try_change(store[k][SOURCE], &id, sql, true, &err),
+                             i % 2 ? DR_REFUSED : DR_OK);
+        }
+        drop_both(k, &id);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -748,6 +785,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(without_local_the_rows_arrive_as_well),
         cmocka_unit_test(records_tell_what_is_here),
         cmocka_unit_test(a_log_that_is_dropped_while_it_is_counted_is_gone),
+        cmocka_unit_test(a_statement_keeps_its_question_marks),
+        cmocka_unit_test(quotes_and_comments_do_not_hide_a_new_shard_key),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);

@@ -113,6 +113,7 @@ static void a_subquery_on_the_table_itself_is_noticed(void **state)
     assert_false(
         dr_sql_reads_table("EXISTS (SELECT 'tree' FROM trees WHERE id = tree.id)", "tree"));
     assert_false(dr_sql_reads_table("tree = 1", "tree"));
+    assert_true(dr_sql_reads_table("\"it's\" NOT IN (SELECT up FROM tree)", "tree"));
 }
 
 static void length_has_a_limit(void **state)

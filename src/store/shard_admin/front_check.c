@@ -206,13 +206,14 @@ static const json_t *run_trial(struct admin_script *x, const char *statement,
                                const json_t **before_out)
 {
     const char *name = x->id->name;
-    const struct dr_sql_token table = admin_altered_table(statement, name);
+    const struct dr_sql_token table = admin_altered_table(x, statement, name);
     if (x->dialect == ADMIN_POSTGRES && admin_is_front(x)) {
         *before_out = admin_facts(x, name);
         admin_change_postgres_front(x, statement);
         return admin_facts(x, name);
     }
-    if (table.len == 0 || (x->dialect == ADMIN_MARIADB && admin_has_word(statement, "PARTITION"))) {
+    if (table.len == 0 ||
+        (x->dialect == ADMIN_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
         return NULL;
     }
     admin_run(x,
@@ -238,10 +239,10 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     const char *text = admin_fill(&x, statement);
     const json_t *now = admin_facts(&x, id->name);
     if (x.rc == DR_OK &&
-        admin_writes_key(text, id->name, admin_at(json_object_get(now, "key"), 0))) {
+        admin_writes_key(&x, text, id->name, admin_at(json_object_get(now, "key"), 0))) {
         x.rc = refuse_new_key(now, err);
-    } else if (x.rc == DR_OK && admin_altered_table(text, id->name).len > 0 &&
-               admin_replaces_table(text, is_front && x.dialect == ADMIN_MARIADB)) {
+    } else if (x.rc == DR_OK && admin_altered_table(&x, text, id->name).len > 0 &&
+               admin_replaces_table(&x, text, is_front && x.dialect == ADMIN_MARIADB)) {
         x.rc = dr_fail(err, DR_REFUSED,
                        "the table's name, and the engine and partitions of a front, cannot be "
                        "changed; for options of the shards, add --on-fronts never");

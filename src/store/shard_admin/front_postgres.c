@@ -226,8 +226,8 @@ void admin_change_postgres_front(struct admin_script *x, const char *statement)
 {
     const json_t *put_back = NULL;
     admin_exec(x, "SET LOCAL drover.is_changing = on");
-    if (admin_altered_table(statement, x->id->name).len > 0 && admin_has_word(statement, "TYPE") &&
-        !admin_has_word(statement, "RENAME")) {
+    if (admin_altered_table(x, statement, x->id->name).len > 0 &&
+        admin_has_word(x, statement, "TYPE") && !admin_has_word(x, statement, "RENAME")) {
         admin_run(x, "LOCK TABLE \"%s\"", x->id->name);
         put_back = unbinding(x, "2, 1");
         admin_exec_all(x, unbinding(x, "-1, -2"));

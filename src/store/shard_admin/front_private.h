@@ -59,12 +59,15 @@ void admin_need_same_hash(struct admin_script *x, const json_t *before);
 /* --- statement.c --- */
 
 /* The table's name in ALTER TABLE, CREATE INDEX or DROP INDEX; of length 0 in anything else. */
-struct dr_sql_token admin_altered_table(const char *statement, const char *table);
-bool admin_has_word(const char *statement, const char *words); /* one of them, outside of quotes */
+struct dr_sql_token admin_altered_table(const struct admin_script *x, const char *statement,
+                                        const char *table);
+/* Whether one of them stands outside of quotes and comments. */
+bool admin_has_word(const struct admin_script *x, const char *statement, const char *words);
 /* Whether ALTER TABLE renames the table, or changes the engine or partitions of a Spider table. */
-bool admin_replaces_table(const char *statement, bool is_spider);
+bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider);
 /* Whether the statement inserts rows, or computes new values of their key. */
-bool admin_writes_key(const char *statement, const char *table, const char *key);
+bool admin_writes_key(const struct admin_script *x, const char *statement, const char *table,
+                      const char *key);
 const char *admin_own_names(struct admin_script *x, const char *columns); /* dr_shard_own_columns */
 
 /* front_name.c: the same for every password. */

@@ -7,6 +7,7 @@
 
 #include "store/connection/sqldb_enclose.h"
 #include "store/sql/shard_private.h"
+#include "store/sql_text/sqlscan.h"
 
 static char *print_statement(const char *fmt, va_list ap)
 {
@@ -171,21 +172,6 @@ char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const cha
     return out;
 }
 
-/* A question mark outside of quotes would be taken for a parameter (PostgreSQL only). */
-static void add_users_text(struct dr_str *to, const struct sql_store *s, const char *text)
-{
-    char quote = '\0';
-    for (; *text != '\0'; text++) {
-        if (quote == '\0' && (*text == '\'' || *text == '"')) {
-            quote = *text;
-        } else if (*text == quote) {
-            quote = '\0';
-        }
-        dr_str_add(to, *text == '?' && quote == '\0' && s->is_pg ? "?" : "");
-        dr_str_addc(to, *text);
-    }
-}
-
 static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
@@ -217,7 +203,7 @@ enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, str
         return dr_sqldb_enclose(s->db, statement[0] == 'E', err);
     }
     dr_str_init(&sql);
-    add_users_text(&sql, s, statement);
+    dr_sql_scan_add(&sql, s->info->dialect, statement);
     enum dr_code rc =
         sql.is_short    ? dr_fail_nomem(err)
         : texts == NULL ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)

@@ -170,11 +170,15 @@ bool dr_sql_begins_with(const char *statement, const char *const *keywords)
 bool dr_sql_has_name(const char *text, const char *name)
 {
     size_t bytes = strlen(name);
-    bool is_in_text = false;
+    char quote = '\0';
     char before = ' ';
     for (const char *at = text; *at != '\0'; before = *at, at++) {
-        is_in_text = *at == '\'' ? !is_in_text : is_in_text;
-        if (!is_in_text && !dr_sql_is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
+        if (*at == quote) {
+            quote = '\0';
+        } else if (quote == '\0' && strchr("'\"`", *at) != NULL) {
+            quote = *at;
+        }
+        if (quote != '\'' && !dr_sql_is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
             !dr_sql_is_name_byte(at[bytes])) {
             return true;
         }

@@ -5,17 +5,18 @@
 
 #include "engine/legal/legal_hold.h"
 #include "store/sharded.h"
-#include "store/sql_text/sqltext.h"
+#include "store/sql_text/sqlscan.h"
 #include "tables/runner/fleet_private.h"
 
 static bool keeps_rows(const char *statement)
 {
     static const char *const verbs[] = {"ALTER",   "CREATE",  "GRANT",    "REVOKE",
                                         "COMMENT", "ANALYZE", "OPTIMIZE", NULL};
-    static const char *const dangers[] = {"drop", "truncate", "replace", "detach", "using"};
+    static const char dangers[] = "DROP TRUNCATE REPLACE DETACH USING";
     bool is_so = dr_sql_begins_with(statement, verbs);
-    for (size_t i = 0; is_so && i < sizeof dangers / sizeof dangers[0]; i++) {
-        is_so = !dr_sql_has_name(statement, dangers[i]);
+    /* The engine is not known here, and each has its own quotes and comments. */
+    for (enum dr_dialect d = DR_SQL_MARIADB; is_so && d <= DR_SQL_SQLITE; d++) {
+        is_so = !dr_sql_scan_has_word(d, statement, dangers);
     }
     return is_so;
 }
