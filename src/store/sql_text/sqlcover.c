@@ -79,13 +79,13 @@ static bool is_word(const char *at, const char *word)
     return token_bytes(at) == strlen(word) && strncasecmp(at, word, strlen(word)) == 0;
 }
 
-/* Skips one token, or everything up to the matching ), ] or END. */
+/* Skips one token, or everything up to the matching ), ], } or END. */
 static const char *next_outer(const char *at)
 {
     int depth = 0;
     do {
-        depth += *at == '(' || *at == '[' || is_word(at, "case");
-        depth -= depth > 0 && (*at == ')' || *at == ']' || is_word(at, "end"));
+        depth += *at == '(' || *at == '[' || *at == '{' || is_word(at, "case");
+        depth -= depth > 0 && (*at == ')' || *at == ']' || *at == '}' || is_word(at, "end"));
         at = next_token(at);
     } while (depth > 0 && *at != '\0');
     return at;
@@ -283,11 +283,30 @@ static bool proves(struct proof *p, const char *text, int depth)
     return false;
 }
 
+/* Whether each (, [, { and CASE has its own partner. Not so if a column is called "end". */
+static bool is_nested_plainly(const char *at)
+{
+    char open[DEPTH_MAX];
+    size_t depth = 0;
+    for (; *at != '\0'; at = next_token(at)) {
+        const char sign = (char)(is_word(at, "case") ? '{' : is_word(at, "end") ? '}' : *at);
+        const char *pair = strchr("()[]{}", sign);
+        const bool is_open = strchr("([{", sign) != NULL;
+        if (pair != NULL && (is_open ? depth == DEPTH_MAX : depth == 0 || open[--depth] != sign)) {
+            return false;
+        }
+        if (pair != NULL && is_open) {
+            open[depth++] = pair[1];
+        }
+    }
+    return depth == 0;
+}
+
 /* A subquery may have another value later. Comments and other quotes would mislead the splitting.
  */
 static bool is_readable(const char *at)
 {
-    bool is_so = strstr(at, "\\'") == NULL;
+    bool is_so = strstr(at, "\\'") == NULL && is_nested_plainly(at);
     for (; is_so && *at != '\0'; at = next_token(at)) {
         is_so = !is_word(at, "select") && !is_word(at, "table") && strchr("#$", *at) == NULL &&
                 strncmp(at, "--", 2) != 0 && strncmp(at, "/*", 2) != 0;
