@@ -270,6 +270,9 @@ static void add_next(struct translation *x)
         add_word(x);
     } else if (c == ';') {
         x->mistake = skip_end(x) ? NULL : "a semicolon";
+    } else if ((c == ':' || c == '@') && is_in(x, DR_SQL_SQLITE) && dr_sql_is_name_byte(x->at[1])) {
+        dr_str_addc(&x->out, '?'); /* refused: in :a(') even the quote belongs to the parameter */
+        x->at++;
     } else if (c != '$' || !is_pg || !add_dollar_string(x)) {
         dr_str_add(&x->out, begins(x, "--") ? "- " : (const char[]){c, '\0'});
         x->at++;
