@@ -45,8 +45,12 @@ static const char mariadb_long[] =
     "tinytext|text|mediumtext|longtext|tinyblob|blob|mediumblob|longblob";
 static const char mariadb_shapes[] = "geometry|point|linestring|polygon|multipoint|multilinestring|"
                                      "multipolygon|geometrycollection";
-static const char sqlite_keywords[] = "constraint|primary|not|null|unique|check|default|collate|"
-                                      "references|generated|as|any|deferrable|hidden";
+static const char sqlite_keywords[] =
+    "constraint|primary|not|null|unique|check|default|collate|references|generated|as|any|"
+    "deferrable|hidden|add|all|alter|and|autoincrement|between|case|commit|create|cross|delete|"
+    "distinct|drop|else|escape|except|exists|foreign|from|full|group|having|in|index|indexed|inner|"
+    "insert|intersect|into|is|isnull|join|left|limit|natural|nothing|notnull|on|or|order|outer|"
+    "returning|right|select|set|table|then|to|transaction|union|update|using|values|when|where";
 
 /* By logical type. MySQL's are MariaDB's. */
 static const struct {
@@ -266,7 +270,8 @@ static void choose_sqlite(const struct creation *x, const struct dr_sql_column *
                           struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    bool is_plain = x->from == SQLITE && c->type != NULL && c->type[t.length] == '\0';
+    bool is_plain = x->from == SQLITE && c->type != NULL && c->type[t.length] == '\0' &&
+                    strstr(c->type, ") ") == NULL;
     for (const char *word = t.words; is_plain && *word != '\0';) {
         size_t length = strcspn(word, " ");
         is_plain = !is_one_of(word, length, sqlite_keywords) && strchr(digits, *word) == NULL;
