@@ -26,6 +26,13 @@ static int compare_ids(const void *a, const void *b)
     return (x->id > y->id) - (x->id < y->id);
 }
 
+void archive_objects_sort(struct dr_archive_objects *list)
+{
+    if (list->count > 0) {
+        qsort(list->at, list->count, sizeof *list->at, compare_ids);
+    }
+}
+
 const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_objects *list,
                                                         int64_t id)
 {
@@ -54,9 +61,7 @@ static enum dr_code list_sorted(const struct dr_repository *repository, const ch
 {
     *l.list = (struct dr_archive_objects){0};
     enum dr_code rc = repository->ops->list(repository, folder, take_entry, &l, err);
-    if (l.list->count > 0) {
-        qsort(l.list->at, l.list->count, sizeof *l.list->at, compare_ids);
-    }
+    archive_objects_sort(l.list);
     return rc;
 }
 
