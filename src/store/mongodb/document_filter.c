@@ -228,7 +228,7 @@ static bool is_hit(struct term *t, const bson_iter_t *value)
     return false;
 }
 
-static bool find_in_document(struct term *t, bson_iter_t members, const char *path);
+static bool find_in_document(struct term *t, bson_iter_t *members, const char *path);
 
 /* `rest` is what is left of the path: empty, or a dot and more names. */
 static bool find_in_value(struct term *t, const bson_iter_t *value, const char *rest)
@@ -239,7 +239,7 @@ static bool find_in_value(struct term *t, const bson_iter_t *value, const char *
         (is_array || BSON_ITER_HOLDS_DOCUMENT(value)) && bson_iter_recurse(value, &child);
     if (!is_array || !has_children) {
         return *rest == '\0'  ? is_hit(t, value)
-               : has_children ? find_in_document(t, child, rest + 1)
+               : has_children ? find_in_document(t, &child, rest + 1)
                               : is_hit(t, NULL);
     }
     bool is_found = *rest == '\0' && is_hit(t, value);
@@ -259,12 +259,12 @@ static bool find_in_value(struct term *t, const bson_iter_t *value, const char *
     return is_found;
 }
 
-static bool find_in_document(struct term *t, bson_iter_t members, const char *path)
+/* Moves `members`. An iterator that is passed by value would lose its alignment. */
+static bool find_in_document(struct term *t, bson_iter_t *members, const char *path)
 {
     const size_t bytes = strcspn(path, ".");
-    return bson_iter_find_w_len(&members, path, (int)bytes)
-               ? find_in_value(t, &members, path + bytes)
-               : is_hit(t, NULL);
+    return bson_iter_find_w_len(members, path, (int)bytes) ? find_in_value(t, members, path + bytes)
+                                                           : is_hit(t, NULL);
 }
 
 /* A malformed document matches, so that the caller goes on to report it. */
@@ -281,7 +281,8 @@ static bool filter_match(struct dr_document_filter *f, const void *document, siz
     for (struct term *t = f->term; t < f->term + f->term_count; t++) {
         if (is_match || !t->has_own_type) {
             const bool is_negated = t->op == DR_F_NE || t->op == DR_F_NOT_NULL;
-            is_match = find_in_document(t, members, t->path) != is_negated && is_match;
+            bson_iter_t it = members;
+            is_match = find_in_document(t, &it, t->path) != is_negated && is_match;
         }
     }
     return is_match;

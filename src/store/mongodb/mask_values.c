@@ -159,8 +159,9 @@ static bool is_masked_field(const struct dr_masks *masks, const char *path, size
 
 /* Whether a document has kept its fields without a mask. Both iterators are before the first. */
 static bool has_kept_others(const struct dr_masks *masks, const char *path, size_t bytes,
-                            bson_iter_t field, const bson_iter_t *now)
+                            const bson_iter_t *before, const bson_iter_t *now)
 {
+    bson_iter_t field = *before;
     bool has_kept = true;
     while (has_kept && bson_iter_next(&field)) {
         bson_iter_t other = *now;
@@ -170,8 +171,10 @@ static bool has_kept_others(const struct dr_masks *masks, const char *path, size
     return has_kept;
 }
 
-static bool is_shorter(bson_iter_t now, bson_iter_t before)
+static bool is_shorter(const struct place *p)
 {
+    bson_iter_t now = p->now;
+    bson_iter_t before = p->value;
     bool has_next = true;
     while (has_next && bson_iter_next(&before)) {
         has_next = bson_iter_next(&now);
@@ -196,7 +199,7 @@ static void visit_elements(struct visit *v, const struct place *array, const cha
     struct dr_str *path = &v->masker->path;
     const size_t bytes = path->len;
     struct place p = enter(array);
-    p.may_differ = p.may_differ || (p.is_there && is_shorter(p.now, p.value));
+    p.may_differ = p.may_differ || (p.is_there && is_shorter(&p));
     for (uint32_t i = 0; bson_iter_next(&p.value); i++) {
         p.is_there = p.is_there && bson_iter_next(&p.now);
         path->len = bytes;
@@ -208,7 +211,7 @@ static void visit_elements(struct visit *v, const struct place *array, const cha
             inner.may_differ = inner.may_differ ||
                                (inner.is_there && !has_kept_others(&v->masker->masks, v->mask->name,
                                                                    (size_t)(rest - v->mask->name),
-                                                                   inner.value, &inner.now));
+                                                                   &inner.value, &inner.now));
             visit_field(v, inner, rest);
         }
     }
@@ -248,7 +251,7 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
         visit_field(&v, start, v.mask->name);
     }
     v.state.is_same_document = v.state.is_same_document || v.state.overwritten == NULL ||
-                               has_kept_others(&m->masks, "", 0, start.value, &start.now);
+                               has_kept_others(&m->masks, "", 0, &start.value, &start.now);
     return v.state;
 }
 
@@ -260,27 +263,27 @@ void mongodb_mask_changes(struct mongodb_masker *m, const struct dr_item *item, 
 /* ---- a masked copy ---- */
 
 /* The server limits the depth of a document. */
-static void copy_members(struct dr_str *path, bson_iter_t it, const bson_t *set, bson_t *out)
+static void copy_members(struct dr_str *path, bson_iter_t *it, const bson_t *set, bson_t *out)
 {
     const size_t bytes = path->len;
-    while (bson_iter_next(&it)) {
-        const char *name = bson_iter_key(&it);
+    while (bson_iter_next(it)) {
+        const char *name = bson_iter_key(it);
         bson_iter_t inner;
         bson_t child;
         path->len = bytes;
         dr_str_addf(path, "%s%s", bytes > 0 ? "." : "", name);
         if (bson_iter_init_find(&inner, set, dr_str_text(path))) {
             (void)bson_append_iter(out, name, -1, &inner);
-        } else if (BSON_ITER_HOLDS_ARRAY(&it) && bson_iter_recurse(&it, &inner)) {
+        } else if (BSON_ITER_HOLDS_ARRAY(it) && bson_iter_recurse(it, &inner)) {
             (void)bson_append_array_begin(out, name, -1, &child);
-            copy_members(path, inner, set, &child);
+            copy_members(path, &inner, set, &child);
             (void)bson_append_array_end(out, &child);
-        } else if (BSON_ITER_HOLDS_DOCUMENT(&it) && bson_iter_recurse(&it, &inner)) {
+        } else if (BSON_ITER_HOLDS_DOCUMENT(it) && bson_iter_recurse(it, &inner)) {
             (void)bson_append_document_begin(out, name, -1, &child);
-            copy_members(path, inner, set, &child);
+            copy_members(path, &inner, set, &child);
             (void)bson_append_document_end(out, &child);
         } else {
-            (void)bson_append_iter(out, name, -1, &it);
+            (void)bson_append_iter(out, name, -1, it);
         }
     }
 }
@@ -292,7 +295,7 @@ void mongodb_mask_copy(struct mongodb_masker *m, const struct dr_item *item, bso
     mongodb_mask_changes(m, item, &set);
     m->path.len = 0;
     if (bson_iter_init_from_data(&it, item->value, item->value_len)) {
-        copy_members(&m->path, it, &set, out);
+        copy_members(&m->path, &it, &set, out);
     }
     bson_destroy(&set);
 }

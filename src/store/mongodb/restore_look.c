@@ -107,14 +107,12 @@ static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)
         r->s->scattered_epoch == c->epoch) {
         return DR_OK;
     }
-    struct span *p = dr_calloc(1, sizeof *p);
-    enum dr_code rc = p == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (p != NULL && find_ends(r, field, p)) {
-        fill_slots(r, p);
-        rc = scan(r, field, p, err);
+    struct span p = {0}; /* the heap would not align its iterators */
+    if (!find_ends(r, field, &p)) {
+        return DR_OK;
     }
-    dr_free(p);
-    return rc;
+    fill_slots(r, &p);
+    return scan(r, field, &p, err);
 }
 
 static enum dr_code look_up_rest(struct mongodb_restorer *r, struct dr_err *err)
