@@ -28,7 +28,8 @@ static bool normalize_name(struct dr_host *h)
     for (size_t i = 0; i < sizeof loopback_names / sizeof loopback_names[0]; i++) {
         h->is_loopback |= strcmp(h->name, loopback_names[i]) == 0;
     }
-    return length > 0 && strspn(h->name, "abcdefghijklmnopqrstuvwxyz0123456789-._") == length;
+    return length > 0 && h->name[length - 1] != '.' &&
+           strspn(h->name, "abcdefghijklmnopqrstuvwxyz0123456789-._") == length;
 }
 
 static bool normalize_v6(struct dr_host *h)
