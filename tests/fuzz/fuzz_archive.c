@@ -2,9 +2,7 @@
 /* A segment from anywhere: no crash, no endless loop, no unbounded memory. Inputs are tried as they
  * are, and inside right checksums, which would otherwise keep the fuzzer out: as a file
  * header's text, a record's header, a payload, a frame's content and a note. */
-#include <stdio.h>
-#include <stdlib.h>
-
+#include "fuzz/harness.h"
 #include "support/archive_bytes.h"
 
 enum { INPUT_BYTES_MAX = 1 << 16, RAW_BYTES_MAX = 1 << 20, FRAME = 1 };
@@ -12,6 +10,7 @@ enum { INPUT_BYTES_MAX = 1 << 16, RAW_BYTES_MAX = 1 << 20, FRAME = 1 };
 static const char owner[] = "/1";
 static uint8_t image[4 * INPUT_BYTES_MAX];
 static size_t image_bytes;
+static unsigned verified; /* of the images made from this input */
 
 static enum dr_code get_range(const struct dr_repository *r, const char *name, uint64_t offset,
                               void *data, size_t bytes, size_t *got_out, struct dr_err *err)
@@ -48,9 +47,7 @@ static void check(size_t bytes)
     struct dr_archive_summary summary;
     struct dr_err err = {0};
     image_bytes = bytes;
-    if (dr_archive_verify(&place, &known, &summary, &err) != DR_OK && err.msg[0] == '\0') {
-        abort(); /* a refusal says why */
-    }
+    verified += is_ok(dr_archive_verify(&place, &known, &summary, &err), &err);
 }
 
 static void check_records(size_t at, const uint8_t *data, size_t size)
@@ -90,13 +87,15 @@ static void check_contents(size_t at, const uint8_t *data, size_t size)
     check(at + put_record(image + at, owner, 2 + data[0] % 2, count, 0, size));
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+FUZZ_HARNESS(archive, 3000)
 {
+    const uint8_t *data = in->data;
+    const size_t size = in->bytes;
     static char text[INPUT_BYTES_MAX + 1];
     if (size == 0 || size > INPUT_BYTES_MAX) {
-        return 0;
+        return false;
     }
+    verified = 0;
     switch (data[size / 2] % 3) {
     case 0:
         memcpy(image, data, size);
@@ -111,5 +110,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     default:
         check_contents(old_put_header(image, "{}"), data, size);
     }
-    return 0;
+    return verified > 0;
 }

@@ -1,23 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a snapshot: what is read is written and read again as the same text. Any text as an
- * entry, and any snapshot with an entry behind it (a line each): no crash, a reason for every
+ * entry, and any snapshot with an entry after it (a line each): no crash, a reason for every
  * refusal, and what comes of it can be written and read. */
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "collections/catalog/catalog.h"
+#include "fuzz/harness.h"
 #include "tables/catalog/table.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
-
-static void must(bool is_true)
-{
-    if (!is_true) {
-        abort();
-    }
-}
 
 static void check_round_trip(const struct dr_catalog *c)
 {
@@ -71,7 +59,7 @@ static void check_tables(const struct dr_catalog *c)
     }
 }
 
-static void check_entry(const struct dr_catalog *c, const char *entry, size_t bytes)
+static bool check_entry(const struct dr_catalog *c, const char *entry, size_t bytes)
 {
     struct dr_err err = {0};
     struct dr_apply_result result;
@@ -86,10 +74,13 @@ static void check_entry(const struct dr_catalog *c, const char *entry, size_t by
     }
     json_decref(result.value);
     dr_catalog_unref(after);
+    return result.changed;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+FUZZ_HARNESS(catalog, 2000)
 {
+    const uint8_t *data = in->data;
+    const size_t bytes = in->bytes;
     struct dr_err err = {0};
     struct dr_catalog *c = NULL;
     const char *text = (const char *)data;
@@ -104,10 +95,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         must(err.msg[0] != '\0' && c == NULL);
         must(dr_catalog_create(dr_tables_section(), &c, &err) == DR_OK);
     }
-    check_entry(c, text, first);
+    bool is_applied = check_entry(c, text, first);
     if (line != NULL) {
-        check_entry(c, line + 1, bytes - first - 1);
+        is_applied |= check_entry(c, line + 1, bytes - first - 1);
     }
     dr_catalog_unref(c);
-    return 0;
+    return rc == DR_OK || is_applied;
 }

@@ -1,20 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text -> spec -> text -> spec: the second spec is the first, and its text the same bytes. */
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "engine/plan/plan.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
-
-static void must(bool is_true)
-{
-    if (!is_true) {
-        abort();
-    }
-}
+#include "fuzz/harness.h"
 
 static void check_same(const struct dr_range *a, const struct dr_range *b)
 {
@@ -28,30 +16,22 @@ static void check_same(const struct dr_range *a, const struct dr_range *b)
     must(a->filter == NULL || a->filter->term_count == b->filter->term_count);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+FUZZ_HARNESS(plan_codec, 4000)
 {
     struct dr_err err = {0};
     struct dr_erase_spec spec;
     struct dr_erase_spec back;
-    struct dr_arena *a = dr_arena_create(4096);
-    char *query = dr_strndup((const char *)data, bytes);
-    must(a != NULL && query != NULL);
-    enum dr_code rc = dr_erase_spec_parse(query, a, &spec, &err);
-    if (rc != DR_OK) {
-        must(err.msg[0] != '\0');
-        goto out;
+    if (!is_ok(dr_erase_spec_parse(in->text, in->arena, &spec, &err), &err)) {
+        return false;
     }
     char *text = dr_erase_spec_text(&spec);
     must(text != NULL);
-    must(dr_erase_spec_parse(text, a, &back, &err) == DR_OK);
+    must_succeed(dr_erase_spec_parse(text, in->arena, &back, &err), &err);
     must(back.with_archive == spec.with_archive);
     check_same(&spec.range, &back.range);
     char *again = dr_erase_spec_text(&back);
-    must(again != NULL && strcmp(again, text) == 0);
+    must_equal(again, text);
     dr_free(again);
     dr_free(text);
-out:
-    dr_free(query);
-    dr_arena_destroy(a);
-    return 0;
+    return true;
 }

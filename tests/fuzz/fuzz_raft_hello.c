@@ -3,24 +3,12 @@
  * is done with the rest: taken as it is, or sealed first by somebody who knows the secret, so that
  * what lies behind the MAC is reached too. No crash, a reason for every refusal, nothing accepted
  * that was not sealed, and ids and addresses of what is accepted are whole. */
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
+#include "fuzz/harness.h"
 #include "raft/hello.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
 static const struct hello_secret secret = {(const unsigned char *)"0123456789abcdef", 16};
 static const char own_address[] = "127.0.0.1:9";
 enum { OWN_ID = 9 };
-
-static void must(bool is_true)
-{
-    if (!is_true) {
-        abort();
-    }
-}
 
 static void check_stranger(const unsigned char *challenge, const unsigned char *answer)
 {
@@ -38,7 +26,7 @@ static void check_stranger(const unsigned char *challenge, const unsigned char *
     must(dr_hello_check_challenge(answer, &err) == DR_OK || err.msg[0] != '\0');
 }
 
-static void check_member(const unsigned char *challenge, const unsigned char *text)
+static bool check_member(const unsigned char *challenge, const unsigned char *text)
 {
     struct dr_err err = {0};
     struct hello_ends ends = {0};
@@ -51,22 +39,25 @@ static void check_member(const unsigned char *challenge, const unsigned char *te
         dr_hello_check_answer(&secret, challenge, answer, OWN_ID, own_address, &seen, &err);
     if (rc != DR_OK) {
         must(err.msg[0] != '\0' && (rc == DR_CONFLICT || rc == DR_CORRUPT));
-        return;
+        return false;
     }
     must(seen.to_id == OWN_ID && seen.from_id != OWN_ID && seen.from_id != 0);
     must(strcmp(seen.to_address, own_address) == 0);
     must(strnlen(seen.from_address, sizeof seen.from_address) < sizeof seen.from_address);
     must(dr_hello_put_welcome(&secret, challenge, answer, welcome, &err) == DR_OK);
     must(dr_hello_check_welcome(&secret, challenge, answer, welcome, &err) == DR_OK);
+    return true;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+FUZZ_HARNESS(raft_hello, 1500)
 {
+    const uint8_t *data = in->data;
+    const size_t bytes = in->bytes;
     unsigned char challenge[HELLO_CHALLENGE_BYTES] = {0};
     unsigned char text[HELLO_ANSWER_BYTES] = {0};
     _Static_assert(sizeof(struct hello_ends) <= HELLO_ANSWER_BYTES, "the ends come out of it");
     if (bytes == 0) {
-        return 0;
+        return false;
     }
     size_t left = bytes - 1;
     memcpy(text, data + 1, left < sizeof text ? left : sizeof text);
@@ -77,8 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     }
     if (data[0] % 2 == 0) {
         check_stranger(challenge, text);
-    } else {
-        check_member(challenge, text);
+        return false;
     }
-    return 0;
+    return check_member(challenge, text);
 }

@@ -2,13 +2,11 @@
 /* Schemas, rows, filters and keys from anywhere. The lines of an input are a schema, a filter, a
  * key and then items. An item that is a JSON array is encoded as values; others stay as they are.
  */
-#include <stdlib.h>
-#include <string.h>
-
 #include "archive/rows.h"
 #include "archive/rows/index.h"
+#include "fuzz/harness.h"
 
-enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16, INPUT_BYTES_MAX = 8192 };
+enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16 };
 
 static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
 {
@@ -37,9 +35,9 @@ static void read_rows(struct dr_rows *r, const struct dr_rows_query *query)
     const struct dr_archived_row *row = NULL;
     struct dr_err err = {0};
     struct dr_str key = {0};
-    if (dr_rows_select(r, query, &err) != DR_OK && (err.msg[0] == '\0' || strchr(err.msg, '\n'))) {
-        abort(); /* a refusal says why, in one line */
-    }
+    const enum dr_code rc = dr_rows_select(r, query, &err);
+    must(strchr(err.msg, '\n') == NULL);
+    (void)is_ok(rc, &err);
     while (dr_rows_next(r, &row, &err) == DR_OK && row != NULL) {
         dr_rows_add_key(row, &key);
     }
@@ -47,17 +45,17 @@ static void read_rows(struct dr_rows *r, const struct dr_rows_query *query)
     dr_str_fini(&key);
 }
 
-static void check(char *const *line, const struct dr_archive_item *item, uint64_t count)
+static bool check(char *const *line, const struct dr_archive_item *item, uint64_t count)
 {
     struct dr_indexer *indexer = dr_indexer_create();
     struct dr_rows *r = NULL;
     const void *sections = NULL;
     size_t bytes = 0;
     json_t *filter = json_loads(line[1], 0, NULL);
-    if (dr_indexer_make(indexer, 0, line[0], item, count, &sections, &bytes, NULL) != DR_OK) {
-        abort(); /* no schema and no item may stop a purge */
-    }
-    if (dr_rows_open_items(line[0], item, count, &r, NULL) == DR_OK) {
+    /* No schema and no item may stop a purge. */
+    must(dr_indexer_make(indexer, 0, line[0], item, count, &sections, &bytes, NULL) == DR_OK);
+    const bool is_open = dr_rows_open_items(line[0], item, count, &r, NULL) == DR_OK;
+    if (is_open) {
         read_rows(r, &(struct dr_rows_query){0});
         read_rows(r, &(struct dr_rows_query){.filter = filter});
         read_rows(r, &(struct dr_rows_query){.key = (const char *const *)&line[2], .key_count = 1});
@@ -65,24 +63,18 @@ static void check(char *const *line, const struct dr_archive_item *item, uint64_
     json_decref(filter);
     dr_rows_close(r);
     dr_indexer_destroy(indexer);
+    return is_open;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+FUZZ_HARNESS(rows, 1500)
 {
     char *line[LINES_MAX];
     struct dr_archive_item item[LINES_MAX];
-    struct dr_arena *a = dr_arena_create(INPUT_BYTES_MAX);
-    char *text = dr_strndup((const char *)data, size < INPUT_BYTES_MAX ? size : INPUT_BYTES_MAX);
+    char *rest = dr_arena_strdup(in->arena, in->text);
     size_t count = 0;
-    for (char *rest = text; rest != NULL && *rest != '\0' && count < LINES_MAX; count++) {
+    for (; rest != NULL && *rest != '\0' && count < LINES_MAX; count++) {
         line[count] = strsep(&rest, "\n");
-        item[count] = make_item(count < ITEMS_FROM ? "" : line[count], a);
+        item[count] = make_item(count < ITEMS_FROM ? "" : line[count], in->arena);
     }
-    if (count > ITEMS_FROM) {
-        check(line, item + ITEMS_FROM, count - ITEMS_FROM);
-    }
-    dr_free(text);
-    dr_arena_destroy(a);
-    return 0;
+    return count > ITEMS_FROM && check(line, item + ITEMS_FROM, count - ITEMS_FROM);
 }

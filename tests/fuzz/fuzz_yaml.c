@@ -1,19 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a document: read, or refused with a reason. Every key of what was read has a line,
  * and its JSON reads back as the same values. */
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "base/text.h"
 #include "engine/schema/schema.h"
-
-static void expect(int is_so)
-{
-    if (!is_so) {
-        abort();
-    }
-}
+#include "fuzz/harness.h"
 
 static void check_lines(struct dr_yaml *d)
 {
@@ -22,34 +13,35 @@ static void check_lines(struct dr_yaml *d)
     json_t *value;
     json_object_foreach(dr_yaml_root(d), key, value)
     {
-        expect(dr_yaml_line(d, NULL, key) > 0);
+        must(dr_yaml_line(d, NULL, key) > 0);
         (void)dr_fail(&err, DR_INPUT, "job.%s[1]: \"%s\"", key, key);
         dr_yaml_locate(d, NULL, "job", &err);
     }
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+FUZZ_HARNESS(yaml, 2500)
 {
+    const uint8_t *data = in->data;
+    const size_t size = in->bytes;
     static json_t *schema;
     struct dr_err err = {0};
     struct dr_yaml *d = NULL, *again = NULL;
     char *text = NULL, *json = NULL;
-    expect(schema != NULL || dr_schema_create(DR_SCHEMA_POLICIES, &schema, &err) == DR_OK);
+    must(schema != NULL || dr_schema_create(DR_SCHEMA_POLICIES, &schema, &err) == DR_OK);
     if (dr_text_decode("f", (const char *)data, size, &text, &err) == DR_OK &&
         dr_yaml_parse("f.yaml", text, &d, &err) == DR_OK &&
         dr_yaml_apply_types(d, schema, &err) == DR_OK) {
         json = dr_json_text_in_order(dr_yaml_root(d));
-        expect(json != NULL && dr_yaml_parse("f.json", json, &again, &err) == DR_OK);
-        expect(json_equal(dr_yaml_root(d), dr_yaml_root(again)));
+        must(json != NULL && dr_yaml_parse("f.json", json, &again, &err) == DR_OK);
+        must(json_equal(dr_yaml_root(d), dr_yaml_root(again)));
         check_lines(d);
         check_lines(again);
     } else {
-        expect(err.msg[0] != '\0');
+        must(err.msg[0] != '\0');
     }
     dr_yaml_destroy(again);
     dr_yaml_destroy(d);
     dr_free(json);
     dr_free(text);
-    return 0;
+    return err.code == DR_OK;
 }

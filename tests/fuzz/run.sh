@@ -1,46 +1,62 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Run every libFuzzer target: `tests/fuzz/run.sh [SECONDS]`. Without SECONDS, each gets the same inputs on every machine:
-# a fixed number, from a fixed seed. With SECONDS in all, the search goes on from the inputs of earlier runs.
-# Inputs found before live in tests/fuzz/corpus/NAME; a crash leaves its input in build/fuzz.
+# Runs the harnesses under libFuzzer, one on each core: run.sh [SECONDS [NAME...]]
+#
+# SECONDS is the time for all of them together, after the build. Each search goes on from the inputs of
+# earlier runs, which stay in build/fuzz/corpus. A failing input is left in build/fuzz/found.
+# JOBS says how many cores to use.
 set -eu
 cd "$(dirname "$0")/../.."
-seconds=${1:-0}
-level=$((seconds > 60)) # optimising takes longer than a short run
-# The fuzzers need no database client and no interface.
-cmake -S . -B build/fuzz -DCMAKE_C_COMPILER=clang -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
-    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O$level -g1" -DDROVER_STORE_REDIS=OFF -DDROVER_STORE_MONGODB=OFF \
-    -DDROVER_STORE_MARIADB=OFF -DDROVER_STORE_POSTGRES=OFF -DDROVER_STORE_MANTICORE=OFF -DDROVER_STORE_QDRANT=OFF -DDROVER_TOKENSERVER=OFF \
-    -DDROVER_API=OFF -DDROVER_GRPC=OFF -DDROVER_RAFT=OFF >/dev/null
-cmake --build build/fuzz -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target fuzzers
-passed=0
-failed=0
-count=0
-for source in tests/fuzz/fuzz_*.c; do count=$((count + 1)); done
-each=$(((seconds + count - 1) / count))
-for source in tests/fuzz/fuzz_*.c; do
-    name=$(basename "$source" .c)
-    corpus=corpus-$name
-    limit=-max_total_time=$each
-    if [ "$seconds" = 0 ]; then
-        corpus=fixed-$name
-        case $name in fuzz_catalog | fuzz_redis_value) runs=10000 ;; fuzz_rows) runs=3000 ;; *) runs=60000 ;; esac
-        limit="-seed=1 -runs=$runs"
-        rm -rf "build/fuzz/$corpus"
+seconds=${1:-60}
+[ $# = 0 ] || shift
+jobs=${JOBS:-$(nproc)}
+folder=build/fuzz
+
+build() {
+    export CMAKE_GENERATOR=Ninja
+    if command -v ccache >/dev/null; then
+        export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
     fi
-    mkdir -p "build/fuzz/$corpus"
-    seeds=tests/fuzz/corpus/$name
-    [ -d "$seeds" ] || seeds=
-    # shellcheck disable=SC2086
-    if (cd build/fuzz && "./$name" $limit -rss_limit_mb=2048 -timeout=10 \
-        -print_final_stats=1 "$corpus" ${seeds:+"../../$seeds"}) >"build/fuzz/$name.log" 2>&1; then
-        passed=$((passed + 1))
-        echo "fuzz: $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "build/fuzz/$name.log") inputs, no finding"
-    else
-        failed=$((failed + 1))
-        echo "fuzz: $name: FAILED"
-        tail -n 40 "build/fuzz/$name.log"
-    fi
-done
-echo "$passed passed, $failed failed"
-[ "$failed" = 0 ]
+    # With -O1 the build would take four times as long, and leave too little for the search.
+    cmake -S . -B $folder -DCMAKE_C_COMPILER=clang -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
+        "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 -g1" -DDROVER_STORE_QDRANT=OFF -DDROVER_TOKENSERVER=OFF \
+        -DDROVER_API=OFF -DDROVER_RAFT=OFF >/dev/null
+    cmake --build $folder -j "$jobs" --target fuzzer >$folder/build.log 2>&1 || {
+        tail -n 40 $folder/build.log
+        exit 1
+    }
+}
+
+# Runs the harnesses that no other worker has taken.
+work() {
+    for name; do
+        mkdir "$folder/results/$name" 2>/dev/null || continue
+        mkdir -p "$folder/corpus/$name"
+        log=$folder/results/$name/log
+        if FUZZ_HARNESS=$name FUZZ_SEEDS_TO=$folder/corpus/$name $folder/fuzzer -max_total_time="$each" \
+            -max_len=4096 -len_control=100 -timeout=60 -print_final_stats=1 \
+            -artifact_prefix="$folder/found/$name-" "$folder/corpus/$name" >"$log" 2>&1; then
+            touch "$folder/results/$name/passed"
+            echo "fuzz: $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "$log") inputs, no finding"
+        else
+            printf 'fuzz: %s: FAILED; see %s\n%s\n' "$name" "$log" "$(grep -v '^#[0-9]' "$log" | tail -n 60)"
+        fi
+    done
+}
+
+if [ $# = 0 ]; then
+    for source in tests/fuzz/fuzz_*.c; do
+        source=${source#*/fuzz_}
+        set -- "$@" "${source%.c}"
+    done
+fi
+rounds=$((($# + jobs - 1) / jobs))
+each=$((seconds > rounds ? seconds / rounds : 1))
+build
+rm -rf $folder/results
+mkdir -p $folder/results $folder/found
+for _ in $(seq "$jobs"); do work "$@" & done
+wait
+passed=$(find $folder/results -name passed | wc -l)
+echo "$passed passed, $(($# - passed)) failed, 0 skipped"
+[ "$passed" = $# ]

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Any text as the list of a partition's bounds. Splitting loses nothing but blanks, and a literal
+ * that holds the text is one item. */
+#include "fuzz/harness.h"
+#include "store/sql/partition_private.h"
+#include "store/sql/shard_private.h"
+
+static bool check_dialect(const struct fuzz_input *in, bool is_pg)
+{
+    static struct sql_store store;
+    struct dr_err err = {0};
+    struct dr_partition p = {.store = &store, .arena = in->arena, .err = &err};
+    const char *rest = in->text;
+    store.is_pg = is_pg;
+    for (const char **item = partition_split(&p, in->text); *item != NULL; item++) {
+        must(*rest == ',' || (rest == in->text && *rest == '('));
+        rest += 1 + strspn(rest + 1, " \n");
+        must(strncmp(rest, *item, strlen(*item)) == 0);
+        rest += strlen(*item);
+    }
+    must(rest == in->text || *rest == ')' || *rest == '\0');
+    const char *literal = sql_shard_literal(&store, in->arena, in->text);
+    const char **item =
+        partition_split(&p, dr_arena_printf(in->arena, "(%s, f(%s, 1)) TO (2)", literal, literal));
+    must_equal(item[0], literal);
+    must(item[1] != NULL && item[2] == NULL);
+    return *rest == ')';
+}
+
+FUZZ_HARNESS(partition_bounds, 3000)
+{
+    const bool is_closed = check_dialect(in, true);
+    return check_dialect(in, false) || is_closed;
+}
