@@ -31,7 +31,8 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
         !dr_jr_string(jr, "store", true, &url)) { /* `locate` makes it optional */
         return jr->rc;
     }
-    if (r->store_url == NULL || strncmp(r->store_url, "s3://", strlen("s3://")) != 0) {
+    if (r->store_url == NULL || strncmp(r->store_url, "s3://", strlen("s3://")) != 0 ||
+        strcspn(after_scheme(r->store_url), "/?") == 0) {
         return dr_fail(err, DR_INPUT, "%s.store: expected a bucket, such as s3://uploads",
                        jr->path);
     }
