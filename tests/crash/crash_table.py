@@ -3,7 +3,7 @@
 """Let something go wrong at every step of making, moving and dropping sharded tables, while writers
 write; go on; compare.
 
-usage: crash_table.py BUILD [--matrix small|full] [--seed N] [--kind KIND] [--only TEXT]
+usage: crash_table.py BUILD [--matrix small|full] [--part K/N] [--seed N] [--kind KIND] [--only TEXT]
 
 Afterwards the change is complete or fully rolled back, no node has anything that the catalog does
 not know, no acknowledged row is lost and none that was deleted is back, holders are equal, and
@@ -24,8 +24,8 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
 from shard_nodes import KINDS, Nodes  # noqa: E402
-from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts, by_turns  # noqa: E402
-from table_faults import fault_of, inner_points, verbs_of  # noqa: E402
+from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts  # noqa: E402
+from table_faults import fault_of, inner_points, part_of, verbs_of  # noqa: E402
 from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Case, Failed  # noqa: E402
 
 SHARDS, ROWS = 4, 150
@@ -174,7 +174,7 @@ class Bench:
     """The nodes of one kind, and what its undisturbed runs have shown."""
 
     def __init__(self, build, kind, args):
-        self.build, self.kind, self.matrix = build, kind, args.matrix
+        self.build, self.kind, self.matrix, self.part = build, kind, args.matrix, args.part
         self.only, self.random = args.only, random.Random(args.seed)
         self.top = tempfile.mkdtemp(prefix="drover-crash.")
         os.chmod(self.top, 0o755)
@@ -296,7 +296,7 @@ class Bench:
             except Exception as e:  # pylint: disable=broad-except
                 self.count.setdefault((change, "none"), [0, 0, 0, 0])[3] += 1
                 self.tell_failure(f"{change} undisturbed", e)
-        for change, fault in by_turns(lists):
+        for change, fault in part_of([trial for trials in lists for trial in trials], self.part):
             self.attempt(change, fault)
 
 
@@ -324,6 +324,7 @@ def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
+    p.add_argument("--part", default="1/1")
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--kind", choices=KINDS)
     p.add_argument("--only", default="")

@@ -3,7 +3,7 @@
 """Let something go wrong at every step of making, moving and dropping Manticore's sharded tables,
 while writers write through the wrappers; go on; compare. On stand-ins.
 
-usage: crash_table_manticore.py BUILD [--matrix small|full] [--seed N] [--only TEXT]
+usage: crash_table_manticore.py BUILD [--matrix small|full] [--part K/N] [--seed N] [--only TEXT]
 
 An undisturbed run of each change shows the statements that it sends to each node and the fault
 points that it passes; each of them is then disturbed once in each way. Afterwards the change is
@@ -24,7 +24,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
-from table_faults import by_sorts, by_turns  # noqa: E402
+from table_faults import by_sorts, part_of  # noqa: E402
 from table_manticore_care import take_aside  # noqa: E402
 from table_manticore_lib import Case, Nodes, must  # noqa: E402
 from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed  # noqa: E402
@@ -197,6 +197,7 @@ class Trial:
 class Bench:
     def __init__(self, args):
         self.build, self.matrix, self.only = os.path.abspath(args.build), args.matrix, args.only
+        self.part = args.part
         self.seed, self.lock = args.seed, threading.Lock()
         self.top = tempfile.mkdtemp(prefix="drover-crash.")
         self.lanes = []
@@ -366,7 +367,8 @@ class Bench:
         changes = SMALL if self.matrix == "small" and not self.only else tuple(CHANGES)
         self.side_by_side([c for c in changes if not self.only or self.only.split(":")[0] in c], learn)
         say("crash: " + ", ".join(f"{c}: {len(l)} faults" for c, l in sorted(lists.items())))
-        self.side_by_side(by_turns(lists.values()), lambda nodes, job: self.attempt(nodes, *job))
+        trials = part_of([trial for change in sorted(lists) for trial in lists[change]], self.part)
+        self.side_by_side(trials, lambda nodes, job: self.attempt(nodes, *job))
 
 
 def pattern_of(sql):
@@ -394,6 +396,7 @@ def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
+    p.add_argument("--part", default="1/1")
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only", default="")
     args = p.parse_args()

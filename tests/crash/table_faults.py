@@ -77,6 +77,13 @@ def by_turns(lists):
     return [one[i] for i in range(max(map(len, lists), default=0)) for one in lists if i < len(one)]
 
 
+def part_of(trials, part):
+    """`part` is "K/N". The N parts together have every trial once."""
+    number, count = map(int, part.split("/"))
+    print(f"crash: part {part} of {len(trials)} trials", flush=True)
+    return trials[number - 1::count]
+
+
 def by_sorts(faults, sorts, first):
     """One fault of each sort in turn, from sort number `first` on, so that a short sample meets them all."""
     first %= len(sorts)

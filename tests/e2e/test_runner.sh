@@ -23,6 +23,42 @@ expect 0 "cmocka's skips count" '^0 passed, 0 failed, 1 skipped' -- \
     tasks "$(says a '[  PASSED  ] 0 test(s).\n[  SKIPPED ] 4 test(s), listed below:')"
 expect 1 "no test is no success" -- tasks ''
 
+# The faulty program runs in the background, and neither its exit code nor its output reaches the runner.
+cat >"$top/faulty.c" <<'C'
+#include <assert.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdlib.h>
+static volatile int shared = INT_MAX;
+static void *clear(void *arg) { shared = 0; return arg; }
+int main(int count, char **words)
+{
+    char *volatile block = malloc(1);
+    pthread_t thread;
+    if (words[1][0] == 'l') { block = NULL; exit(1); }
+    free(block);
+    if (words[1][0] == 'f') return block[0];
+    if (words[1][0] == 'o') return shared + count;
+    if (words[1][0] == 'r') { pthread_create(&thread, NULL, clear, NULL); while (shared) {} pthread_join(thread, NULL); }
+    assert(words[1][0] != 'a');
+    return 1;
+}
+C
+cc -fsanitize=address,undefined -fno-sanitize-recover=undefined "$top/faulty.c" -o "$top/asan"
+cc -fsanitize=thread "$top/faulty.c" -o "$top/tsan"
+hidden() { tasks "Task('a', ['sh', '-c', '$top/$1 $2 >/dev/null 2>&1 & wait; echo 1 passed, 0 failed'])"; }
+while read -r sanitizer fault report; do
+    expect 1 "a hidden $fault fails the test" "$report" -- hidden "$sanitizer" "$fault"
+    rm -r "$(sed -n 's/.*reports of a sanitizer in //p' "$out" | tail -n 1)"
+done <<LIST
+asan freed-memory heap-use-after-free
+asan leak LeakSanitizer
+asan overflow __ubsan_handle_add_overflow
+asan assertion __assert_fail
+tsan race data.race
+LIST
+expect 0 "a process may fail without a report" '^1 passed, 0 failed' -- hidden asan clean
+
 for isolate in 0 1; do
     export DROVER_TEST_ISOLATE=$isolate
     expect 7 "the exit code is the test's" -- "$here/../one.sh" 60 sh -c 'exit 7'
