@@ -195,6 +195,7 @@ struct dr_rollback;
 DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
                                         const struct dr_rollback *rollback, const char *reason,
                                         struct dr_err *err);
+DR_MUST enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, struct dr_err *err);
 
 /* archives.c: records that rows are about to be sent; if this fails, they must not be. Replaces
  * control characters in `line`. `op_id` may be 0. Durable. */

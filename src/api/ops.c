@@ -219,10 +219,8 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    if (now && reason[0] == '\0') {
-        reason = "stop now";
-    }
-    return dr_api_answer_wish(c, now ? DR_WISH_ROLLBACK : DR_WISH_STOP, NULL, reason, err);
+    return now ? dr_api_stop_now(c, reason, err)
+               : dr_api_answer_wish(c, DR_WISH_STOP, NULL, reason, err);
 }
 
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /operations/{id}/rollback: stores the wish for a rollback, or answers its dry run. Runs on
- * the request's thread. */
+/* POST /operations/{id}/rollback, and the stop with "now": stores the wish for a rollback, or
+ * answers its dry run. Runs on the request's thread. */
 #include <string.h>
 
 #include "api/api_private.h"
@@ -26,6 +26,7 @@ static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr
     (void)dr_jr_bool(&r, "same_database", false, &b->request.is_same_database);
     (void)dr_jr_string(&r, "dest", false, &b->request.dest_url);
     (void)dr_jr_bool(&r, "keep_dest", false, &b->request.keeps_dest);
+    (void)dr_jr_bool(&r, "undo_later", false, &b->request.undoes_later);
     (void)dr_jr_object(&r, "options", false, &b->request.fit);
     (void)dr_jr_bool(&r, "reset_options", false, &b->request.resets_fit);
     enum dr_code rc = dr_jr_finish(&r);
@@ -54,27 +55,37 @@ static bool is_redirected(const struct dr_rollback_request *request)
            json_object_get(request->fit, "rename_table") != NULL;
 }
 
-enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
+static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_err *err)
 {
     const struct dr_serve *serve = c->api->serve;
-    struct body b = {.reason = ""};
     struct dr_rollback r = {0};
     struct dr_op op;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_op(serve->queue, c->op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->place, err);
+    }
+    if (rc == DR_OK) {
+        rc = b->is_dry_run ? dry_run(c, &r, err)
+                           : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b->reason, err);
+    }
+    dr_rollback_fini(&r);
+    return rc;
+}
+
+enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
+{
+    struct body b = {.reason = ""};
     enum dr_code rc = read_body(c, &b, err);
     if (rc == DR_OK && is_redirected(&b.request)) {
         rc = dr_call_need(c, DR_ROLE_ADMIN, "a rollback to another URL or table", err);
     }
-    if (rc == DR_OK) {
-        c->place = DR_AT_DATA;
-        rc = dr_queue_op(serve->queue, c->op_id, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_rollback_init(&r, serve->queue, serve->context, &op, &b.request, &c->place, err);
-    }
-    if (rc == DR_OK) {
-        rc = b.is_dry_run ? dry_run(c, &r, err)
-                          : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b.reason, err);
-    }
-    dr_rollback_fini(&r);
-    return rc;
+    return rc == DR_OK ? answer(c, &b, err) : rc;
+}
+
+enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, struct dr_err *err)
+{
+    const struct body b = {.request.is_stop = true,
+                           .reason = reason[0] != '\0' ? reason : "stop now"};
+    return answer(c, &b, err);
 }

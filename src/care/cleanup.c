@@ -10,6 +10,7 @@
 #include "care/policy/runner.h"
 #include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
+#include "engine/undo/rollback.h"
 #include "tables/health/health.h"
 
 enum { RECORDS_MAX = 1024 };
@@ -145,6 +146,19 @@ static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *er
     return DR_OK;
 }
 
+static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_rollback r;
+    enum dr_place place = DR_AT_NOTHING;
+    const enum dr_code rc = dr_rollback_init(&r, w->queue, w->context, op,
+                                             &(struct dr_rollback_request){0}, &place, err);
+    dr_rollback_fini(&r);
+    return rc != DR_OK || w->is_dry_run
+               ? rc
+               : dr_queue_rollback_as_cleanup(w->queue, op->id, w->by,
+                                              "cleanup: failed and left alone", err);
+}
+
 static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_err failure = {0};
@@ -164,9 +178,7 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
         return add_error(w->left, op->group,
                          "it has failed: fix the cause and retry it, or roll it back", err);
     }
-    if (!w->is_dry_run &&
-        dr_queue_rollback_as_cleanup(w->queue, op->id, w->by, "cleanup: failed and left alone",
-                                     &failure) != DR_OK) {
+    if (ask_rollback(w, op, &failure) != DR_OK) {
         return add_error(w->errors, op->group, failure.msg, err);
     }
     return add(w->items,

@@ -38,6 +38,8 @@ enum { FORM_WORDS_MAX = 32 };
     {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,        \
      .is_url = true},                                                                              \
     {"keep-dest", NULL, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
+    {"undo-later", NULL, "also put back what later operations have deleted or masked", \
+     .type = DR_OPT_FLAG}, \
     {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64}, \
     OPT_UNDO_SPEED, \
     OPT_REASON

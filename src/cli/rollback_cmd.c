@@ -9,6 +9,7 @@
 #include "cli/served.h"
 #include "engine/draft.h"
 #include "engine/operation/paths.h"
+#include "engine/undo/conflicts.h"
 #include "engine/undo/rollback.h"
 
 /* ---- options ---- */
@@ -39,6 +40,7 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
     *out = (struct dr_rollback_request){.resets_fit = dr_args_has(a, "reset-options"),
                                         .is_same_database = dr_args_has(a, "same-database"),
                                         .keeps_dest = dr_args_has(a, "keep-dest"),
+                                        .undoes_later = dr_args_has(a, "undo-later"),
                                         .to_step = (int64_t)to};
     if (dr_args_has(a, "to") && (to == 0 || to >= INT64_MAX)) {
         return dr_fail(err, DR_USAGE,
@@ -101,6 +103,15 @@ static void show_differences(const struct dr_cli *c, const struct dr_rollback *r
     json_decref(preview);
 }
 
+/* Also with --quiet, since a script would otherwise take these items to be back. */
+static void say_later(const json_t *causes, int64_t op_id)
+{
+    struct dr_str line = {0};
+    dr_rollback_print_later(causes, op_id, &line);
+    (void)fputs(dr_str_text(&line), stderr);
+    dr_str_fini(&line);
+}
+
 /* Whether a new round would change neither the store nor the result. */
 static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, bool *is_out,
                                 struct dr_err *err)
@@ -110,14 +121,17 @@ static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, b
     *is_out =
         json_is_true(json_object_get(preview, "complete")) &&
         json_integer_value(json_object_get(json_object_get(preview, "items"), "missing")) == 0;
+    if (*is_out) {
+        say_later(json_object_get(preview, "causes"), r->op.id);
+    }
     json_decref(preview);
     return rc;
 }
 
 /* Scripts repeat a finished rollback without --yes. That stays a success while nothing is missing,
  * but writing needs the confirmation. */
-static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, bool is_stop,
-                                bool *is_out, struct dr_err *err)
+static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, bool *is_out,
+                                struct dr_err *err)
 {
     bool can_repeat = false;
     *is_out = false;
@@ -125,7 +139,7 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
         return DR_OK;
     }
     enum dr_code rc = dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err);
-    *is_out = is_stop || !can_repeat;
+    *is_out = r->is_stop || !can_repeat;
     if (rc != DR_OK || *is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit ||
         r->has_new_url || c->is_yes || dr_cli_has_terminal(c)) {
         return rc;
@@ -195,20 +209,34 @@ static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, s
     return rc;
 }
 
+static void count_cause(void *causes, const json_t *line)
+{
+    const char *cause = json_string_value(json_object_get(line, "cause"));
+    (void)json_object_set_new(causes, cause,
+                              json_integer(json_integer_value(json_object_get(causes, cause)) +
+                                           json_integer_value(json_object_get(line, "items"))));
+}
+
 enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
                                       struct dr_err *err)
 {
+    struct dr_err ignored = {0};
+    json_t *causes = json_object();
     enum dr_code rc = dr_cli_conclude(c, op_id, true, exit_out, err);
+    if (rc == DR_OK && dr_conflicts_each(c->queue, op_id, count_cause, causes, &ignored) == DR_OK) {
+        say_later(causes, op_id);
+    }
+    json_decref(causes);
     return rc == DR_OK && dr_args_has(c->args, "to") ? judge_part(c, op_id, exit_out, err) : rc;
 }
 
-static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, bool is_stop,
-                              int *exit_out, struct dr_err *err)
+static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
+                              struct dr_err *err)
 {
     const struct dr_op *op = &r->op;
     const struct dr_cli_reason reason = dr_cli_reason(c);
     bool is_over = false;
-    enum dr_code rc = is_needless(c, r, is_stop, &is_over, err);
+    enum dr_code rc = is_needless(c, r, &is_over, err);
     if (rc == DR_OK && is_over) {
         dr_cli_catch_up_records(c);
         return dr_cli_conclude(c, op->id, true, exit_out, err);
@@ -223,8 +251,8 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, boo
     }
     if (rc == DR_OK) {
         c->place = DR_AT_DATA;
-        rc = dr_rollback_ask(r, c->who,
-                             reason.text[0] == '\0' && is_stop ? "stop --now" : reason.text, err);
+        rc = dr_rollback_ask(
+            r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --now" : reason.text, err);
     }
     if (rc == DR_OK) {
         rc = undo_to_the_end(c, op->id, err);
@@ -240,6 +268,7 @@ static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr
     struct dr_op op;
     json_t *given = json_object();
     enum dr_code rc = read_request(c->args, given, &request, err);
+    request.is_stop = is_stop;
     if (rc == DR_OK) {
         rc = dr_cli_op(c, &op, err);
     }
@@ -248,7 +277,7 @@ static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr
     }
     if (rc == DR_OK) {
         rc = dr_args_has(c->args, "dry-run") ? dry_run(c, &r, exit_out, err)
-                                             : roll_back(c, &r, is_stop, exit_out, err);
+                                             : roll_back(c, &r, exit_out, err);
     }
     dr_rollback_fini(&r);
     json_decref(given);
@@ -277,8 +306,8 @@ static bool has_any(const struct dr_args *a, const char *const *name, const char
 enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const char *const of_restore[] = {"table", "filter", "key", "into", NULL};
-    static const char *const of_rollback[] = {"to",   "reset-options", "throttled", "reason",
-                                              "dest", "keep-dest",     NULL};
+    static const char *const of_rollback[] = {"to",   "reset-options", "throttled",  "reason",
+                                              "dest", "keep-dest",     "undo-later", NULL};
     const char *chosen = NULL;
     const char *other = NULL;
     uint32_t used = 0;

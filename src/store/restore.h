@@ -23,7 +23,9 @@
     X(ALTERED, "altered", MISFIT)                   /* it would not be read back equal */          \
     X(NO_ROOM, "no_room", MISFIT)                   /* it would push other items out */            \
     X(DEFINITION, "definition_differs", MISFIT)     /* an index or option of a dropped table */    \
-    X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */
+    X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */        \
+    X(LATER, "later_operation", CONFLICT)           /* see engine/undo/later.h */                  \
+    X(LATER_UNKNOWN, "later_unknown", MISFIT)       /* the same, if it may never have been back */
 /* clang-format on */
 enum dr_reject_cause {
 #define X(name, text, fate) DR_REJECT_##name,

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The rollback as its users meet it, on SQLite: the four counts and their list, running it again, the dry run,
-# the options after a migration, a new address, kills, and the same over HTTP.
+# The rollback as its users meet it, on SQLite: the four counts and their list, running it again, later operations,
+# the dry run, the options after a migration, a new address, kills, and the same over HTTP.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
@@ -41,6 +41,106 @@ same "exactly" "$(sql .sha3sum)" "$before"
 "$drover" archive expire 1 --yes --quiet >/dev/null
 expect_json 0 "without an archive a repeat changes nothing" '.status == "rolled back"' -- "$drover" rollback 1 --yes
 expect_error 3 "and a dry run is refused" REFUSED -- "$drover" rollback 1 --dry-run
+
+# --- later operations --------------------------------------------------------------------------------------
+later() { # later TABLE WHERE [OPTION...]
+    later_table=$1 later_where=$2
+    shift 2
+    "$drover" sql purge --url "${url:-sqlite:$db}" --table "$later_table" --where "$later_where" --allow-scan --yes --quiet "$@"
+}
+back() { "$drover" rollback "$@" --yes --quiet 2>/dev/null; }
+purged
+sql "CREATE TABLE u(id INTEGER PRIMARY KEY); INSERT INTO u SELECT value FROM generate_series(1, 400)"
+back 1
+ln -s app.db "$top/link.db"
+url=sqlite:$top/link.db later t 'id <= 40'
+later u 'id <= 100'
+later u 'id <= 300' --irreversible
+later t 'id > 390'
+sql "DELETE FROM t WHERE id BETWEEN 41 AND 45"
+expect_json 0 "a dry run tells later deletions from lost rows" '.items.missing == 5 and .causes == {"later_operation": 40}' \
+    -- "$drover" rollback 1 --dry-run
+expect 0 "a repeat names the option" 'rollback 1 --undo-later' -- "$drover" rollback 1 --yes --quiet
+same "it fills in only the lost rows" "$(sql 'SELECT min(id), count(*) FROM t')" "41|350"
+expect_json 0 "the others are conflicts" "$(counts 260 40 0 0)" -- "$drover" status 1
+expect 0 "a repeat without --yes says the same" 'undo-later' -- "$drover" rollback 1
+expect_error 3 "the option needs --yes" REFUSED --yes -- "$drover" rollback 1 --undo-later
+expect_json 0 "and brings them back" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --undo-later --yes
+later t 'id <= 10'
+expect_json 0 "it does not cover a newer operation" "$(counts 290 10 0 0)" -- "$drover" rollback 1 --yes
+back 6
+sql "DELETE FROM t WHERE id <= 10"
+expect_json 0 "one that is rolled back does not count" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --yes
+"$drover" sql mask --url "sqlite:$db" --table t --where 'id <= 10' --mask name=null --yes --quiet
+back 7
+"$drover" sql mask --url "sqlite:$db" --table t --where 'id <= 4' --mask name=null --yes --quiet
+expect_json 0 "a later mask stays on" "$(counts 6 4 0 0)" -- "$drover" rollback 7 --yes
+same "in the table" "$(rows 't WHERE name IS NULL')" 4
+
+for loss in irreversible expired damaged killed; do
+    purged
+    back 1
+    case $loss in
+    irreversible) later t 'id <= 40' --irreversible ;;
+    expired) later t 'id <= 40' && "$drover" archive expire 2 --yes --quiet >/dev/null ;;
+    damaged) later t 'id <= 40' && rm "$DROVER_DATA"/archive/op-2/*.dra ;;
+    killed)
+        DROVER_FAULT=erase.after=kill later t 'id <= 40' --batch-min 50 2>/dev/null
+        same "the later purge is killed" $? 137
+        ;;
+    esac
+    "$drover" cleanup --queue --older-than 0s --yes --quiet >/dev/null
+    expect_json 0 "$loss: its rows stay deleted" "$(counts 260 40 0 0)" -- "$drover" rollback 1 --yes
+    same "$loss: in the table" "$(rows)" 360
+done
+
+purged
+later t 'id > 390' --irreversible
+expect_json 0 "nothing holds up rows that have never been back" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --yes
+purged
+"$drover" restore 1 --key 7 --key 8 --yes --quiet
+later t 'id = 7'
+expect_json 0 "a restored row that was purged again stays out" "$(counts 299 1 0 0)" -- "$drover" rollback 1 --yes
+purged
+DROVER_FAULT=restore.after@2=kill back 1
+same "a killed rollback has brought some rows back" "$? $(rows)" "137 200"
+later t 'id BETWEEN 241 AND 260'
+expect_json 0 "so do rows of a killed rollback" '.status == "rolled back"' -- "$drover" rollback 1
+same "which brings back the rest" "$(rows) $(rows 't WHERE id BETWEEN 241 AND 260')" "380 0"
+purged
+refuse_some
+back 1
+later t 'id <= 4' --irreversible
+sql "ALTER TABLE t DROP COLUMN note"
+expect_json 9 "an unknown fate does not complete a rollback" "$(counts 293 0 7 0)" -- "$drover" rollback 1 --yes
+same "and is listed" "$(listed)" "1 later_unknown 1 later_unknown 5 later_unknown "
+
+make_table
+sql "CREATE TABLE c(id INTEGER PRIMARY KEY, t_id INTEGER REFERENCES t); CREATE INDEX c_t ON c(t_id);
+     INSERT INTO c SELECT value, value FROM generate_series(1, 400)"
+later t 'id <= 100' --with-children
+back 1
+later t 'id <= 10' --with-children
+later c 'id BETWEEN 11 AND 15'
+sql "DELETE FROM c WHERE id = 50"
+expect_json 0 "families stay deleted, and so do single children" "$(counts 175 25 0 0)" -- "$drover" rollback 1 --yes
+same "in both tables" "$(rows) $(rows c)" "390 385"
+later c 'id BETWEEN 101 AND 110'
+back 4
+later t 'id BETWEEN 101 AND 103' --with-children --irreversible
+expect_json 0 "a family without an archive counts for its children" "$(counts 7 3 0 0)" -- "$drover" rollback 4 --yes
+drop() { "$drover" tenant drop --url "sqlite:$db" --database main --drop-when-empty --yes --quiet; }
+fresh
+drop && back 1 && drop
+expect_json 0 "a tenant that was dropped again stays dropped" '.items.undone == 0' -- "$drover" rollback 1 --yes
+same "with its tables" "$(rows sqlite_schema)" 0
+
+make_table
+later t 'id <= 40' --dest "sqlite:$top/history.db" --dest-table old
+back 1
+later t 'id <= 10' --dest "sqlite:$top/history.db" --dest-table old
+back 1
+same "a later move stays" "$(rows) $(sqlite3 "$top/history.db" 'SELECT count(*) FROM old')" "390 10"
 
 # --- conflicts and misfits ---------------------------------------------------------------------------------
 purged
@@ -133,9 +233,9 @@ address=127.0.0.1:$(reserve_port)
 "$drover" serve --listen "$address" --tokens "$top/tokens" >"$top/serve.out" 2>&1 &
 pids="$pids $!"
 truth "the daemon starts" until_true 20 curl -fs "http://$address/readyz"
-post() { # post ROLE BODY: prints the status
+post() { # post ROLE BODY [PATH]: prints the status
     curl -s -o "$json_out" -w '%{http_code}' -H "Authorization: Bearer $1-0123456789abcdef" \
-        "http://$address/operations/1/rollback" --json "$2"
+        "http://$address/operations/${3:-1/rollback}" --json "$2"
 }
 same "a dry run is answered" "$(post operator '{"dry_run": true}')" 200
 holds "with the difference" '.items.misfits == 300 and .differences[0].kind == "column_dropped"'
@@ -154,4 +254,16 @@ truth "and settles it" until_true 20 status_is 1 "rolled back"
 sql "DELETE FROM t WHERE id = 1"
 expect_json 0 "the command follows the daemon through another round" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --yes
 same "all rows are back" "$(rows)" 400
+later t 'id <= 40'
+ended_with() { until_true 20 answers ".status == \"rolled back\" and $(counts "$@")" "$drover" status 1; }
+same "a repeat is accepted after a later purge" "$(post operator '{}')" 202
+truth "and leaves its rows alone" ended_with 260 40 0 0
+expect 0 "also with --server" 'undo-later' -- \
+    env DROVER_TOKEN=operator-0123456789abcdef "$drover" rollback 1 --server "http://$address" --yes --quiet
+same "a stop does not repeat a rollback" "$(post operator '{"now": true}' 1/stop)" 409
+same "none of these has written" "$(rows)" 360
+same "undo_later is accepted" "$(post operator '{"undo_later": true}')" 202
+truth "and brings them back" ended_with 300 0 0 0
+"$drover" restore 2 --key 1 --yes --quiet
+same "a stop has the guards of a rollback" "$(post operator '{"now": true}' 3/stop)" 409
 finish

@@ -8,6 +8,7 @@
 
 #include "base/fault.h"
 #include "base/json_scan.h"
+#include "engine/custody/custody.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
@@ -250,7 +251,10 @@ static enum dr_code run_back(struct call *c, struct dr_err *err)
     if (c->unasked.id == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_roll_back_child(c->queue, c->unasked.id, err);
+    enum dr_code rc = dr_custody_catch_up(c->queue, &c->unasked, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_roll_back_child(c->queue, c->unasked.id, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -16,6 +16,7 @@
 #include "base/bell.h"
 #include "base/fault.h"
 #include "engine/step/step_private.h"
+#include "engine/undo/later.h"
 #include "store/dest.h"
 
 enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
@@ -372,7 +373,8 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
     uint64_t missing = 0;
     enum dr_code rc = load_whole(m, run->reader, n, &item, err);
     for (uint64_t i = 0; rc == DR_OK && i < m->frame->count; i++) {
-        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i)) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i) &&
+            dr_later_reject(run->env->undo, n, i) == NULL) {
             const struct dr_reject *reject = (restored++)->reject;
             m->frame->item[i].has_stayed =
                 reject == NULL ||

@@ -3,13 +3,14 @@
  * Last first, because an item that was archived twice (left alone once because it had changed,
  * erased later) must come back in its newest form. Every item is counted as restored, conflict,
  * misfit or damaged, and the last three are listed. Items of erased people are left out, and
- * counted apart. */
+ * counted apart. Those that a later operation has deleted are only looked for. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/fault.h"
 #include "engine/erasure/sieve.h"
 #include "engine/step/step_private.h"
+#include "engine/undo/later.h"
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
  * counted before it is put back. A frame that cannot be probed any more counts as erased. */
@@ -139,7 +140,12 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK && !run->spec.with_archive) {
         rc = dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
     }
-    if (rc == DR_OK && run->spec.range.partition != NULL) {
+    if (rc == DR_OK) {
+        rc = dr_later_look(run->env, l, err);
+    }
+    /* A later operation that has taken all its rows may have dropped the partition too. */
+    if (rc == DR_OK && run->spec.range.partition != NULL &&
+        (l->mark.done == 0 || dr_later_count(run->env->undo) < l->mark.done)) {
         rc = dr_step_remake_partition(run, err);
     }
     if (rc == DR_OK) {
@@ -306,8 +312,30 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
                                     run->env->batch, err);
 }
 
-/* Takes the items of erased people out of the batch, which has those that load_chosen has taken. */
-static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+/* Items that must not be written, for one reason (engine/undo/later.h). */
+struct withheld {
+    const struct dr_reject *reject;
+    struct dr_item *item; /* in the batch's arena */
+    uint64_t count;
+};
+
+static enum dr_code withhold(struct withheld group[2], const struct dr_batch *b, uint64_t i,
+                             const struct dr_reject *reject, struct dr_err *err)
+{
+    struct withheld *w = &group[group->reject != NULL && group->reject != reject];
+    w->reject = reject;
+    if (w->item == NULL &&
+        (w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    w->item[w->count++] = b->item[i];
+    return DR_OK;
+}
+
+/* Takes the items of erased people and of later operations out of the batch, which has those that
+ * load_chosen has taken. */
+static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withheld group[2],
+                              struct dr_err *err)
 {
     const struct dr_chosen_frame *f = dr_choice_frame(&run->left_out, run->lease->step_id, n);
     struct dr_batch *b = run->env->batch;
@@ -315,17 +343,55 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct dr_err
     uint64_t count = 0;
     uint64_t from = 0;
     uint64_t kept = 0;
-    if (f == NULL || b->count == 0) {
+    if ((f == NULL && !dr_later_has_frame(run->env->undo, n)) || b->count == 0) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
+    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count && from < b->count; i++) {
-        if (item[i].outcome != DR_ARCHIVE_STAYED && is_chosen(run, n, i)) {
-            b->item[kept] = b->item[from++];
-            kept += !dr_choice_has_item(f, i);
+        if (item[i].outcome == DR_ARCHIVE_STAYED || !is_chosen(run, n, i)) {
+            continue;
         }
+        const struct dr_reject *later = dr_later_reject(run->env->undo, n, i);
+        if (later == NULL) {
+            b->item[kept] = b->item[from];
+            kept += !dr_choice_has_item(f, i);
+        } else if (!dr_choice_has_item(f, i)) {
+            rc = withhold(group, b, from, later, err);
+        }
+        from++;
     }
     b->count = kept;
+    return rc;
+}
+
+/* A dry run shows which of them are in the store, or in conflict. The others stay out. */
+static enum dr_code count_withheld(struct dr_step_run *run, const struct withheld *w,
+                                   struct counts *c, struct dr_err *err)
+{
+    struct dr_undo *undo = run->env->undo;
+    const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
+    const uint64_t position = run->lease->mark.undo_position;
+    struct dr_range range = run->spec.range;
+    struct dr_batch b = *run->env->batch;
+    struct dr_tally tally = {0};
+    range.restore = &trying;
+    b.item = w->item;
+    b.count = w->count;
+    const enum dr_code rc = dr_store_restore(run->env->session.store, &range, &b, &tally, err);
+    uint64_t missing = w->count - tally.same;
+    for (uint64_t i = 0; rc == DR_OK && i < w->count; i++) {
+        const struct dr_reject *reject = w->item[i].reject;
+        if (reject != NULL && dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
+            dr_undo_list(undo, position, range.collection, reject);
+            c->fate[DR_FATE_CONFLICT]++;
+            missing--;
+        }
+    }
+    if (rc == DR_OK && missing > 0) {
+        dr_undo_list_many(undo, position, range.collection, missing, w->reject);
+        c->fate[dr_reject_fate(w->reject->cause)] += missing;
+    }
+    c->back += tally.same;
     return rc;
 }
 
@@ -336,9 +402,10 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         run->lease->mark.done == 0) {
         return DR_OK; /* its rows never left the table */
     }
+    struct withheld withheld[2] = {0};
     enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_OK) {
-        rc = leave_out(run, n, err);
+        rc = leave_out(run, n, withheld, err);
     }
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
@@ -353,7 +420,10 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     if (rc == DR_OK && run->env->batch->count > 0) {
         rc = restore_batch(run, n, c, report, err);
     }
-    report->read = run->env->batch->count;
+    for (size_t i = 0; rc == DR_OK && i < 2 && withheld[i].count > 0; i++) {
+        rc = count_withheld(run, &withheld[i], c, err);
+    }
+    report->read = run->env->batch->count + withheld[0].count + withheld[1].count;
     report->bytes = run->env->batch->bytes;
     report->items = c->written;
     return rc;
@@ -384,7 +454,10 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         report->is_done = true;
         return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
     }
-    enum dr_code rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
+    enum dr_code rc = dr_later_look(run->env, run->lease, err);
+    if (rc == DR_OK) {
+        rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
+    }
     struct dr_progress_mark next = *m;
     if (is_partial(run)) { /* what the step has erased says nothing about the chosen items */
         next.done = UINT64_MAX;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/step/step_private.h"
+#include "engine/undo/later.h"
 
 enum { CHECK_ITEMS = 10000 };
 
@@ -102,11 +103,15 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
 }
 
 /* Look before undoing: what is gone need not be removed, and a node that does not answer is asked
- * again later, with nothing half done. */
+ * again later, with nothing half done. What a later operation has done again stays done. */
 static enum dr_code check_undo(const struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
-    enum dr_code rc = dr_session_check(&run->env->session, l->node, l->rollback_query, true, err);
+    enum dr_code rc = l->undo_round > 0 ? dr_later_has_rerun(run->env, l, is_done, err) : DR_OK;
+    if (rc != DR_OK || *is_done) {
+        return rc;
+    }
+    rc = dr_session_check(&run->env->session, l->node, l->rollback_query, true, err);
     *is_done = rc == DR_NOT_FOUND;
     if (*is_done) {
         dr_err_clear(err);

@@ -123,6 +123,20 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     }
 }
 
+void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str *out)
+{
+    char count[COUNT_BYTES];
+    const json_int_t items =
+        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER))) +
+        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN)));
+    if (items > 0) {
+        dr_str_addf(out,
+                    "left alone: %s, which a later operation has or may have deleted or masked; "
+                    "to put them back too: drover rollback %lld --undo-later\n",
+                    dr_human_count((uint64_t)items, count, sizeof count), (long long)op_id);
+    }
+}
+
 void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
 {
     char steps[COUNT_BYTES];
@@ -131,4 +145,6 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
     dr_rollback_print_differences(preview, true, out);
     dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", steps));
     dr_rollback_print_counts(preview, out);
+    dr_rollback_print_later(json_object_get(preview, "causes"),
+                            json_integer_value(json_object_get(preview, "operation")), out);
 }

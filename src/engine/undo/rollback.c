@@ -13,6 +13,7 @@
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
+#include "engine/undo/later.h"
 #include "store/dest.h"
 
 enum { FIT_BYTES_MAX = 256 * 1024 };
@@ -51,7 +52,7 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
     const char *key;
     json_t *value;
     r->has_new_fit = request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
-                     json_object_size(request->fit) > 0;
+                     request->undoes_later || json_object_size(request->fit) > 0;
     if (!r->has_new_fit) {
         return DR_OK;
     }
@@ -72,6 +73,9 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
         bad |= json_object_set_new(r->fit, "keep_dest", json_true());
     } else if (request->dest_url != NULL) {
         (void)json_object_del(r->fit, "keep_dest");
+    }
+    if (request->undoes_later) {
+        bad |= json_object_set_new(r->fit, DR_LATER_OPTION, json_integer(dr_queue_now(r->queue)));
     }
     json_object_foreach((json_t *)request->fit, key, value)
     {
@@ -225,8 +229,11 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
 {
     struct dr_rollback_request stored = *request;
     json_t *urls = json_pack("{s:s*, s:s*}", "store", request->url, "dest", request->dest_url);
-    *r = (struct dr_rollback){
-        .queue = q, .context = context, .op = *op, .to_step = request->to_step};
+    *r = (struct dr_rollback){.queue = q,
+                              .context = context,
+                              .op = *op,
+                              .to_step = request->to_step,
+                              .is_stop = request->is_stop};
     *place_out = DR_AT_NOTHING;
     enum dr_code rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
     if (rc == DR_OK && dr_queue_is_shared(q)) {
@@ -252,6 +259,9 @@ void dr_rollback_fini(struct dr_rollback *r)
 enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
                              struct dr_err *err)
 {
+    if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
+    }
     enum dr_code rc = dr_custody_catch_up(r->queue, &r->op, err);
     if (rc != DR_OK) {
         return rc;

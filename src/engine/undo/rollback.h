@@ -16,6 +16,8 @@ struct dr_rollback_request {
     bool is_same_database; /* the operator vouches for `url` */
     const char *dest_url;  /* of the history table; NULL: the operation's own */
     bool keeps_dest;       /* leave the history table as it is; kept like `fit` */
+    bool undoes_later;     /* ignore the operations that have run until now (later.h) */
+    bool is_stop;          /* "stop now": it does not repeat a rollback that has ended */
     int64_t to_step;       /* see struct dr_rollback_wish; 0: everything */
 };
 
@@ -26,7 +28,7 @@ struct dr_rollback {
     int64_t to_step;
     json_t *fit; /* all options that apply, or NULL */
     json_t *job; /* with a new URL of the history table, or NULL */
-    bool has_new_fit, has_new_url;
+    bool has_new_fit, has_new_url, is_stop;
     const struct dr_choice *choice; /* for the preview of a restore; otherwise NULL */
 };
 
@@ -53,6 +55,8 @@ DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_re
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);
 /* The four counts of a dry run, and what would not come back. */
 void dr_rollback_print_counts(const json_t *preview, struct dr_str *out);
+/* A line for the items that stay out because of later operations, if `causes` has any. */
+void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str *out);
 void dr_rollback_print_preview(const json_t *preview, struct dr_str *out);
 
 #endif

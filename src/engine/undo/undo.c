@@ -19,6 +19,7 @@
 #include "engine/operation/show.h"
 #include "engine/queue/documents.h"
 #include "engine/undo/conflicts.h"
+#include "engine/undo/later.h"
 
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l)
 {
@@ -34,6 +35,8 @@ void dr_undo_fini(struct dr_undo *u)
 {
     dr_str_fini(&u->lines);
     dr_cipher_key_wipe(&u->key);
+    dr_later_destroy(u->later);
+    u->later = NULL;
 }
 
 void dr_undo_discard(struct dr_undo *u)
@@ -71,11 +74,18 @@ void dr_undo_list_with(struct dr_undo *u, uint64_t position, const char *table,
     add_line(u, position, table, reject, 1, more);
 }
 
+void dr_undo_list_many(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
+                       const struct dr_reject *reject)
+{
+    const struct dr_reject line = {.cause = reject->cause, .key = "null", .reason = reject->reason};
+    add_line(u, position, table == NULL ? "" : table, &line, items, NULL);
+}
+
 void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
                          const char *reason)
 {
-    const struct dr_reject reject = {.cause = DR_REJECT_DAMAGED, .key = "null", .reason = reason};
-    add_line(u, position, table == NULL ? "" : table, &reject, items, NULL);
+    dr_undo_list_many(u, position, table, items,
+                      &(struct dr_reject){.cause = DR_REJECT_DAMAGED, .reason = reason});
 }
 
 static enum dr_code open_locked(const char *path, int flags, int *fd_out, struct dr_err *err)

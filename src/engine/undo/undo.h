@@ -16,6 +16,7 @@
 #include "engine/undo/choice.h"
 #include "store/restore.h"
 
+struct dr_later;
 struct dr_lease;
 struct dr_queue;
 
@@ -36,6 +37,7 @@ struct dr_undo {
     /* A dry run gets the saved lines instead of the file. May be NULL. */
     void (*show)(void *arg, const struct dr_str *lines);
     void *arg;
+    struct dr_later *later; /* later.h; owned, and may be handed on to the next step */
 };
 /* For writing, without options. Borrows `data_dir`. */
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l);
@@ -57,6 +59,9 @@ DR_MUST enum dr_code dr_undo_recall(const struct dr_undo *u,
 /* One line for `items` items whose keys are lost with their frame. `table` may be NULL. */
 void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
                          const char *reason);
+/* One line for `items` items with the same cause, without their keys. */
+void dr_undo_list_many(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
+                       const struct dr_reject *reject);
 /* Call before the batch counts as done. Durable; does nothing without lines. */
 DR_MUST enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err);
 /* Forgets the lines of a batch that has failed. */

@@ -10,6 +10,7 @@
 #include "engine/custody/secrecy.h"
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
+#include "engine/undo/later.h"
 #include "engine/worker/worker_private.h"
 #include "store/connection/sqldb_fence.h"
 
@@ -509,6 +510,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
     undo.shared = dr_queue_is_shared(q) ? q : NULL;
     undo.restore.fit = facts.fit;
+    undo.later = w->later;
     if (l->is_undo) {
         w->request_op = 0; /* a rollback may have given the job a new URL */
     }
@@ -522,6 +524,8 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
         rc = run_step(w, l, &undo, err);
         dr_sqldb_set_fence(NULL);
     }
+    w->later = l->is_undo ? undo.later : NULL;
+    undo.later = l->is_undo ? NULL : undo.later;
     dr_undo_fini(&undo);
     json_decref(facts.fit);
     return rc;
@@ -765,4 +769,6 @@ void dr_worker_fini(struct worker *w)
     w->request = NULL;
     dr_batch_destroy(w->batch);
     w->batch = NULL;
+    dr_later_destroy(w->later);
+    w->later = NULL;
 }

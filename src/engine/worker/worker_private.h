@@ -247,6 +247,7 @@ struct worker {
     struct dr_scan_notes scan;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
+    struct dr_later *later;  /* kept from one step of a rollback to the next */
     int64_t request_op;      /* whose request is kept */
     char *request;
     unsigned store_count;

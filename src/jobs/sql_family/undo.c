@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
+#include "engine/undo/later.h"
 
 enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50 };
 
@@ -288,7 +289,9 @@ static void foresee_parents(struct family_run *r, const json_t *before)
         family_resets_find_restored(&r->restorer, s);
         family_look(&r->restorer, &(struct dr_sql_part){&s->shape, s->row, s->count});
         for (size_t i = 0; i < s->count; i++) {
-            if (s->row[i].outcome == DR_ROW_REJECTED) {
+            if (s->row[i].outcome == DR_ROW_REJECTED ||
+                (s->row[i].outcome == DR_ROW_PENDING &&
+                 dr_later_is_cause(s->row[i].reject.cause))) {
                 family_lose(&r->restorer, s, &s->row[i], NULL);
             }
         }
@@ -524,6 +527,9 @@ bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
     }
     memset(w->rejected, 0, sizeof w->rejected);
     w->undone = w->written = 0;
+    if (family_ok(&r->db)) {
+        r->db.rc = dr_later_look(r->env, r->lease, &r->db.err);
+    }
     if (!is_last) {
         report->read = is_writing(r) ? step(r, false) : try_frames(r);
     } else if (m->undo_position == w->position) { /* otherwise the last batch has been saved */

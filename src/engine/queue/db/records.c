@@ -209,13 +209,18 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
  * step that has begun may have erased more than it has counted. */
-/* An atomic operation that was stopped half way still holds what it has begun. */
+/* An atomic operation that was stopped half way still holds what it has begun. While an archive can
+ * be rolled back, that needs its restores and what ran after its items came back (later.h). */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
     " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND e.closed_at=0)"      \
+    " AND (atomic=1 OR is_rolling_back=1 OR NOT EXISTS(SELECT 1 FROM operations a WHERE"           \
+    " a.archive_days>0 AND a.archive_expired=0 AND a.items_done>0 AND a.id<>operations.id AND"     \
+    " a.id IN (SELECT op_id FROM rollbacks WHERE started_at<=operations.ended_at UNION ALL SELECT" \
+    " r.source_op FROM operations r WHERE r.source_op>0 AND r.started_at<=operations.ended_at)))"  \
     " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the operations that a rollback must not undo. Any thread. */
+#include "engine/queue/later.h"
+
+#include <text/engine/queue/db/sql/later_operations.sql.h>
+#include <text/engine/queue/db/sql/returns.sql.h>
+
+#include "base/json_build.h"
+#include "engine/queue/db/queue_private.h"
+
+struct reading {
+    struct dr_later_ops *out;
+    dr_wall_ms since;
+};
+
+static void take_returns(struct queue_statement *st, void *arg)
+{
+    struct reading *r = arg;
+    r->since = dr_q_number(st, 0);
+    r->out->returns = (uint64_t)dr_q_number(st, 1);
+    r->out->was_complete = dr_q_number(st, 2) != 0;
+}
+
+static void take_op(struct queue_statement *st, void *list)
+{
+    dr_json_push(
+        list, json_pack("[I, I]", (json_int_t)dr_q_number(st, 0), (json_int_t)dr_q_number(st, 1)));
+}
+
+enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ignored_until,
+                                struct dr_later_ops *out, struct dr_err *err)
+{
+    struct reading r = {.out = out};
+    *out = (struct dr_later_ops){.ops = json_array()};
+    enum dr_code rc = dr_q_each(&q->r, take_returns, &r, err, returns_sql, "i", op_id);
+    if (rc == DR_OK && out->returns > 0) {
+        rc = dr_q_each(&q->r, take_op, &out->ops, err, later_operations_sql, "iii", op_id, r.since,
+                       ignored_until);
+    }
+    return rc == DR_OK && out->ops == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command, bool *has_out,
+                              struct dr_err *err)
+{
+    static const char sql[] = "SELECT count(*) FROM steps WHERE " QUEUE_STEPS_OF_1
+                              " AND touched=1 AND status<>{undone} AND query=?2";
+    int64_t count = 0;
+    const enum dr_code rc = dr_q_int(&q->r, &count, 0, err, sql, "is", op_id, command);
+    *has_out = count > 0;
+    return rc;
+}

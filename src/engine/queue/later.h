@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What has run since the items of an operation began to come back. Only reads; any thread. */
+#ifndef DR_ENGINE_QUEUE_LATER_H
+#define DR_ENGINE_QUEUE_LATER_H
+
+#include "engine/queue/queue.h"
+
+struct dr_later_ops {
+    uint64_t returns;  /* rollbacks of the operation, and restores from its archive */
+    bool was_complete; /* one of those rollbacks ended without misfits or damage */
+    json_t *ops;       /* [[id, progress_at or -1 while a step is leased]], oldest first */
+};
+/* Lists the operations that may have deleted or masked something since the first of those returns,
+ * and that are not rolled back. Leaves out those that have made no progress since `ignored_until`.
+ * Release out->ops with json_decref, also after a failure. */
+DR_MUST enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ignored_until,
+                                        struct dr_later_ops *out, struct dr_err *err);
+/* Whether the operation has run a step with exactly this command. */
+DR_MUST enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command,
+                                      bool *has_out, struct dr_err *err);
+
+#endif

@@ -1,0 +1,578 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares the keys of a step's items with those in the archives of later operations. What it has
+ * read of those archives serves all steps of a round. Runs on the step's thread. */
+#include "engine/undo/later.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "archive/cell.h"
+#include "base/array.h"
+#include "base/hash.h"
+#include "base/url.h"
+#include "engine/custody/look.h"
+#include "engine/operation/job.h"
+#include "engine/queue/later.h"
+#include "engine/step/step.h"
+#include "engine/undo/address.h"
+
+/* 64 MiB for a table. Beyond that, the answer is unknown. */
+enum { KEYS_MAX = 8 * 1024 * 1024, REASON_BYTES = 256, ID_BYTES = 24 };
+
+/* What later operations have taken from one table. */
+struct taken {
+    uint64_t name; /* a hash of the table's name and of the columns that tell its rows apart */
+    uint64_t *key; /* hashes; sorted between looks */
+    size_t count, room;
+    int64_t unknown_op; /* one that may have taken any row, or 0 */
+    json_t *seen;       /* {ID: the progress of that operation when it was read} */
+};
+
+struct dr_later {
+    uint64_t round; /* a hash of the operation, its round and its options */
+    struct taken *table;
+    size_t table_count, table_room;
+    json_t *is_same_store; /* {ID: BOOL} */
+    /* The step at hand. */
+    int64_t step_id;
+    uint64_t token;
+    bool is_first_return;
+    json_t *ops; /* as at the last look */
+    struct dr_choice known, unknown;
+    uint64_t known_count;
+    struct dr_reject known_reject, unknown_reject;
+    char known_reason[REASON_BYTES], unknown_reason[REASON_BYTES];
+};
+
+struct look {
+    const struct dr_step_env *env;
+    const struct dr_lease *lease;
+    struct dr_later *later;
+    struct dr_later_ops found;
+    struct dr_op other;
+    struct dr_str text;
+};
+
+void dr_later_destroy(struct dr_later *later)
+{
+    if (later == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < later->table_count; i++) {
+        dr_free(later->table[i].key);
+        json_decref(later->table[i].seen);
+    }
+    dr_free(later->table);
+    json_decref(later->is_same_store);
+    json_decref(later->ops);
+    dr_choice_fini(&later->known);
+    dr_choice_fini(&later->unknown);
+    dr_free(later);
+}
+
+/* ---- the same store ---- */
+
+static bool is_catalog(const char *url)
+{
+    return strncmp(url, "catalog:", strlen("catalog:")) == 0;
+}
+
+/* A sharded table is reached through the catalog or through a front, under any schema. */
+static bool is_sharded(const struct look *k)
+{
+    return is_catalog(k->lease->store_url) || is_catalog(k->other.store_url);
+}
+
+/* Some ids end with a restart, so this asks both stores today. The tables of a MySQL server are the
+ * same whichever database the URL names. */
+static bool may_be_same_today(const struct look *k, const char *planned)
+{
+    struct dr_store_identity own = {0};
+    struct dr_store_identity other = {0};
+    struct dr_store *store = NULL;
+    struct dr_err ignored = {0};
+    const char *engine = dr_url_engine(k->other.store_url);
+    const char *node = engine != NULL && strcmp(engine, "mysql") == 0 ? k->lease->node : NULL;
+    if (dr_store_identify(k->env->session.store, node, &own, &ignored) != DR_OK ||
+        own.database[0] == '\0' || dr_address_shares_word(own.database, planned)) {
+        return true;
+    }
+    enum dr_code rc = dr_store_open(k->other.store_url, &store, &ignored);
+    if (rc == DR_OK) {
+        rc = dr_store_identify(store, node, &other, &ignored);
+    }
+    dr_store_close(store);
+    if (rc != DR_OK) {
+        return rc != DR_NOT_FOUND;
+    }
+    return other.database[0] == '\0' || dr_address_shares_word(own.database, other.database) ||
+           (node != NULL && strcmp(own.history, other.history) == 0);
+}
+
+static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_err *err)
+{
+    char id[ID_BYTES];
+    struct dr_undo_facts own = {0};
+    struct dr_undo_facts other = {0};
+    (void)snprintf(id, sizeof id, "%" PRId64, k->other.id);
+    const json_t *known = json_object_get(k->later->is_same_store, id);
+    *may_out = json_is_true(known) || dr_url_is_same_place(k->lease->store_url, k->other.store_url);
+    if (*may_out || known != NULL ||
+        !dr_url_is_same_engine(k->lease->store_url, k->other.store_url)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_undo_facts(k->env->queue, k->lease->op_id, &own, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_undo_facts(k->env->queue, k->other.id, &other, err);
+    }
+    if (rc == DR_OK) {
+        *may_out = dr_address_shares_word(own.store.database, other.store.database) ||
+                   may_be_same_today(k, other.store.database);
+        (void)json_object_set_new(k->later->is_same_store, id, json_boolean(*may_out));
+    }
+    json_decref(own.fit);
+    json_decref(other.fit);
+    return rc;
+}
+
+/* ---- the same table ---- */
+
+static struct dr_fit_place place_of(const struct look *k, const struct dr_archived_table *own)
+{
+    return (struct dr_fit_place){k->env->undo->restore.fit, own->shape.schema, own->shape.table};
+}
+
+/* Whether `text` is "schema.name", for the name that `own` had or that it gets by an option. With a
+ * `schema`, the text may also be a name in that schema. Redis has only one table. */
+static bool is_name_of(struct look *k, const struct dr_archived_table *own, const char *schema,
+                       const char *text)
+{
+    const struct dr_fit_place place = place_of(k, own);
+    const char *const names[] = {own->shape.table, dr_fit_table_name(&place)};
+    const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_POINT ||
+                                            strcasecmp(schema, own->shape.schema) == 0);
+    const char *dot = strchr(text, '.');
+    bool is_so = own->kind == DR_ARCHIVED_KEY;
+    for (size_t i = 0; i < 2 && names[i] != NULL && !is_so; i++) {
+        dr_str_clear(&k->text);
+        dr_str_addf(&k->text, "%s.%s", own->shape.schema, names[i]);
+        is_so = strcasecmp(text, dr_str_text(&k->text)) == 0 ||
+                ((is_home || strchr(names[i], '.') != NULL) && strcasecmp(text, names[i]) == 0) ||
+                (is_sharded(k) && dot != NULL && strcasecmp(dot + 1, names[i]) == 0);
+    }
+    return is_so;
+}
+
+static bool is_named_in(struct look *k, const struct dr_archived_table *own, const char *schema,
+                        json_t *j)
+{
+    static const char *const naming[] = {"target", "collection", "table"};
+    const char *key;
+    json_t *value;
+    bool is_so = false;
+    for (size_t i = 0; i < sizeof naming / sizeof naming[0]; i++) {
+        const char *text = json_string_value(json_object_get(j, naming[i]));
+        is_so = is_so || (text != NULL && is_name_of(k, own, schema, text));
+    }
+    for (size_t i = 0; i < json_array_size(j); i++) {
+        is_so = is_so || is_named_in(k, own, schema, json_array_get(j, i));
+    }
+    json_object_foreach(j, key, value)
+    {
+        is_so = is_so || is_named_in(k, own, schema, value);
+    }
+    return is_so;
+}
+
+/* For an operation whose archive cannot tell: whether its plan names the table. */
+static enum dr_code is_in_plan(struct look *k, const struct dr_archived_table *own, bool *is_out,
+                               struct dr_err *err)
+{
+    char schema[DR_NAME_BYTES];
+    json_t *plan = NULL;
+    const enum dr_code rc = dr_job_read_summary(k->env->queue, k->other.id, &plan, err);
+    dr_copy_text(schema, sizeof schema, k->other.target);
+    schema[strcspn(schema, ".")] = '\0';
+    *is_out = json_object_get(plan, "parts") == NULL || is_named_in(k, own, schema, plan);
+    json_decref(plan);
+    return rc;
+}
+
+/* ---- the same item ---- */
+
+/* The columns that tell the rows of a table apart: its key, or else all of them. */
+static uint32_t count_columns(const struct dr_archived_table *t)
+{
+    return t->kind != DR_ARCHIVED_SQL_ROW ? 0
+           : t->shape.key.count > 0       ? t->shape.key.count
+                                          : t->shape.column_count;
+}
+
+static uint32_t column_at(const struct dr_archived_table *t, uint32_t n)
+{
+    return t->shape.key.count > 0 ? t->shape.key.at[n] : n;
+}
+
+/* Finds those columns in another archive's table. Format 1 names no key, although there may be one,
+ * so its rows cannot be recognised after an update. */
+static bool find_columns(const struct look *k, const struct dr_archived_table *own,
+                         const struct dr_archived_table *other, uint32_t *column_out)
+{
+    const struct dr_fit_place place = place_of(k, own);
+    bool is_found = true;
+    for (uint32_t n = 0; is_found && n < count_columns(own); n++) {
+        const struct dr_sql_column *wanted = &own->shape.column[column_at(own, n)];
+        const char *renamed = dr_fit_column_name(&place, wanted->name);
+        is_found = false;
+        for (uint32_t i = 0; !is_found && i < other->shape.column_count; i++) {
+            const char *name = other->shape.column[i].name;
+            column_out[n] = i;
+            is_found = strcasecmp(name, wanted->name) == 0 ||
+                       (renamed != NULL && strcasecmp(name, renamed) == 0);
+        }
+        is_found = is_found && (wanted->type != NULL || own->shape.key.count > 0);
+    }
+    return is_found;
+}
+
+/* Values are compared as text, which outlasts a change of type. `column` NULL: the row's own. */
+static uint64_t hash_row(struct look *k, const struct dr_archived_row *row, const uint32_t *column,
+                         uint32_t count)
+{
+    dr_str_clear(&k->text);
+    if (row->table->kind != DR_ARCHIVED_SQL_ROW) {
+        dr_rows_add_key(row, &k->text);
+    }
+    for (uint32_t n = 0; n < count; n++) {
+        const uint32_t i = column != NULL ? column[n] : column_at(row->table, n);
+        dr_cell_add_text(row->table, i, &row->value[i], &k->text);
+        dr_str_addc(&k->text, row->value[i].type == DR_V_NULL ? '\2' : '\1');
+    }
+    return dr_fnv1a(DR_FNV_START, dr_str_text(&k->text), k->text.len);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) -
+           (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+/* ---- reading the later operations ---- */
+
+/* DR_UNSUPPORTED if the rows cannot be compared. */
+static enum dr_code add_keys(struct look *k, const struct dr_archived_table *own,
+                             struct dr_rows *rows, const struct dr_archived_table *other,
+                             struct taken *t, struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    uint32_t *column = dr_calloc(count_columns(own) + 1, sizeof *column);
+    enum dr_code rc = column == NULL ? dr_fail_nomem(err)
+                      : find_columns(k, own, other, column)
+                          ? dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err)
+                          : dr_fail(err, DR_UNSUPPORTED, "the columns differ");
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+        if (t->count >= KEYS_MAX || !DR_ARRAY_GROW(t->key, t->count, t->room)) {
+            rc = dr_fail(err, DR_UNSUPPORTED, "there are too many keys");
+        } else {
+            t->key[t->count++] = hash_row(k, row, column, count_columns(own));
+        }
+    }
+    dr_free(column);
+    return rc;
+}
+
+/* *is_whole_out: the archive has shown all that its operation took from the table. */
+static enum dr_code read_archive(struct look *k, const struct dr_archived_table *own,
+                                 struct taken *t, bool *is_whole_out, struct dr_err *err)
+{
+    struct dr_rows *rows = NULL;
+    struct dr_str name = {0};
+    enum dr_code rc = dr_look_open_whole(k->env->queue, &k->other, &rows, err);
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *other = dr_rows_table_at(rows, i);
+        bool is_same = other->kind == own->kind;
+        dr_str_clear(&name);
+        dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
+        is_same = is_same && is_name_of(k, own, NULL, dr_str_text(&name));
+        if (is_same && !is_sharded(k)) {
+            rc = may_be_same_store(k, &is_same, err);
+        }
+        if (rc == DR_OK && is_same) {
+            rc = add_keys(k, own, rows, other, t, err);
+        }
+    }
+    *is_whole_out = rc == DR_OK && !name.is_short &&
+                    dr_rows_gaps(rows).damaged_frames + dr_rows_gaps(rows).damaged_items == 0;
+    dr_rows_close(rows);
+    dr_str_fini(&name);
+    if (rc == DR_NOMEM || rc == DR_STOPPED) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+/* The archive of an operation that is deleting right now is not complete. An erasure needs none:
+ * its record keeps its people out (engine/erasure/sieve.h). */
+static enum dr_code read_op(struct look *k, const struct dr_archived_table *own, struct taken *t,
+                            struct dr_err *err)
+{
+    bool is_whole = false;
+    bool is_concerned = false;
+    if (k->other.has_children ||
+        !(is_sharded(k) ? own->kind == DR_ARCHIVED_SQL_ROW
+                        : dr_url_is_same_engine(k->lease->store_url, k->other.store_url))) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        k->other.count[DR_S_LEASED] > 0 ? DR_OK : read_archive(k, own, t, &is_whole, err);
+    if (rc == DR_OK && !is_whole && k->other.parent_id == 0) {
+        rc = is_in_plan(k, own, &is_concerned, err);
+    }
+    if (rc == DR_OK && is_concerned && !is_sharded(k)) {
+        rc = may_be_same_store(k, &is_concerned, err);
+    }
+    t->unknown_op = is_concerned ? k->other.id : t->unknown_op;
+    return rc;
+}
+
+static struct taken *find_taken(struct dr_later *later, const struct dr_archived_table *own)
+{
+    uint64_t name = dr_fnv1a(DR_FNV_START, own->shape.schema, strlen(own->shape.schema) + 1);
+    name = dr_fnv1a(name, own->shape.table, strlen(own->shape.table) + 1);
+    for (uint32_t n = 0; n < count_columns(own); n++) {
+        const char *column = own->shape.column[column_at(own, n)].name;
+        name = dr_fnv1a(name, column, strlen(column) + 1);
+    }
+    for (size_t i = later->table_count; i-- > 0;) {
+        if (later->table[i].name == name) {
+            return &later->table[i];
+        }
+    }
+    if (!DR_ARRAY_GROW(later->table, later->table_count, later->table_room)) {
+        return NULL;
+    }
+    later->table[later->table_count] = (struct taken){.name = name, .seen = json_object()};
+    return &later->table[later->table_count++];
+}
+
+/* Reads the operations that are new, or have gone on since they were read. */
+static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own, struct taken *t,
+                             struct dr_err *err)
+{
+    const size_t sorted = t->count;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(k->found.ops); i++) {
+        char name[ID_BYTES];
+        const json_t *entry = json_array_get(k->found.ops, i);
+        const int64_t id = json_integer_value(json_array_get(entry, 0));
+        (void)snprintf(name, sizeof name, "%" PRId64, id);
+        if (json_equal(json_object_get(t->seen, name), json_array_get(entry, 1))) {
+            continue;
+        }
+        rc = dr_queue_op(k->env->queue, id, &k->other, err);
+        if (rc == DR_OK) {
+            rc = read_op(k, own, t, err);
+        }
+        if (rc == DR_OK && !k->text.is_short) {
+            (void)json_object_set(t->seen, name, json_array_get(entry, 1));
+        }
+    }
+    if (t->count > sorted) {
+        qsort(t->key, t->count, sizeof *t->key, compare_keys);
+    }
+    return rc;
+}
+
+/* ---- the step's items ---- */
+
+/* A rollback that was once complete stays so. Any other must not end well by leaving items out
+ * that may never have been back. */
+static void set_unknown_reject(const struct look *k, int64_t unknown_op)
+{
+    struct dr_later *later = k->later;
+    (void)snprintf(later->unknown_reason, REASON_BYTES,
+                   "operation %" PRId64 " may have deleted or masked it since; drover rollback "
+                   "%" PRId64 " --undo-later puts it back",
+                   unknown_op, k->lease->op_id);
+    later->unknown_reject = (struct dr_reject){
+        .cause = k->found.was_complete ? DR_REJECT_LATER : DR_REJECT_LATER_UNKNOWN,
+        .reason = later->unknown_reason};
+}
+
+static enum dr_code mark_items(struct look *k, struct dr_rows *rows, struct dr_err *err)
+{
+    struct dr_later *later = k->later;
+    const struct dr_archived_table *table = NULL;
+    const struct dr_archived_row *row = NULL;
+    const struct taken *t = NULL;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+        const struct dr_archived_position *at = &row->position;
+        t = row->table == table ? t : find_taken(later, table = row->table);
+        if (t == NULL) {
+            return dr_fail_nomem(err);
+        }
+        const uint64_t key = hash_row(k, row, NULL, count_columns(table));
+        const bool is_known =
+            t->count > 0 && bsearch(&key, t->key, t->count, sizeof key, compare_keys) != NULL;
+        later->known_count += is_known && at->part <= 1;
+        if ((is_known || t->unknown_op != 0) &&
+            !dr_choice_add_item(is_known ? &later->known : &later->unknown, later->step_id,
+                                at->frame, at->item)) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code compare_step(struct look *k, struct dr_err *err)
+{
+    const struct dr_lease *l = k->lease;
+    const struct dr_archive_object segment = {
+        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
+    struct dr_rows *rows = NULL;
+    bool is_any = false;
+    enum dr_code rc = dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err);
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        struct taken *t = find_taken(k->later, dr_rows_table_at(rows, i));
+        if (t == NULL) {
+            rc = dr_fail_nomem(err);
+            break;
+        }
+        rc = catch_up(k, dr_rows_table_at(rows, i), t, err);
+        is_any = is_any || t->count > 0 || t->unknown_op != 0;
+        if (t->unknown_op != 0) {
+            set_unknown_reject(k, t->unknown_op);
+        }
+    }
+    if (rc == DR_OK && is_any) {
+        rc = mark_items(k, rows, err);
+    }
+    dr_rows_close(rows);
+    return rc == DR_OK && k->text.is_short ? dr_fail_nomem(err) : rc;
+}
+
+static void forget_items(struct dr_later *later)
+{
+    dr_choice_fini(&later->known);
+    dr_choice_fini(&later->unknown);
+    json_decref(later->ops);
+    later->ops = NULL;
+    later->known_count = 0;
+}
+
+/* Lists the later operations, and starts afresh for another round. */
+static enum dr_code begin_look(struct look *k, struct dr_err *err)
+{
+    struct dr_undo *undo = k->env->undo;
+    const struct dr_lease *l = k->lease;
+    const dr_wall_ms until =
+        json_integer_value(json_object_get(undo->restore.fit, DR_LATER_OPTION));
+    const enum dr_code rc = dr_queue_later_ops(k->env->queue, l->op_id, until, &k->found, err);
+    const uint64_t round = dr_fnv1a_numbers(
+        dr_fnv1a(DR_FNV_START, l->op_uid, strlen(l->op_uid)),
+        (const int64_t[]){l->op_id, l->undo_round, (int64_t)k->found.returns, until}, 4);
+    if (undo->later == NULL || undo->later->round != round) {
+        dr_later_destroy(undo->later);
+        undo->later = dr_calloc(1, sizeof *undo->later);
+        if (undo->later == NULL) {
+            return dr_fail_nomem(err);
+        }
+        *undo->later = (struct dr_later){.round = round, .is_same_store = json_object()};
+        (void)snprintf(undo->later->known_reason, REASON_BYTES,
+                       "a later operation has deleted or masked it; drover rollback %" PRId64
+                       " --undo-later puts it back",
+                       l->op_id);
+        undo->later->known_reject =
+            (struct dr_reject){.cause = DR_REJECT_LATER, .reason = undo->later->known_reason};
+    }
+    k->later = undo->later;
+    return rc;
+}
+
+static bool is_rollback(const struct dr_step_env *env)
+{
+    return env->queue != NULL && env->undo != NULL && env->undo->choice == NULL &&
+           env->undo->restore.mode != DR_RESTORE_COMPARE && env->session.store != NULL;
+}
+
+static bool is_at(const struct dr_later *later, const struct dr_lease *l)
+{
+    return later != NULL && later->step_id == l->step_id && later->token == l->token;
+}
+
+enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease *l,
+                           struct dr_err *err)
+{
+    if (!is_rollback(env) || (is_at(env->undo->later, l) && env->undo->later->is_first_return)) {
+        return DR_OK;
+    }
+    struct look k = {.env = env, .lease = l};
+    enum dr_code rc = begin_look(&k, err);
+    if (rc == DR_OK && !is_at(k.later, l)) {
+        /* Nobody can have deleted an item that is on its way back for the first time. */
+        k.later->is_first_return = k.found.returns == 1 && l->undo_round == 0 && !l->needs_probe &&
+                                   l->tries + l->deaths == 0;
+        k.later->step_id = l->step_id;
+        k.later->token = l->token;
+        forget_items(k.later);
+    }
+    if (rc == DR_OK && !k.later->is_first_return && !json_equal(k.later->ops, k.found.ops)) {
+        forget_items(k.later);
+        rc = json_array_size(k.found.ops) > 0 ? compare_step(&k, err) : DR_OK;
+        k.later->ops = rc == DR_OK ? json_incref(k.found.ops) : NULL;
+    }
+    json_decref(k.found.ops);
+    dr_str_fini(&k.text);
+    return rc;
+}
+
+bool dr_later_has_frame(const struct dr_undo *u, uint64_t frame)
+{
+    return u->later != NULL && u->choice == NULL &&
+           (dr_choice_frame(&u->later->known, u->step_id, frame) != NULL ||
+            dr_choice_frame(&u->later->unknown, u->step_id, frame) != NULL);
+}
+
+const struct dr_reject *dr_later_reject(const struct dr_undo *u, uint64_t frame, uint64_t item)
+{
+    const struct dr_later *later = u->later;
+    if (!dr_later_has_frame(u, frame)) {
+        return NULL;
+    }
+    if (dr_choice_has_item(dr_choice_frame(&later->known, u->step_id, frame), item)) {
+        return &later->known_reject;
+    }
+    return dr_choice_has_item(dr_choice_frame(&later->unknown, u->step_id, frame), item)
+               ? &later->unknown_reject
+               : NULL;
+}
+
+uint64_t dr_later_count(const struct dr_undo *u)
+{
+    return u->later != NULL && u->later->step_id == u->step_id ? u->later->known_count : 0;
+}
+
+enum dr_code dr_later_has_rerun(const struct dr_step_env *env, const struct dr_lease *l,
+                                bool *has_out, struct dr_err *err)
+{
+    struct look k = {.env = env, .lease = l};
+    *has_out = false;
+    enum dr_code rc = is_rollback(env) ? begin_look(&k, err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && !*has_out && i < json_array_size(k.found.ops); i++) {
+        const int64_t id = json_integer_value(json_array_get(json_array_get(k.found.ops, i), 0));
+        rc = dr_queue_has_run(env->queue, id, l->query, has_out, err);
+        if (rc == DR_OK && *has_out) {
+            rc = dr_queue_op(env->queue, id, &k.other, err);
+        }
+        if (rc == DR_OK && *has_out) {
+            rc = may_be_same_store(&k, has_out, err);
+        }
+    }
+    json_decref(k.found.ops);
+    return rc;
+}
