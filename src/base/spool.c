@@ -54,7 +54,7 @@ uint64_t dr_spool_count(const struct dr_spool *s)
 static enum dr_code open_file(struct dr_spool *s, struct dr_err *err)
 {
     const char *folder = getenv("TMPDIR");
-    folder = folder == NULL || folder[0] == '\0' ? "/tmp" : folder;
+    folder = folder == NULL || access(folder, W_OK | X_OK) != 0 ? "/tmp" : folder;
     dr_free(s->path);
     s->path = dr_asprintf("%s/drover-XXXXXX", folder);
     if (s->path == NULL) {

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "archive/keys.h"
 #include "base/host.h"
@@ -208,32 +207,6 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     }
     c->threads = (uint32_t)threads;
     return rc;
-}
-
-enum dr_code dr_config_find(const char *data_dir, char *path_out, size_t path_bytes,
-                            struct dr_err *err)
-{
-    static const char *const names[] = {"drover.json", "drover.yaml", "drover.yml", "config.yaml"};
-    char path[PATH_BYTES];
-    path_out[0] = '\0';
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        const int length = snprintf(path, sizeof path, "%s/%s", data_dir, names[i]);
-        if (length < 0 || (size_t)length >= sizeof path || (size_t)length >= path_bytes) {
-            return dr_fail(err, DR_INPUT, "--data: the path is longer than %d bytes",
-                           PATH_BYTES - 16);
-        }
-        if (access(path, F_OK) != 0) {
-            continue;
-        }
-        if (path_out[0] != '\0') { /* ignoring one could drop its protected names */
-            return dr_fail(err, DR_INPUT,
-                           "there are two configurations, %s and %s; remove one, or choose with "
-                           "--config",
-                           path_out, path);
-        }
-        memcpy(path_out, path, (size_t)length + 1);
-    }
-    return DR_OK;
 }
 
 enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err)

@@ -29,9 +29,11 @@ struct dr_config {
     bool is_log_level_given;
 };
 
-/* The path of the configuration in a data folder, or "" if it has none. DR_INPUT if it has two. */
+#define DR_CONFIG_COMMON_NAME "config.yaml"
+/* The path of the configuration in a data folder, or "" if it has none. DR_INPUT if it has two.
+ * *has_foreign_out: a file with the common name is another program's, and was passed over. */
 DR_MUST enum dr_code dr_config_find(const char *data_dir, char *path_out, size_t path_bytes,
-                                    struct dr_err *err);
+                                    bool *has_foreign_out, struct dr_err *err);
 /* Fills the zeroed *c. DR_INPUT names file, line and key; DR_NOT_FOUND when there is no file. */
 DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err);
 /* DR_INPUT unless `name`, which may be NULL, is a host name. `where` is its key or option. */

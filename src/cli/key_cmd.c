@@ -35,6 +35,12 @@ static enum dr_code read_note(const struct dr_cli *c, struct dr_err *err)
         return DR_OK;
     }
     const enum dr_code rc = dr_json_load(path, &note, err);
+    if (rc == DR_OK && json_object_get(note, "key_file") == NULL &&
+        json_object_size(note) + json_array_size(note) > (json_object_get(note, "key") != NULL)) {
+        json_decref(note); /* another program's */
+        note = NULL;
+        return DR_OK;
+    }
     if (rc == DR_OK && (noted("key_file") == NULL || noted("key") == NULL)) {
         return dr_fail(err, DR_INPUT, "%s: is damaged; remove it, and name the key with --key-file",
                        path);

@@ -237,8 +237,38 @@ def certificates_of_mysql(db):
     db.reaches(f"{db.url}?useSSL=true", code=STORE)
 
 
+@case("mariadb")
+def flags_for_other_clients_do_not_require_tls(db):
+    def reaches(url, lines, code=0, group="client"):
+        db.write(".my.cnf", "\n".join([f"[{group}]", *lines.split(), ""]))
+        return db.reaches(url, code=code)
+
+    verify = "ssl-verify-server-cert"
+    plain = Site(db.kind, db.folder + "-plain")
+    plain.fill("t", "id int PRIMARY KEY", "n", 20)
+    for lines in "ssl", f"ssl {verify} skip-ssl disable-{verify}", f"ssl-mode=DISABLED {verify}", "ssl-mode=", verify:
+        reaches(plain.url, lines)
+    db.drover(*db.job("t", "id <= 7", plain.url))
+    db.drover("rollback", "1", "--yes")
+    assert len(plain.rows("t")) == 20
+    for lines in "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}":
+        reaches(plain.url, lines, STORE)
+    reaches(plain.url, verify, STORE, "drover")
+    reaches(f"{plain.url}?ssl=true", "skip-ssl", STORE)
+    reaches(plain.url, "ssl-mode=REQUIRD", INPUT)
+    reaches(f"{plain.url}?ssl-mode=PREFERRED", "ssl-mode=REQUIRD")
+    plain.close()
+    reaches(db.url, verify, STORE)  # it offers TLS, with a certificate that does not pass
+    reaches(db.url, "ssl-ca=other.pem", STORE)
+    reaches(db.url, "ssl-ca=other.pem skip-ssl")
+    reaches(db.url, "ssl-cert=none.pem ssl-key=none.key")
+    assert "ssl-mode=require" in reaches(db.url, "ssl")["store"]
+
+
 @case("postgres")
 def certificates_of_postgresql(db):
+    db.reaches(db.url, PGSSLMODE="", PGGSSENCMODE="")
+    db.reaches(f"{db.url}?ssl=true", code=STORE, PGSSLMODE="")
     db.reaches(db.url, code=STORE, PGSSLMODE="require")
     db.reaches(f"{db.url}?ssl=false", code=STORE, PGSSLMODE="require")
     db.reaches(f"{db.url}?ssl=true", code=STORE, PGSSLMODE="disable")

@@ -209,9 +209,33 @@ def the_configuration_is_found_by_name_and_two_are_refused():
             (HOME / "data" / path).unlink()
 
 
+def files_of_other_programs_are_ignored_but_broken_ones_are_not():
+    data = HOME / "data"
+    data.mkdir(exist_ok=True)
+    for text in ("server:\n  port: 80\n", "log_level: TRACE\nthreads: 900\nport: 1\n", "- a\n- b\n",
+                 "project: [a]\ndefaults: [db]\narchive: /var/old\nmodel: x\nseed: 1\n", "a: 1\n---\nb: !ref c\n",
+                 "host: {{ .Host }}\n\tport: [\n"):
+        (data / "config.yaml").write_text(text)
+        drover("stores")
+        (data / "drover.json").write_text('{"stores": {"own": "sqlite:n.db"}}')
+        assert "own" in drover("stores", "--quiet"), text
+        (data / "drover.json").unlink()
+    for text in ("encryption:\n  key_file: k\nport: 1\nhost: h\n", "encrytpion: {key_file: k}\n", "threads: 0\n",
+                 "archive: s3://b/p\na: 1\nb: [\n", "a: 1\nb: 2\nencryption:\n  key_file: 'k\n", "protcet: [a]\n",
+                 "notify: {}\nbogus: 1\n", "\0\0"):
+        (data / "config.yaml").write_text(text)
+        assert "config.yaml" in drover("stores", code=INPUT), text
+    (data / "config.yaml").unlink()
+    for text, code in ('{"cipher": "aes", "key": "k"}', 0), ('{"key": "k"}', INPUT), ('{"key_fi', INPUT):
+        (data / "encryption.json").write_text(text)
+        drover("stores", code=code)
+    (data / "encryption.json").unlink()
+
+
 CASES = [every_example_of_the_documentation_is_valid, typical_mistakes_fail_both_and_drover_names_line_and_key,
          the_schema_and_each_kind_know_the_same_keys, the_schemas_and_the_other_readers_know_the_same_keys,
-         a_job_means_the_same_however_it_is_saved, the_configuration_is_found_by_name_and_two_are_refused]
+         a_job_means_the_same_however_it_is_saved, the_configuration_is_found_by_name_and_two_are_refused,
+         files_of_other_programs_are_ignored_but_broken_ones_are_not]
 
 
 def main():

@@ -54,7 +54,8 @@ sql "CREATE TABLE u(id INTEGER PRIMARY KEY); INSERT INTO u SELECT value FROM gen
 back 1
 ln -s app.db "$top/link.db"
 url=sqlite:$top/link.db later t 'id <= 40'
-later u 'id <= 100'
+TMPDIR=$top/none later u 'id IN (SELECT id FROM u ORDER BY id LIMIT 100)'
+same "a TMPDIR that does not exist stops no job" "$(rows u)" 300
 later u 'id <= 300' --irreversible
 later t 'id > 390'
 sql "DELETE FROM t WHERE id BETWEEN 41 AND 45"

@@ -51,8 +51,9 @@ struct settings {
     struct dr_arena *arena;
     const char *group; /* of the URL, or NULL */
     const char *value[KEY_COUNT];
-    const char *file;       /* the one being read, or that includes it */
-    const char *login_file; /* the last one with a password or key */
+    bool is_for_drover[KEY_COUNT]; /* it comes from the group [drover], or that of the URL */
+    const char *file;              /* the one being read, or that includes it */
+    const char *login_file;        /* the last one with a password or key */
 };
 
 static char *trim(char *text)
@@ -98,7 +99,30 @@ static char *unquote(char *value)
     return value;
 }
 
-static bool take_setting(struct settings *s, char *line)
+static bool is_on(const char *value)
+{
+    return value != NULL && strcmp(value, "0") != 0 && strcasecmp(value, "off") != 0 &&
+           strcasecmp(value, "false") != 0;
+}
+
+enum group { OTHER_GROUP, CLIENT_GROUP, DROVER_GROUP };
+
+/* Returns the value that a prefix such as "skip-" gives to a flag, or NULL. */
+static const char *cut_prefix(char **name)
+{
+    static const char *const prefixes[][2] = {
+        {"loose-", NULL}, {"skip-", "0"}, {"disable-", "0"}, {"enable-", "1"}};
+    const char *value = NULL;
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(*name, prefixes[i][0], strlen(prefixes[i][0])) == 0) {
+            *name += strlen(prefixes[i][0]);
+            value = prefixes[i][1];
+        }
+    }
+    return value;
+}
+
+static bool take_setting(struct settings *s, enum group group, char *line)
 {
     cut_comment(line);
     char *value = line;
@@ -106,10 +130,16 @@ static bool take_setting(struct settings *s, char *line)
     for (char *at = name; (at = strchr(at, '_')) != NULL;) {
         *at = '-';
     }
-    name += strncmp(name, "loose-", 6) == 0 ? 6 : 0;
+    const char *flag = cut_prefix(&name);
     for (enum key k = 0; k < KEY_COUNT; k++) {
-        if (strcmp(name, key_names[k]) == 0 && (value != NULL || k >= SSL)) {
-            s->value[k] = value == NULL ? "1" : dr_arena_strdup(s->arena, unquote(trim(value)));
+        if (strcmp(name, key_names[k]) == 0 && (k >= SSL || (value != NULL && flag == NULL))) {
+            s->value[k] = value != NULL  ? dr_arena_strdup(s->arena, unquote(trim(value)))
+                          : flag != NULL ? flag
+                                         : "1";
+            if (value != NULL && flag != NULL && flag[0] == '0') { /* skip-ssl=1 */
+                s->value[k] = is_on(s->value[k]) ? "0" : "1";
+            }
+            s->is_for_drover[k] = group == DROVER_GROUP;
             s->login_file = k == PASSWORD || k == KEY || k == CERT ? s->file : s->login_file;
             return s->value[k] != NULL;
         }
@@ -117,18 +147,18 @@ static bool take_setting(struct settings *s, char *line)
     return true;
 }
 
-static bool is_our_group(const struct settings *s, char *line)
+static enum group group_of(const struct settings *s, char *line)
 {
-    const char *const groups[] = {"client", "client-server", "client-mariadb", "mariadb-client",
-                                  "mysql",  "drover",        s->group};
+    const char *const groups[] = {"drover",         s->group,         "client", "client-server",
+                                  "client-mariadb", "mariadb-client", "mysql"};
     line[strcspn(line, "]")] = '\0';
     const char *name = trim(line + 1);
     for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
         if (groups[i] != NULL && strcasecmp(name, groups[i]) == 0) {
-            return true;
+            return i < 2 ? DROVER_GROUP : CLIENT_GROUP;
         }
     }
-    return false;
+    return OTHER_GROUP;
 }
 
 static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
@@ -167,7 +197,7 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
 {
     char *data = NULL;
     size_t bytes = 0;
-    bool is_ours = false;
+    enum group group = OTHER_GROUP;
     enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
     char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
     while (rc == DR_OK && rest != NULL) {
@@ -177,8 +207,8 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
         } else if (strncmp(line, "!include", strlen("!include")) == 0) {
             rc = read_if_safe(s, trim(line + strlen("!include")), depth + 1, err);
         } else if (line[0] == '[') {
-            is_ours = is_our_group(s, line);
-        } else if (is_ours && line[0] != ';' && !take_setting(s, line)) {
+            group = group_of(s, line);
+        } else if (group != OTHER_GROUP && line[0] != ';' && !take_setting(s, group, line)) {
             rc = dr_fail_nomem(err);
         }
     }
@@ -218,12 +248,6 @@ static bool is_local(const char *host)
 {
     return host == NULL || strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 ||
            strcmp(host, "::1") == 0;
-}
-
-static bool is_on(const char *value)
-{
-    return value != NULL && strcmp(value, "0") != 0 && strcasecmp(value, "off") != 0 &&
-           strcasecmp(value, "false") != 0;
 }
 
 struct filling {
@@ -277,22 +301,57 @@ static enum dr_code fill_port(struct filling *f, const char *port, struct dr_sql
     return DR_OK;
 }
 
+static bool is_given(const char *value)
+{
+    return value != NULL && value[0] != '\0';
+}
+
+/* As with skip-ssl, for which the clients ignore the other TLS settings. */
+static bool is_tls_off(const struct settings *s)
+{
+    enum dr_sql_tls mode = DR_SQL_TLS_PREFER;
+    if (is_given(s->value[MODE])) {
+        return dr_sql_tls_parse(s->value[MODE], &mode) && mode == DR_SQL_TLS_OFF;
+    }
+    return s->value[SSL] != NULL && !is_on(s->value[SSL]) && !is_on(s->value[VERIFY]);
+}
+
+/* Some clients take "ssl" or "ssl-verify-server-cert" to require TLS, and others do not. By itself,
+ * and in a group for all clients, either applies only to a server that offers TLS. */
+static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sqldb_url *u,
+                                    enum dr_sql_tls mode)
+{
+    const bool verifies = is_on(s->value[VERIFY]);
+    const enum dr_sql_tls tls = verifies ? DR_SQL_TLS_VERIFY_FULL : DR_SQL_TLS_REQUIRE;
+    if (is_tls_off(s) || (!verifies && (!is_on(s->value[SSL]) || is_given(s->value[MODE])))) {
+        return mode;
+    }
+    const bool is_required = mode >= DR_SQL_TLS_REQUIRE || u->tls >= DR_SQL_TLS_REQUIRE ||
+                             s->is_for_drover[verifies ? VERIFY : SSL] ||
+                             (verifies && (is_on(s->value[SSL]) || is_given(s->value[CA]) ||
+                                           is_given(s->value[CERT]) || u->tls_ca != NULL));
+    return is_required || !mariadb_link_lacks_tls(u) ? tls : mode;
+}
+
 /* Files may ask for more than the default, but never for less. */
 static enum dr_code fill_tls(struct filling *f, const struct settings *s, struct dr_sqldb_url *u,
                              struct dr_err *err)
 {
-    enum dr_sql_tls tls = is_on(s->value[SSL]) ? DR_SQL_TLS_REQUIRE : DR_SQL_TLS_PREFER;
-    if (s->value[MODE] != NULL && !dr_sql_tls_parse(s->value[MODE], &tls)) {
-        return dr_fail(err, DR_INPUT, "the ssl-mode in the option file is unknown");
+    enum dr_sql_tls tls = DR_SQL_TLS_PREFER;
+    if (!u->is_tls_exact && is_given(s->value[MODE]) && !dr_sql_tls_parse(s->value[MODE], &tls)) {
+        return dr_fail(err, DR_INPUT,
+                       "the ssl-mode in the option file is unknown; correct it, or give ssl-mode "
+                       "in the URL");
     }
-    tls = is_on(s->value[VERIFY]) ? DR_SQL_TLS_VERIFY_FULL : tls;
+    tls = u->is_tls_exact ? tls : tls_of_flags(s, u, tls);
     if (!u->is_tls_exact && tls > u->tls) {
         u->tls = tls;
         if (f->options != NULL) {
             dr_sqldb_url_add(f->options, "ssl-mode", dr_sql_tls_name(tls));
         }
     }
-    if (!u->is_tls_exact || u->tls >= DR_SQL_TLS_VERIFY_CA) {
+    if (u->tls >= DR_SQL_TLS_VERIFY_CA ||
+        (!u->is_tls_exact && (u->tls == DR_SQL_TLS_REQUIRE || !is_tls_off(s)))) {
         fill(f, &u->tls_ca, s->value[CA], "ssl-ca");
     }
     return DR_OK;
@@ -301,16 +360,19 @@ static enum dr_code fill_tls(struct filling *f, const struct settings *s, struct
 static void fill_login(struct filling *f, const struct settings *s, struct dr_sqldb_url *u)
 {
     const bool has_password = u->password != NULL || u->password_env != NULL;
+    /* A certificate that this user cannot read is somebody else's. */
+    const bool has_cert = u->tls_cert == NULL && s->value[CERT] != NULL &&
+                          access(s->value[CERT], R_OK) == 0 &&
+                          (s->value[KEY] == NULL || access(s->value[KEY], R_OK) == 0);
     if (u->user != NULL && s->value[USER] != NULL && strcmp(u->user, s->value[USER]) != 0) {
         return;
     }
     fill(f, &u->user, s->value[USER], "user");
-    if ((!has_password && s->value[PASSWORD] != NULL) ||
-        (u->tls_cert == NULL && s->value[CERT] != NULL)) {
+    if ((!has_password && s->value[PASSWORD] != NULL) || has_cert) {
         fill(f, &u->client_file, s->login_file, "read_default_file");
     }
     fill(f, &u->password, has_password ? NULL : s->value[PASSWORD], NULL);
-    if (u->tls_cert == NULL) {
+    if (has_cert) {
         fill(f, &u->tls_cert, s->value[CERT], NULL);
         fill(f, &u->tls_key, s->value[KEY], NULL);
     }

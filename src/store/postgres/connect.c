@@ -58,10 +58,22 @@ static void target_fini(struct target *t)
     PQconninfoFree(t->filled);
 }
 
+/* libpq refuses a variable that is set but empty. */
+static bool is_left_empty(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value != NULL && value[0] == '\0';
+}
+
 static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, struct dr_err *err)
 {
     PQconninfoOption *known = PQconninfoParse("", NULL);
     enum dr_code rc = known == NULL ? dr_fail_nomem(err) : DR_OK;
+    /* A service or the old variable may ask for more. */
+    if (u->client_group == NULL && getenv("PGSERVICE") == NULL && getenv("PGREQUIRESSL") == NULL) {
+        add(text, "sslmode", is_left_empty("PGSSLMODE") ? "prefer" : NULL);
+        add(text, "gssencmode", is_left_empty("PGGSSENCMODE") ? "disable" : NULL);
+    }
     add(text, "host", u->host);
     if (u->port != 0) {
         dr_str_addf(text, " port=%" PRIu32, u->port);
