@@ -251,6 +251,21 @@ def older_archives_do_not_bring_the_person_back(site):
 
 
 @case("sqlite")
+def a_repeated_rollback_undoes_neither_an_erasure_nor_a_later_purge(site):
+    shop = Shop(site)
+    letters = shop.purge("letters", "year < 2020")
+    shop.json("rollback", letters, "--yes")
+    erasure = shop.erase()
+    erased = shop.contents()
+    shop.json("rollback", letters, "--yes", "--undo-later")
+    assert shop.contents() == erased
+    shop.json("rollback", erasure, "--yes")
+    shop.purge("items", "order_id > 0")
+    purged = shop.contents()
+    assert shop.json("rollback", erasure, "--yes")["items"]["conflicts"] > 0 and shop.contents() == purged
+
+
+@case("sqlite")
 def a_person_who_is_only_in_archives_stays_there(site):
     shop = Shop(site)
     before = shop.contents()

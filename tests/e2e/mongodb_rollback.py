@@ -95,6 +95,19 @@ def numbered(count):
 
 # ---- documents ----
 
+def dropped_again(shop):
+    shop.insert(numbered(20))
+    shop.erase("--drop-when-empty")
+    shop.answer(0)
+    shop.erase("--collection", "c", "--filter", '{"n": {"$lt": 5}}', "--allow-scan")
+    shop.run(delete="c", deletes=[{"q": {"_id": 9}, "limit": 1}])
+    same(shop.answer(0)["items"]["conflicts"], 5)
+    same(shop.ids(), list(range(5, 20)))
+    shop.erase("--drop-when-empty", "--again")
+    same(shop.answer(0)["items"]["conflicts"], 20)
+    same(shop.names(), [])
+
+
 def named_store(shop):
     shop.insert(numbered(20))
     whole = shop.documents()
@@ -413,6 +426,7 @@ def encrypted(shop):
 
 CASES = {
     "the cluster, its metadata and its status documents may be named stores": on_cluster(named_store),
+    "a repeat leaves later purges and drops alone": on_cluster(dropped_again),
     "encrypted purges leave no value behind": on_cluster(encrypted),
     "every byte comes back, also in a second round": on_cluster(every_byte),
     "an empty timestamp is replaced only on request": server_replaces_timestamps,

@@ -182,6 +182,19 @@ def a_rollback_overwrites_nothing(s):
 
 
 @case
+def a_repeated_rollback_leaves_later_purges_alone(s):
+    before = s.create(name="real")
+    s.alias(s.name, "real")
+    s.purge()
+    s.roll_back()
+    for n, name, options in (0, s.name, ()), (3, "real", ()), (6, "real", ("--irreversible",)):
+        s.purge(*options, chosen={"must": [{"has_id": [n]}]}, name=name)
+        del before[None, n]
+        s.roll_back()
+        assert s.points("real") == before, n
+
+
+@case
 def a_rollback_follows_the_alias_into_custom_sharding(s):
     s.create(name="first")
     s.alias(s.name, "first")

@@ -53,6 +53,20 @@ def causes(site):
     return {line["cause"] for line in site.rejects()}
 
 
+@case(REDIS)
+def a_repeat_leaves_the_keys_of_a_later_purge_alone(site):
+    server, other = site.server(), site.server()
+    for one in server, other:
+        fill(one, 20)
+    site.purge(server.url)
+    assert site.rollback() == (20, 0, 0)
+    site.run("redis", "purge", "--url", server.url.replace("127.0.0.1", "localhost"), "--match", key("1?"), "--yes")
+    site.run("redis", "purge", "--url", other.url, "--match", key("?"), "--yes")
+    server("DEL", key(3))
+    assert site.rollback() == (10, 10, 0) and causes(site) == {"later_operation"} and server("DBSIZE") == 10
+    assert site.rollback("--undo-later") == (20, 0, 0)
+
+
 # ---- room ----
 
 def purge_and_crowd(site, server, url):

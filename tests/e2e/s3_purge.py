@@ -108,6 +108,13 @@ def a_changed_object_is_archived_anew_and_a_rollback_never_overwrites(s):
     before["c"] = s.objects()["c"]
     s.roll_back()
     assert s.objects() == before
+    s.purge("--object", s.top + "a", prefix=None)
+    send("DELETE", f"/{s.bucket}/{s.top}b")
+    s.roll_back()
+    assert set(s.objects()) == {"b", "c"}, "a repeat leaves a later purge alone"
+    s.purge("--object", s.top + "b", "--irreversible", prefix=None)
+    s.roll_back()
+    assert set(s.objects()) == {"c"}
 
 
 @case

@@ -134,6 +134,12 @@ def partitions_are_dropped_and_made_again(db):
     m.check_purged()
     m.roll_back()
     m.roll_back()
+    db.drover("sql", "purge", "--url", db.url.replace("127.0.0.1", "localhost"), "--table", m.table, "--where", DUE,
+              "--drop-partitions", "--allow-scan", "--yes")
+    db.drover("rollback", "1", "--yes")
+    m.check_purged()  # a repeat does not undo the second purge
+    db.drover("rollback", "1", "--undo-later", "--yes")
+    m.roll_back()
     m.run("--irreversible")
     m.check_purged()
     assert m.planned() == ""

@@ -43,6 +43,11 @@ def every_copy_loses_the_rows_and_gets_them_back(case):
     case.drover.must("rollback", op, *YES)
     case.check_all()
     case.check_healthy()
+    case.drover.must(*purge())
+    case.drover.must("rollback", op, *YES)
+    check_purged(case)  # a repeat does not undo the second purge
+    case.drover.must("rollback", op, "--undo-later", *YES)
+    case.check_all()
 
 
 def a_purge_that_is_killed_between_the_copies_is_rolled_back(case):

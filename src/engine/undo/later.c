@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/url.h"
 #include "engine/custody/look.h"
+#include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
 #include "engine/queue/later.h"
 #include "engine/step/step.h"
@@ -53,6 +54,7 @@ struct look {
     struct dr_later *later;
     struct dr_later_ops found;
     struct dr_op other;
+    bool is_same_collection; /* both jobs have one table, the same under two names */
     struct dr_str text;
 };
 
@@ -155,7 +157,7 @@ static bool is_name_of(struct look *k, const struct dr_archived_table *own, cons
     const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_POINT ||
                                             strcasecmp(schema, own->shape.schema) == 0);
     const char *dot = strchr(text, '.');
-    bool is_so = own->kind == DR_ARCHIVED_KEY;
+    bool is_so = own->kind == DR_ARCHIVED_KEY || k->is_same_collection;
     for (size_t i = 0; i < 2 && names[i] != NULL && !is_so; i++) {
         dr_str_clear(&k->text);
         dr_str_addf(&k->text, "%s.%s", own->shape.schema, names[i]);
@@ -199,6 +201,30 @@ static enum dr_code is_in_plan(struct look *k, const struct dr_archived_table *o
     *is_out = json_object_get(plan, "parts") == NULL || is_named_in(k, own, schema, plan);
     json_decref(plan);
     return rc;
+}
+
+/* A job on points may name an alias. Its key "resolved" has the collection. */
+static json_t *read_resolved(const struct look *k, int64_t op_id)
+{
+    char *text = NULL;
+    struct dr_err ignored = {0};
+    json_t *job = dr_secrecy_request(k->env->queue, op_id, &text, &ignored) == DR_OK
+                      ? json_loads(text, 0, NULL)
+                      : NULL;
+    json_t *name = json_incref(json_object_get(job, "resolved"));
+    json_decref(job);
+    dr_free(text);
+    return name;
+}
+
+static bool is_same_collection(const struct look *k)
+{
+    json_t *own = read_resolved(k, k->lease->op_id);
+    json_t *other = read_resolved(k, k->other.id);
+    const bool is_same = json_equal(own, other);
+    json_decref(own);
+    json_decref(other);
+    return is_same;
 }
 
 /* ---- the same item ---- */
@@ -327,6 +353,7 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
                         : dr_url_is_same_engine(k->lease->store_url, k->other.store_url))) {
         return DR_OK;
     }
+    k->is_same_collection = own->kind == DR_ARCHIVED_POINT && is_same_collection(k);
     enum dr_code rc =
         k->other.count[DR_S_LEASED] > 0 ? DR_OK : read_archive(k, own, t, &is_whole, err);
     if (rc == DR_OK && !is_whole && k->other.parent_id == 0) {
