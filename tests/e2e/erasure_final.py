@@ -260,9 +260,14 @@ def a_repeated_rollback_undoes_neither_an_erasure_nor_a_later_purge(site):
     shop.json("rollback", letters, "--yes", "--undo-later")
     assert shop.contents() == erased
     shop.json("rollback", erasure, "--yes")
-    shop.purge("items", "order_id > 0")
+    marked = shop.marked()
+    shop.purge("letters", "year > 0")
     purged = shop.contents()
     assert shop.json("rollback", erasure, "--yes")["items"]["conflicts"] > 0 and shop.contents() == purged
+    assert shop.marked() != marked
+    assert shop.json("rollback", erasure, "--undo-later", "--dry-run")["items"]["conflicts"] == 0
+    shop.json("rollback", erasure, "--undo-later", "--yes")
+    assert shop.marked() == marked
 
 
 @case("sqlite")

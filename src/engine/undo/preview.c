@@ -11,6 +11,7 @@
 #include "engine/step/step.h"
 #include "engine/undo/address.h"
 #include "engine/undo/conflicts.h"
+#include "engine/undo/later.h"
 #include "engine/undo/rollback.h"
 
 enum { LINES_MAX = 1000, HEALTH_WAIT_MS = 1000, HEALTH_WAITS_MAX = 60 };
@@ -244,6 +245,11 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
         return DR_OK;
     }
     enum dr_code rc = dr_queue_undo_facts(r.queue, child->id, &facts, err);
+    json_t *until = json_object_get(parent->fit, DR_LATER_OPTION);
+    if (until != NULL) { /* a dry run has not stored it */
+        facts.fit = facts.fit != NULL ? facts.fit : json_object();
+        dr_json_put(&facts.fit, DR_LATER_OPTION, json_incref(until));
+    }
     dr_session_close(&p->env.session);
     dr_layout_destroy(p->env.layout);
     dr_free(p->request);

@@ -262,6 +262,14 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
     }
+    if (r->op.has_children &&
+        json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64
+                       " takes no rollback options; roll it back without, then "
+                       "give them to the rollback of the part that needs them",
+                       r->op.id);
+    }
     enum dr_code rc = dr_custody_catch_up(r->queue, &r->op, err);
     if (rc != DR_OK) {
         return rc;

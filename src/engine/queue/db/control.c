@@ -352,12 +352,6 @@ static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
     if (wish != NULL && wish->to_step != 0 && (op->has_children || op->parent_id != 0)) {
         return refuse(op, "can only be rolled back as a whole", err);
     }
-    if (wish != NULL && op->has_children && wish->fit_json != NULL) {
-        return refuse(op,
-                      "takes no rollback options; roll it back without, then give them to the "
-                      "rollback of the part that needs them",
-                      err);
-    }
     if (op->parent_id == 0) {
         return DR_OK;
     }
