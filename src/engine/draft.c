@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/json_write.h"
 #include "base/str.h"
 #include "base/text.h"
 
@@ -74,8 +75,7 @@ static json_t *value_of(const struct dr_option *o, const char *text)
     case DR_OPT_NAME:
     case DR_OPT_JSON:
     case DR_OPT_ALIAS:
-        /* What stays out of the job, such as a path, need not be UTF-8. */
-        return o->key != NULL ? json_string(text) : json_string_nocheck(text);
+        return json_string_nocheck(text);
     case DR_OPT_REAL:
         return real_of(text);
     case DR_OPT_I64:
@@ -108,6 +108,18 @@ json_t *dr_draft_list(json_t *given, const struct dr_option *o)
     return member(given, o->name, json_array);
 }
 
+/* A path or a label that stays out of the job need not be UTF-8. */
+static bool takes_any_bytes(const struct dr_option *o)
+{
+    static const char *const placeholders[] = {"FILE", "DIR", "FOLDER", "URL", "TEXT"};
+    for (size_t i = 0; o->key == NULL && i < sizeof placeholders / sizeof placeholders[0]; i++) {
+        if (strcmp(o->value, placeholders[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,
                            struct dr_err *err)
 {
@@ -119,6 +131,9 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     if (list != NULL && o->skips_empty && text[0] == '\0') {
         return DR_OK;
     }
+    if (o->type != DR_OPT_FLAG && !takes_any_bytes(o) && !dr_is_utf8(text, strlen(text))) {
+        return dr_fail(err, DR_INPUT, "%s: the value is not valid UTF-8; convert it", name);
+    }
     if (o->type == DR_OPT_JSON) {
         rc = dr_json_parse(name, text, strlen(text), &value, err);
     } else {
@@ -129,8 +144,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     }
     int failed = o->is_many ? json_array_append_new(list, value)
                             : json_object_set_new(given, o->name, value);
-    return failed == 0 ? DR_OK
-                       : dr_fail(err, DR_INPUT, "%s: not valid UTF-8, or out of memory", name);
+    return failed == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
@@ -194,7 +208,7 @@ static enum dr_code add_value(json_t *values, const struct fit_option *o, const 
     int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
                               : json_object_setn_new(values, text, name_bytes,
                                                      json_string(text + name_bytes + 1));
-    return bad == 0 ? DR_OK : dr_fail(err, DR_USAGE, "--%s: is not valid UTF-8", o->name);
+    return bad == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)

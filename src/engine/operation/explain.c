@@ -357,7 +357,9 @@ static json_t *lines_of(const struct dr_str *text)
     int bad = lines == NULL || text->is_short ? -1 : 0;
     for (const char *at = dr_str_text(text); bad == 0 && *at != '\0';) {
         size_t length = strcspn(at, "\n");
-        bad |= json_array_append_new(lines, json_stringn(at, length));
+        char *line = dr_asprintf("%.*s", (int)length, at); /* a reason need not be UTF-8 */
+        bad |= json_array_append_new(lines, line == NULL ? NULL : dr_show_text_json(line));
+        dr_free(line);
         at += length + (at[length] == '\n' ? 1 : 0);
     }
     if (bad != 0) {

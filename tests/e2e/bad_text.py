@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives every option and argument a value that is not UTF-8. It works, or it is an error of the user's.
+An option that several commands share is tried once. Usage: bad_text.py DROVER"""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from ports import reserve_port  # noqa: E402
+
+DROVER = os.path.abspath(sys.argv[1])
+BAD = os.fsdecode(b"t.\xff=t")
+INTERNAL, INPUT = 1, 4
+ENDLESS = ("serve", "work", "watch", "tokenserver purge")
+PATHS = ("--data", "--report", "--output", "--idempotency-key")  # these must go on taking any bytes
+CLOSED = f"http://127.0.0.1:{reserve_port()}"
+SAMPLES = {"--url": "sqlite:app.db", "--table": "t", "--where": "id < 5", "--mask": "v=null", "--reason": "r",
+           "--database": "main", "--for": "1h", "--shards": "2", "--node": "sqlite:node.db"}
+WORDS = {"OP": "2", "JOB": "job.json", "JOB|OP": "job.json", "OP|PATH": "1"}
+
+
+def run(*words):
+    done = subprocess.run([DROVER, *words], stdin=subprocess.DEVNULL, capture_output=True, timeout=120, check=False,
+                          env=dict(os.environ, DROVER_DATA="data"))
+    return done.returncode, (done.stdout + done.stderr).decode(errors="replace")
+
+
+def prepare():
+    """Operation 1 is done, and operation 2 is queued."""
+    subprocess.run(["sqlite3", "app.db", "CREATE TABLE t (id INTEGER PRIMARY KEY, v text);"
+                    "INSERT INTO t SELECT value, 'x' FROM generate_series(1, 9)"], check=True)
+    job = {"store": "sqlite:app.db", "table": "t", "where": "id < 4"}
+    pathlib.Path("job.json").write_text(json.dumps({"kind": "sql.purge", **job}))
+    assert run("sql", "purge", "--url", job["store"], "--table", "t", "--where", "id = 1", "--yes")[0] == 0
+    assert run("submit", "job.json", "--yes")[0] == 0
+    pathlib.Path("data/policies.yaml").write_text(json.dumps({"policies": {"x": {**job, "schedule": "0 3 * * *"}}}))
+    assert run("policy", "run", "--due")[0] == 0
+    shutil.copytree(".", "../seed")
+
+
+def attempt(words, options):
+    """Adds the options that the command asks for. The files are reset in place, so the database stays the same."""
+    while True:
+        shutil.rmtree("data")
+        shutil.copytree("../seed", ".", dirs_exist_ok=True)
+        code, said = run(*words, *(word for pair in options.items() for word in pair), "--yes", "--json")
+        needed = re.search(r"needs (--[\w-]+)", said)  # wording: only to get past the usage check
+        if code != 2 or not needed or needed[1] in options:
+            return code, said
+        options = {needed[1]: SAMPLES.get(needed[1], "x"), **options}
+
+
+def list_trials():
+    commands, _, common = run("help", "all")[1].partition("options of all commands:")
+    seen = set()
+    for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
+        if command in ENDLESS:
+            continue
+        text = run("help", *command.split())[1].partition("options of all commands:")[0]
+        places = re.search(rf"usage: drover {command}(.*)", text)[1].replace("[OPTIONS]", "").split()
+        words = [WORDS.get(place.strip("[]"), "x") for place in places if place[0] != "[" or "NAME" in place]
+        base = {"--server": CLOSED} if command.startswith("collection") else {}
+        if command.startswith(("sql", "legal-hold add", "tenant", "policy suggest")):
+            base = {name: value for name, value in list(SAMPLES.items())[:5] if f"\n  {name} " in text}
+        for i, place in enumerate(places):
+            yield place, [*command.split(), *words[:i], BAD, *words[i + 1:]], base
+        for line in re.findall(r"(?m)^  --[\w-]+ (?:[A-Z[]|\w+\|).*", text + common * (command == "sql purge")):
+            name = line.split()[0]
+            if line not in seen or name == "--reason":
+                value = ("sqlite:" if name == "--url" else "") + BAD
+                yield name, [*command.split(), *words], {**base, name: value}
+            seen.add(line)
+
+
+def main():
+    prepare()
+    count = failed = 0
+    for name, words, options in list_trials():
+        code, said = attempt(words, options)
+        is_good = code > INTERNAL or code == 0
+        if name in ("--relation", "--tenant-column", "--tenant-field", "--mask", "--age-for", "--fill-column"):
+            is_good = code == INPUT and name in said
+        elif name in PATHS:
+            is_good = is_good and "UTF-8" not in said
+        if code == 0:  # what was stored can still be shown
+            is_good = is_good and all(run(*look, "--json")[0] in (0, 13) for look in
+                                      (("status",), ("explain", "2"), ("policy", "list"), ("legal-hold", "list")))
+        count, failed = count + 1, failed + (not is_good)
+        if not is_good:
+            print(f"FAIL {ascii(words)} {name}: exit {code}: {said[-200:]}")
+    print(f"{count - failed} passed, {failed} failed, 0 skipped")
+    return int(failed > 0 or count < 200)
+
+
+with tempfile.TemporaryDirectory() as top:
+    os.mkdir(f"{top}/work")
+    os.chdir(f"{top}/work")
+    sys.exit(main())
