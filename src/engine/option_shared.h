@@ -18,8 +18,10 @@
 #define DR_OPTIONS_SQL_CONSENT \
     {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
      .key = "allow_triggers"}, \
-    {"allow-row-security", NULL, "purge only the rows that row security shows to this login", \
+    {"allow-row-security", NULL, "succeed even if row security shows this login no row", \
      DR_OPT_FLAG, .key = "allow_row_security"}, \
+    {"allow-misfits", NULL, "also archive and purge rows that a rollback could not put back", \
+     DR_OPT_FLAG, .key = "allow_misfits"}, \
     {"analyze", NULL, "refresh the statistics of the purged tables at the end", DR_OPT_FLAG, \
      .key = "analyze"}
 

@@ -37,6 +37,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->allows_triggers) {
         is_good = json_object_set_new(o, "triggers", json_true()) == 0;
     }
+    if (is_good && r->allows_misfits) {
+        is_good = json_object_set_new(o, "misfits", json_true()) == 0;
+    }
     if (is_good && r->is_moved) {
         is_good = json_object_set_new(o, "moved", json_true()) == 0;
     }
@@ -174,6 +177,7 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_object(&r, "filter", false, &filter);
     (void)dr_jr_bool(&r, "live", false, &out->is_live);
     (void)dr_jr_bool(&r, "triggers", false, &out->allows_triggers);
+    (void)dr_jr_bool(&r, "misfits", false, &out->allows_misfits);
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     out->partition = dr_store_read_document(&r, "partition", a);
     out->mask = dr_store_read_document(&r, "mask", a);

@@ -9,12 +9,11 @@
 #include "store/sql_table.h"
 
 enum dr_sql_obstacle_kind {
-    DR_OBSTACLE_UNFIT,        /* no row of it may be changed */
-    DR_OBSTACLE_DELETE,       /* a DELETE would fail, or not delete */
-    DR_OBSTACLE_ARCHIVE,      /* its rows cannot be archived whole */
-    DR_OBSTACLE_FAMILY,       /* it cannot be part of one transaction over many tables */
-    DR_OBSTACLE_ROW_SECURITY, /* rows may be hidden */
-    DR_OBSTACLE_SHARD,        /* it is one copy of a piece of a sharded table */
+    DR_OBSTACLE_UNFIT,   /* no row of it may be changed */
+    DR_OBSTACLE_DELETE,  /* a DELETE would fail, or not delete */
+    DR_OBSTACLE_ARCHIVE, /* its rows cannot be archived whole */
+    DR_OBSTACLE_FAMILY,  /* it cannot be part of one transaction over many tables */
+    DR_OBSTACLE_SHARD,   /* it is one copy of a piece of a sharded table */
     DR_OBSTACLE_TRIGGER,
     DR_OBSTACLE_HEIR,         /* a table that inherits from it */
     DR_OBSTACLE_CHILD,        /* a table that refers to it */
@@ -43,7 +42,6 @@ struct dr_sql_intent {
     unsigned events; /* of enum dr_sql_event: what the job and its rollback run on the table */
     enum dr_sql_children children;
     bool allows_triggers;
-    bool allows_row_security;
     bool allows_shard;
     /* Whether the job itself deals with that other table: it purges the heir or the ignored child,
      * or it has a relation for the partition that lacks a key. NULL: with none. */

@@ -7,6 +7,7 @@
 #include "base/spool.h"
 #include "store/connection/sqldb.h"
 #include "store/selection/age.h"
+#include "store/store.h"
 
 /* ---- the client's form ---- */
 
@@ -64,6 +65,7 @@ struct dr_sql_selection {
     const json_t *own_children;
     const char *history_table; /* or NULL */
     bool allows_triggers;
+    bool asks_extent; /* the table could not be counted */
 };
 
 /* All texts live in the arena. */
@@ -71,6 +73,7 @@ struct dr_sql_fixed {
     const char *why;          /* the keys were fixed; NULL: they need not be, and nothing was */
     const char *chosen;       /* the expression that gave them; NULL with a list */
     uint64_t rows;            /* that the slices select */
+    enum dr_extent extent;    /* of those rows in the table, if it was asked for */
     uint64_t listed;          /* different keys in the list */
     uint64_t list_hash;       /* of those keys */
     const char *list_columns; /* that they are compared with: "a, b" */

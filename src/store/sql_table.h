@@ -5,6 +5,7 @@
 #define DR_STORE_SQL_TABLE_H
 
 #include "store/connection/sqldb.h"
+#include "store/store.h"
 
 /* clang-format off */
 #define DR_LOGICAL_MAP(X)                                                                          \
@@ -172,7 +173,8 @@ struct dr_sql_table {
     bool is_versioned;     /* MariaDB keeps the history of its rows */
     bool has_row_security; /* for this login */
     bool may_hide_rows;    /* its policies do not plainly let this login read and delete all rows */
-    bool has_deferrable;   /* a key, unique, exclusion or foreign key constraint */
+    enum dr_sight sight;
+    bool has_deferrable; /* a key, unique, exclusion or foreign key constraint */
     bool has_deferrable_trigger;
     bool can_check_itself; /* the loader could check what PostgreSQL's own triggers check */
 
@@ -223,7 +225,6 @@ bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
 bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 
-struct dr_table_size; /* store/store.h */
 DR_MUST enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *size,
                                           struct dr_err *err);
 

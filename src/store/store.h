@@ -68,6 +68,25 @@ struct dr_chunk {
 
 struct dr_sql_obstacle;
 
+/* How much of a set of items meets a condition. A survey that cannot count looks for one item that
+ * does not, and its numbers are then estimates, on which no guard may rely. */
+enum dr_extent {
+    DR_EXTENT_COUNTED, /* the numbers tell */
+    DR_EXTENT_PART,    /* such an item was found, or the set is empty */
+    DR_EXTENT_ALL,
+    DR_EXTENT_UNKNOWN,
+};
+
+/* Unless the extent is unknown, a total of up to this many items is never an estimate. */
+enum { DR_SMALL_ITEMS_MAX = 1000 };
+
+/* What row security lets a login read. */
+enum dr_sight {
+    DR_SEES_ALL,
+    DR_SEES_OWN,    /* a policy gives it rows, whatever the settings of its session */
+    DR_SEES_UNSURE, /* no policy does, so it may be blind */
+};
+
 struct dr_collection {
     const char *name; /* "database.name" */
     enum dr_sharding sharding;
@@ -103,7 +122,17 @@ struct dr_collection {
     const char *drop_refusal;  /* the same for dropping it; foreign keys are not considered */
     bool is_counted;           /* rows_matched is an exact count */
     const char *serving_index; /* one with is_partial that still finds the filter's rows, or NULL */
+    enum dr_extent selected;   /* of all rows, held ones included */
+    enum dr_extent referenced; /* of the selected rows */
+    enum dr_sight sight;
 };
+
+/* Never DR_EXTENT_COUNTED. */
+static inline enum dr_extent dr_collection_selected(const struct dr_collection *c)
+{
+    const bool is_all = c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
+    return c->selected != DR_EXTENT_COUNTED ? c->selected : is_all ? DR_EXTENT_ALL : DR_EXTENT_PART;
+}
 
 struct dr_survey {
     struct dr_arena *arena; /* owns everything below */
@@ -137,6 +166,7 @@ struct dr_range {
      * have deleted them, since their commit may still be on its way. */
     bool is_moved;
     bool allows_triggers; /* otherwise an erase that would run one is refused */
+    bool allows_misfits;  /* otherwise items that could not be put back stay */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/sql_text/partition.h); or NULL. */
     const char *partition;
@@ -254,6 +284,7 @@ struct dr_undo_check {
     uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
     char obstacle[200]; /* out: why none was; "" if the store never rehearses */
     char warning[1024]; /* out: for the plan, or "" */
+    char misfit[400];   /* out: why an item did not come back, if the range allows that; or "" */
 };
 
 /* The question and the answers of dr_store_measure. */

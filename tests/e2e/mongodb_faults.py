@@ -173,6 +173,10 @@ def orphans(cluster, drover):
     with FailPoint(cluster.a if target == "b" else cluster.b, "suspendRangeDeletion"), failing_sizes(cluster):
         move(cluster.router, 10, target)
         same(stored(cluster), DOCUMENTS + 100)
+        everything = "mongodb", "purge", "--url", direct(cluster), "--database", TENANT, "--collection", "ranged", \
+            "--filter", '{"absent": null}', "--allow-scan", "--dry-run"
+        drover.run(*everything, exit_code=3)
+        drover.run(*everything, "--whole-collection")
         drover.start(*drover.live(direct(cluster), **JOB))
         drover.wait_until_explained("orphanCleanupDelaySecs", cause="hold")
         same((cluster.left(), drover.items_done(), stored(cluster)), (0, DOCUMENTS, 100))

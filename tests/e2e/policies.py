@@ -22,6 +22,7 @@ from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, running, until
 from fake_clock import Clock
 from ports import reserve_port
 from sql_cases import case, run_cases
+from tcp_proxy import Rule, TcpProxy
 
 INPUT, STORE, EARLY, UNHEALTHY = 4, 5, 8, 13
 BOTH = ("sqlite", "postgres")
@@ -374,6 +375,19 @@ def a_far_larger_run_waits(site):
     assert site.run(code=REFUSED)["cause"] == "larger"  # it has grown beyond what was approved
     site.policy("approve", "p", "--yes")
     assert site.run()["items"] == 8000
+
+
+@case("postgres")
+def a_run_that_could_not_be_counted_pauses_at_the_limit(site):
+    with contextlib.closing(TcpProxy(site.port)) as proxy:
+        url = site.url.replace(f":{site.port}/", f":{proxy.port}/") + "?sslmode=disable"
+        site.write(p={"store": url, "where": "id > 100", "approve_above": 50})
+        site.add(101, 4)
+        assert site.run()["items"] == 4
+        site.add(101, 400)
+        proxy.set(Rule("cut_before", rb"SELECT \(SELECT count\(\*\)", times=1000))
+        site.policy("run", "p", code=EARLY)
+    assert site.left() == 100 + 400 - 50
 
 
 @case("sqlite")

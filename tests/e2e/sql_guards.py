@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Asks `purge`, `sql purge`, `sql purge --with-children` and `tenant drop` the same questions on every engine.
 sql_guards.py BUILD [--long] [NAME...]; see support/sql_cases.py."""
+import contextlib
 import json
 import os
+import pathlib
 import shutil
 import sys
 
 from sql_site import BLOCKED, KILLED, REFUSED, Site
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
+from tcp_proxy import Rule, TcpProxy
 
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
 DENIED = 5
 SELECTIVE = (FILTER, PLAIN, FAMILY)
+UNBOUNDED_COUNT = rb"SELECT \(?(SELECT )?count\(\*\)(?!.*LIMIT).*big"
+PROBE = rb"SELECT 1 FROM \S*big\S* WHERE (CASE WHEN |NOT )?\(TRUE"
 LINKED = (FAMILY, TENANT)  # these must read and write the children
 
 
@@ -29,13 +34,13 @@ class Asker(Site):
         else:
             self.admin("DROP DATABASE drover; CREATE DATABASE drover;")
 
-    def ask(self, command, table, *options, url=None, **expected):
-        """Selects the rows with an id up to 5, or all for `tenant drop`."""
+    def ask(self, command, table, *options, url=None, last=5, **expected):
+        """Selects the rows with an id up to `last`, or all for `tenant drop`."""
         shutil.rmtree(self.data, ignore_errors=True)
         place = ("--store", url or self.url, "--database", self.schema, "--collection", table)
-        words = {FILTER: ("purge", *place, "--filter", json.dumps({"id": {"le": 5}}), "--allow-scan", "--yes"),
-                 PLAIN: self.job(table, "id <= 5", url),
-                 FAMILY: (*self.job(table, "id <= 5", url), "--with-children"),
+        words = {FILTER: ("purge", *place, "--filter", json.dumps({"id": {"le": last}}), "--allow-scan", "--yes"),
+                 PLAIN: self.job(table, f"id <= {last}", url),
+                 FAMILY: (*self.job(table, f"id <= {last}", url), "--with-children"),
                  TENANT: ("tenant", "drop", *place, "--yes")}[command]
         return self.drover(*words, *options, **expected)
 
@@ -59,6 +64,13 @@ class Asker(Site):
         words = "PASSWORD" if self.kind == "postgres" else "IDENTIFIED BY"
         self.admin(f"CREATE USER {user} {words} 'first';" + "".join(f"GRANT {x} TO {user};" for x in grants))
         return self.url.replace(f"drover:{self.password_url}", f"{user}:first")
+
+    @contextlib.contextmanager
+    def losing(self, *patterns, how="cut_before"):
+        """A URL on which these statements get no answer. To drover a cut is the same as a timeout, but it is quick."""
+        with contextlib.closing(TcpProxy(self.port)) as proxy:
+            proxy.set(*(Rule(how, pattern, times=1000) for pattern in patterns))
+            yield self.url.replace(f":{self.port}/", f":{proxy.port}/") + "?sslmode=disable"
 
     def trigger(self, name, event, table, statement):
         if self.kind == "postgres":
@@ -249,20 +261,136 @@ def rows_of_tables_that_inherit_are_never_passed_over(db):
     assert db.rows("log", columns="tableoid, id") == whole
 
 
+# ---- counts that fail ----
+
 @case("postgres")
-def row_security_that_may_hide_rows_needs_consent(db):
-    db.fill("doc", "id int PRIMARY KEY", "n", 8)
-    db.sql("ALTER TABLE doc ENABLE ROW LEVEL SECURITY;")
-    url = db.login("tenant", "ALL ON doc")
-    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
-    db.accepts((PLAIN,), "doc")  # its owner sees everything
-    db.sql("CREATE POLICY own ON doc USING (id > 2);")
-    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
-    db.accepts(SELECTIVE, "doc", "--allow-row-security", url=url, stays="id <= 2 OR id > 5")
-    db.sql("CREATE POLICY every ON doc TO tenant USING (true);")
-    db.accepts(COMMANDS, "doc", url=url)
-    db.sql("CREATE POLICY held ON doc AS RESTRICTIVE FOR DELETE USING (id <> 4);")
-    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
+def a_count_that_times_out_lets_only_a_part_of_the_table_go(db):
+    db.fill("big", "id int PRIMARY KEY", "n", 30)
+    with db.losing(rb"SELECT \(SELECT count", how="hang") as url:
+        assert "--whole-table" in db.purge("big", "id > 0", url=url + "&read_timeout=3", code=REFUSED)
+        db.purge("big", "id < 30", url=url + "&read_timeout=3")
+    assert db.rows("big") == ["30"]
+
+
+@case(*SERVERS)
+def without_a_count_one_row_that_stays_is_enough(db):
+    db.fill("big", "id int PRIMARY KEY, v int, at timestamp NULL", "n, NULLIF(n, 450), '2001-01-01'", 900)
+    with db.losing(UNBOUNDED_COUNT) as url:
+        for command in SELECTIVE:
+            assert "--whole-" in db.ask(command, "big", url=url, last=900, code=REFUSED)
+            db.ask(command, "big", "--dry-run", url=url, last=899)
+        for where in "id > 1", "id <> 450", "v > 0":
+            said = db.purge("big", where, "--dry-run", "--json", url=url)
+            assert not json.JSONDecoder().raw_decode(said)[0]["estimate_known"]
+        db.purge("big", "id > 0", "--dry-run", "--whole-table", url=url)
+        db.drover("sql", "mask", "--url", url, "--table", "big", "--where", "id > 0", "--mask", "at=null", "--yes",
+                  code=REFUSED)
+        keys = pathlib.Path(db.data + ".keys")
+        for upto, code in (900, REFUSED), (899, 0):
+            keys.write_text("".join(f"{n + 1}\n" for n in range(upto)))
+            db.purge("big", "id > 0", "--keys-from", keys, "--dry-run", url=url, code=code)
+        whole = "sql", "purge", "--url", url, "--table", "big", "--mode", "truncate", "--irreversible", "--dry-run"
+        db.drover(*whole)
+        assert "--max-items" in db.drover(*whole, "--max-items", "5000", code=REFUSED)
+        # All of a small table may fall due. Its statistics are no proof that it is small.
+        aged = "--older-than", "1d", "--field", "at", "--dry-run"
+        db.purge("big", "id > 0", *aged, url=url)
+        db.sql("INSERT INTO big SELECT id + 900, v, at FROM big WHERE id <= 101;")
+        db.purge("big", "id > 0", *aged, url=url, code=REFUSED)
+    with db.losing(UNBOUNDED_COUNT, PROBE) as url:
+        for command in FILTER, PLAIN:
+            assert "read_timeout" in db.ask(command, "big", url=url, code=REFUSED)
+    assert db.number("SELECT count(*) FROM big") == 1001
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def without_a_count_one_row_without_children_is_enough(db):
+    db.fill("big", "id int PRIMARY KEY", "n", 8)
+    db.fill("line", "id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES big (id) ON DELETE CASCADE", "n", 5)
+    with db.losing(UNBOUNDED_COUNT) as url:
+        db.refuses((FILTER, PLAIN), "big", ("line", "--with-children"), url=url)
+        for command in FILTER, PLAIN:
+            for last in 0, 6:
+                db.ask(command, "big", "--dry-run", url=url, last=last)
+
+
+# ---- row security ----
+
+def tenants(db, user, *policies):
+    """A table with 200 rows, of which the login owns those with an even id."""
+    db.fill("doc", "id int PRIMARY KEY, owner text, body text", f"n, CASE n % 2 WHEN 0 THEN '{user}' END, 'x'", 200)
+    db.sql("ALTER TABLE doc ENABLE ROW LEVEL SECURITY;" +
+           "".join(f"CREATE POLICY p{i} ON doc {policy};" for i, policy in enumerate(policies)))
+    return db.login(user, "ALL ON doc", "CREATE ON SCHEMA public")
+
+
+@case("postgres")
+def a_tenant_purges_its_own_rows_with_a_warning(db):
+    url = tenants(db, "acme", "USING (owner = current_user)")
+    db.fill("line", "id int PRIMARY KEY REFERENCES doc", "2 * n", 0)
+    db.sql("GRANT ALL ON line TO acme; DELETE FROM line;")
+    whole = db.rows("doc")
+    purge = db.job("doc", "id <= 5", url)
+    for words, left in ((purge, 198), ((*purge, "--dest", url, "--dest-table", "old"), 198),
+                        ((*purge, "--with-children"), 198),
+                        (("sql", "mask", *purge[2:], "--mask", "body=null"), 198),
+                        (("tenant", "drop", "--url", url, "--tenant-column", "owner=acme", "--yes"), 100),
+                        (("tenant", "drop", "--url", url, "--database", "public", "--collection", "doc", "--yes"), 100)):
+        shutil.rmtree(db.data, ignore_errors=True)
+        assert "row security" in db.drover(*words), words  # wording: the warning has no code
+        assert db.number("SELECT count(body) FROM doc") == left, words
+        db.drover("rollback", "1", "--yes")
+        assert db.rows("doc") == whole, words
+    db.accepts((FILTER,), "doc", url=url, stays="id NOT IN (2, 4)")
+    db.sql("ALTER TABLE line ENABLE ROW LEVEL SECURITY, DROP CONSTRAINT line_id_fkey,"
+           " ADD FOREIGN KEY (id) REFERENCES doc ON DELETE CASCADE; INSERT INTO line VALUES (2);")
+    db.refuses(SELECTIVE, "doc", ("line",), "--allow-row-security", url=url)
+    db.sql("DROP TABLE line;")
+    db.admin("ALTER TABLE doc OWNER TO acme, FORCE ROW LEVEL SECURITY;")
+    db.ask(TENANT, "doc", "--drop-when-empty", "--irreversible", url=url, code=REFUSED)
+    assert db.admin("SELECT count(*) FROM doc") == "200\n"
+
+
+@case("postgres")
+def a_login_that_sees_no_row_is_refused(db):
+    url = tenants(db, "blind")
+    by_column = "tenant", "drop", "--url", url, "--tenant-column", "owner=blind", "--yes"
+    for policy in "", "CREATE POLICY own ON doc USING (owner = current_setting('app.tenant', true));":
+        db.sql(policy)
+        db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
+        db.ask(PLAIN, "doc", "--whole-table", url=url, code=REFUSED)
+        db.drover(*by_column, code=REFUSED)
+    for command in COMMANDS:
+        db.ask(command, "doc", "--allow-row-security", url=url)
+    assert len(db.rows("doc")) == 200
+    db.sql("ALTER POLICY own ON doc USING (owner = current_user);")
+    for _ in "tonight", "tomorrow":  # a job that takes all of the login's rows can be repeated
+        db.purge("doc", "id > 0", "--whole-table", url=url)
+        db.drover(*by_column)
+    db.ask(PLAIN, "doc", url=url, code=REFUSED)
+    assert len(db.rows("doc")) == 100
+    db.sql("DROP POLICY own ON doc; TRUNCATE doc;")
+    for command in COMMANDS:
+        db.ask(command, "doc", url=url)
+
+
+@case("postgres")
+def rows_that_a_login_may_only_read_block_the_run(db):
+    """The row lies beyond the first batch, where a walk may delete without reading."""
+    url = tenants(db, "reader", "USING (true)", "AS RESTRICTIVE FOR DELETE USING (id <> 100)")
+    db.sql("CREATE TABLE loose AS SELECT id FROM doc; GRANT ALL ON loose TO reader;"
+           "ALTER TABLE loose ENABLE ROW LEVEL SECURITY; CREATE POLICY look ON loose FOR SELECT USING (true);")
+    whole = db.rows("doc")
+    for _ in "it can be locked", "it cannot":
+        for command in COMMANDS:
+            db.ask(command, "doc", "--batch-max", "40", url=url, last=150, code=BLOCKED)
+            db.drover("rollback", "1", "--yes")
+            assert db.rows("doc") == whole, command
+        db.sql("DROP POLICY IF EXISTS fixed ON doc; CREATE POLICY fixed ON doc AS RESTRICTIVE FOR UPDATE USING (id <> 100);")
+    db.drover("sql", "mask", *db.job("doc", "id <= 150", url)[2:], "--mask", "body=null", code=BLOCKED)
+    db.ask(PLAIN, "loose", "--allow-no-key", url=url, code=BLOCKED)
+    db.ask(TENANT, "loose", url=url, code=BLOCKED)
+    db.drover("sql", "mask", *db.job("loose", "id <= 5", url)[2:], "--allow-no-key", "--mask", "id=null", code=BLOCKED)
 
 
 @case("postgres")

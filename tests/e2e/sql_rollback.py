@@ -117,8 +117,43 @@ def a_rehearsal_that_fails_refuses_the_plan(db):
         lax = "PRAGMA ignore_check_constraints = 1" if db.kind == "sqlite" else "SET check_constraint_checks = 0"
         db.sql(f"{lax}; CREATE TABLE doomed (id int PRIMARY KEY CHECK (id > 5));"
                "INSERT INTO doomed VALUES (1), (2), (3), (4), (5);")
-    assert "--irreversible" in db.purge("doomed", "id < 3", url=url, code=REFUSED)
+    for options in (), ("--with-children",):
+        said = db.purge("doomed", "id < 3", *options, url=url, code=REFUSED)
+        assert "--irreversible" in said and "--allow-misfits" in said
     assert len(db.rows("doomed")) == 5
+    db.purge("doomed", "id < 2", "--allow-misfits", url=url)
+    assert roll_back(db, code=BLOCKED) == (0, 0, 1)
+    db.purge("doomed", "id < 3", "--allow-misfits", "--with-children", url=url)
+    assert roll_back(db, code=BLOCKED) == (0, 0, 1)
+    assert db.rows("doomed") == ["3", "4", "5"]
+
+
+@case(*SERVERS)
+def orphans_are_archived_on_request_and_come_back_with_their_parent(db):
+    db.fill("buyer", "id int PRIMARY KEY", "n", 1)
+    db.fill("sale", "id int PRIMARY KEY, buyer int", "n, 1 + n % 2", 20)
+    link = "ALTER TABLE sale ADD FOREIGN KEY (buyer) REFERENCES buyer (id)"
+    db.sql(f"{link} NOT VALID;" if db.kind == "postgres" else f"SET foreign_key_checks = 0; {link};")
+    whole = db.rows("sale")
+    place = "--url", db.url, "--database", "public" if db.kind == "postgres" else "drover", "--collection", "sale"
+    purge = db.job("sale", "id <= 10")
+    for words, rows in ((purge, 10), ((*purge, "--with-children"), 10),
+                        ((*purge, "--dest", db.url, "--dest-table", "old_sale"), 10),
+                        (("purge", *place, "--filter", '{"id": {"le": 10}}', "--allow-scan", "--yes"), 10),
+                        (("tenant", "drop", *place, "--yes"), 20)):
+        shutil.rmtree(db.data, ignore_errors=True)
+        assert "--allow-misfits" in db.drover(*words, "--dry-run", code=0 if db.kind == "postgres" else REFUSED)
+        scope = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-misfits", "--dry-run", "--json"))[0]["scope"]
+        assert any(line["label"] == "warning" and "sale" in line["text"] for line in scope), scope
+        db.drover(*words, "--allow-misfits")
+        assert len(db.rows("sale")) == 20 - rows, words
+        db.drover("archive", "find", "--table", "sale", "--key", "1")
+        assert roll_back(db, code=BLOCKED) == (rows // 2, 0, rows // 2), words
+        db.sql("INSERT INTO buyer VALUES (2);")
+        assert roll_back(db) == (rows, 0, 0), words
+        assert db.rows("sale") == whole
+        skip = "SET session_replication_role = replica" if db.kind == "postgres" else "SET foreign_key_checks = 0"
+        db.admin(f"{skip}; DELETE FROM buyer WHERE id = 2;")
 
 
 @case(*SERVERS)
@@ -191,6 +226,11 @@ def a_row_above_the_packet_limit_stays(db):
         assert db.rows("bulky", columns=columns) == kept
         db.drover("rollback", "1", "--yes")
         assert db.rows("bulky", columns=columns) == whole
+        db.purge("bulky", "id < 9", "--allow-misfits")
+        assert roll_back(db, code=BLOCKED) == (7, 0, 1)
+        db.admin("SET GLOBAL max_allowed_packet = 67108864")
+        assert roll_back(db) == (8, 0, 0)
+        db.admin("SET GLOBAL max_allowed_packet = 1048576")
         db.purge("bulky", "id < 9", code=BLOCKED)
     finally:
         db.admin("SET GLOBAL max_allowed_packet = 67108864, GLOBAL local_infile = ON")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Maps, lists of people, and erasures in each SQL engine. Usage: BUILD [--long] [NAME...]"""
+import contextlib
 import json
 import pathlib
 import shutil
@@ -9,6 +10,7 @@ import sys
 from sql_site import DROVER, KILLED, REFUSED, Site  # first, because it finds tests/support
 from ports import reserve_port
 from sql_cases import ALL, case, run_cases
+from tcp_proxy import Rule, TcpProxy
 
 USAGE, INPUT = 2, 4
 
@@ -64,6 +66,19 @@ def equal_means_equal_in_every_collation(s):
     s.erase_and_undo(["email=jose@x", "email=o'neil@x"], {"names": "2 3 4 6 7"})
     s.write_map("\n  names: {store: db, find: {email: {from: email, ignore_case: true}}}")
     s.erase_and_undo(["email=JOSE@X"], {"names": "3 4 5 6 7"})
+
+
+@case("postgres")
+def a_place_that_could_not_be_counted_passes_no_limit(s):
+    s.fill("calls", "id int PRIMARY KEY, caller int", "n, n % 2", 20)
+    with contextlib.closing(TcpProxy(s.port)) as proxy:
+        proxy.set(Rule("cut_before", rb"count\(\*\), count.*calls", times=1000))
+        url = s.url.replace(f":{s.port}/", f":{proxy.port}/") + "?sslmode=disable"
+        s.map.write_text(f"identities: [id]\nplaces: {{calls: {{store: '{url}', find: {{caller: id}}}}}}\n")
+        assert "--max-items" in s.subject("erase", "id=1", "--max-items", "5", "--yes", code=REFUSED)
+        assert len(s.rows("calls")) == 20
+        s.subject("erase", "id=1", "--yes")
+    assert s.rows("calls", columns="DISTINCT caller") == ["0"]
 
 
 @case("sqlite", "postgres", long=ALL)

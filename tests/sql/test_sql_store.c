@@ -207,7 +207,7 @@ static void a_survey_shows_key_plan_and_bound(void **state)
     assert_string_equal(json_string_value(json_object_get(x, "dialect")), s->server.kind);
     assert_true(json_is_true(json_object_get(x, "uses_index")));
     assert_true(json_is_true(json_object_get(x, "key_is_unique")));
-    assert_false(json_is_true(json_object_get(x, "matches_all")));
+    assert_int_equal(dr_collection_selected(survey->collection), DR_EXTENT_PART);
     assert_int_equal(json_integer_value(json_array_get(json_object_get(x, "last_key"), 0)), 5000);
     assert_string_equal(json_string_value(json_array_get(json_object_get(x, "key"), 0)), "id");
     assert_string_equal(json_string_value(json_object_get(x, "key_index")),
@@ -218,7 +218,7 @@ static void a_survey_shows_key_plan_and_bound(void **state)
     dr_survey_destroy(survey);
     x = survey_extra(s, "{\"table\": \"w\", \"database\": \"shop\", \"where\": \"n >= 0\"}",
                      &survey);
-    assert_true(json_is_true(json_object_get(x, "matches_all")));
+    assert_int_equal(dr_collection_selected(survey->collection), DR_EXTENT_ALL);
     assert_non_null(json_string_value(json_object_get(x, "advice")));
     json_decref(x);
     dr_survey_destroy(survey);

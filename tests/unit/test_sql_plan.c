@@ -19,7 +19,7 @@
 #define EXTRA                                                                                      \
     "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \
     "\"key_is_unique\":true,\"last_key\":[1000],\"plan\":\"index range scan on PRIMARY\","         \
-    "\"uses_index\":true,\"estimate\":500,\"rows\":500,\"matches_all\":false,\"partitioned\":"     \
+    "\"uses_index\":true,\"estimate\":500,\"rows\":500,\"partitioned\":"                           \
     "false,\"partitions\":[],\"cascades\":[],\"advice\":null,\"warnings\":[]}"
 
 struct world {
@@ -265,7 +265,6 @@ static void all_rows_need_consent_and_bring_advice(void **state)
 {
     (void)state;
     struct world *w = make_rows("1 = 1", 1000);
-    set(w, "matches_all", "{\"v\":true}");
     set(w, "advice", "{\"v\":\"partition p1 can be dropped\"}");
     refuse(w, DR_REFUSED, "1,000*\"whole_collection\"");
     assert_has(w->err.msg, "\"mode\": \"truncate\"");

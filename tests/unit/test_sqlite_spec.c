@@ -158,7 +158,7 @@ static void the_survey_brings_key_counts_and_plan(void **state)
     assert_has(v->extra, "\"last_key\":[500]");
     assert_has(v->extra, "\"uses_index\":true");
     assert_has(v->extra, "\"serves\":false");
-    assert_has(v->extra, "\"matches_all\":false");
+    assert_int_equal(dr_collection_selected(v->collection), DR_EXTENT_PART);
     assert_has(v->extra, "INTEGER PRIMARY KEY");
     free_survey(v);
     v = survey_spec(s, "{\"table\":\"t\",\"where\":\"e < 3\",\"key\":[\"e\"]}", DR_OK);
@@ -171,7 +171,7 @@ static void the_survey_brings_key_counts_and_plan(void **state)
     assert_has(v->extra, "\"serves\":true");
     free_survey(v);
     v = survey_spec(s, "{\"table\":\"t\",\"where\":\"e >= 0\"}", DR_OK);
-    assert_has(v->extra, "\"matches_all\":true");
+    assert_int_equal(dr_collection_selected(v->collection), DR_EXTENT_ALL);
     free_survey(v);
     ops->close(s);
 }

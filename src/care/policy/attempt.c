@@ -136,12 +136,13 @@ struct outcome {
     const struct policy_attempt *attempt;
     enum dr_place place;
     const struct dr_err *failure;
-    bool is_nothing_due;
+    bool is_nothing_due, is_counted;
     int64_t planned, held, op_id;
     dr_wall_ms cutoff, oldest_overdue;
     int64_t usual, limit; /* of the runs before; the limit is 0 if there is none */
     /* Set inside the transaction: */
     bool may_start;
+    int64_t allowed; /* by an approval */
     enum dr_run_status status;
     char reason[DR_REASON_BYTES];
 };
@@ -246,6 +247,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     const char *cause =
         o->is_nothing_due ? NULL : find_objection(c->policy.accepted, run->job, run->allowed, o);
     if (cause == NULL && !o->is_nothing_due && o->op_id == 0) {
+        o->allowed = run->allowed;
         o->may_start = true; /* asked again when the operation is stored */
         return;
     }
@@ -359,6 +361,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     if (rc == DR_OK && (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
         o->is_nothing_due = dr_job_is_nothing_due(p);
         o->planned = json_integer_value(json_object_get(summary, "estimated"));
+        o->is_counted = json_is_true(json_object_get(summary, "estimate_known"));
         o->held = json_integer_value(json_object_get(summary, "held"));
         o->cutoff = time_in(summary, "cutoff");
         o->oldest_overdue = time_in(summary, "oldest_overdue");
@@ -367,6 +370,15 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     }
     json_decref(summary);
     return rc;
+}
+
+/* A plan that could not count has passed the limit unseen, so its run pauses there. */
+static void limit_uncounted(struct dr_tuning *tuning, const struct outcome *o)
+{
+    const uint64_t most = (uint64_t)(o->allowed > o->limit ? o->allowed : o->limit);
+    if (!o->is_counted && o->limit > 0 && (tuning->max_items == 0 || tuning->max_items > most)) {
+        tuning->max_items = most;
+    }
 }
 
 static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struct outcome *o,
@@ -402,6 +414,7 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
     dr_fault_mark("policy.planned");
     enum dr_code rc = write_outcome(c->queue, &o, err);
     if (rc == DR_OK && o.may_start) {
+        limit_uncounted(&p.request->tuning, &o);
         rc = start(c->queue, &p, &o, &failure, err);
     }
     dr_prepared_fini(&p);

@@ -215,7 +215,8 @@ static const struct {
     {"collections match keys prefixes types services", lists_fewer},
     {"except keep", lists_more},
     {"idle expire", is_longer},
-    {"irreversible whole_collection all_keys allow_triggers drop_when_empty drop_partitions",
+    {"irreversible whole_collection all_keys allow_triggers allow_misfits drop_when_empty "
+     "drop_partitions",
      is_off},
     {"no_ttl skip_referenced", was_off},
 };

@@ -32,6 +32,10 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     if (check.warning[0] != '\0') {
         dr_plan_warn(p, part, check.warning);
     }
+    if (check.misfit[0] != '\0') {
+        dr_plan_add_scope(p, "warning", "rows of %s will be misfits in a rollback: %s",
+                          part->collection, check.misfit);
+    }
     if (check.obstacle[0] != '\0' && r->obstacle == NULL) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
     }

@@ -4,12 +4,7 @@
 
 #include "engine/plan/plan_private.h"
 
-enum {
-    QUIET_ITEMS_MAX = 1000,
-    GROUPS_SHOWN = 8,
-    TENANTS_SHOWN = 3,
-    CLOCK_SLACK_MS = 5 * DR_MINUTE_MS
-};
+enum { GROUPS_SHOWN = 8, TENANTS_SHOWN = 3, CLOCK_SLACK_MS = 5 * DR_MINUTE_MS };
 
 static const char *rule_text(struct dr_plan *p, struct dr_age_span span)
 {
@@ -74,8 +69,9 @@ void dr_plan_tell_age(struct dr_plan *p)
 bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c)
 {
     const struct dr_request *r = p->request;
-    return r->whole_collection || (json_is_object(json_object_get(r->json, "older_than")) &&
-                                   !r->irreversible && c->rows_total <= QUIET_ITEMS_MAX);
+    const bool is_small = c->rows_total <= DR_SMALL_ITEMS_MAX && c->selected != DR_EXTENT_UNKNOWN;
+    return r->whole_collection ||
+           (json_is_object(json_object_get(r->json, "older_than")) && !r->irreversible && is_small);
 }
 
 static json_t *time_json(bool is_known, dr_wall_ms at)

@@ -118,9 +118,14 @@ DR_MUST enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err 
 /* Refuses views, system collections, triggers, and an undo that the store cannot do. */
 DR_MUST enum dr_code dr_plan_guard_collection(const struct dr_plan *p,
                                               const struct dr_collection *c, struct dr_err *err);
+/* Warns if row security hides rows of the wanted collections, and refuses a login that sees no row
+ * in any of those. `takes_all`: the job leaves none of the rows that it sees. */
+DR_MUST enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_err *err);
+/* Whether every selected row may have children. `referenced` is the survey's count of such rows. */
+bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced);
 /* Whether the job may select every item of the collection. */
 bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c);
-/* Refuses a filter that does not fit the collection, or matches every `item` ("row") of it. */
+/* Refuses a filter that does not fit the collection, or may match every `item` ("row"). */
 DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                           const char *item, struct dr_err *err);
 

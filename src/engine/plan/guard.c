@@ -66,20 +66,70 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     if (c->filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
     }
-    bool is_all =
-        c->rows_matched > 0 && c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
-    if (is_all && dr_plan_is_estimate(p, c) && !dr_plan_may_take_all(p, c)) {
+    const bool is_all = dr_collection_selected(c) != DR_EXTENT_PART &&
+                        (c->rows_matched > 0 || c->selected != DR_EXTENT_COUNTED);
+    if (!is_all || dr_plan_may_take_all(p, c)) {
+        return DR_OK;
+    }
+    if (c->selected != DR_EXTENT_COUNTED) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: every %s may be selected: the count failed, and no %s was found that "
+            "stays; set \"whole_collection\": true if that is intended, or let the count "
+            "finish (for an SQL server, raise read_timeout in the URL)",
+            c->name, item, item);
+    }
+    if (dr_plan_is_estimate(p, c)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
                        "; set \"whole_collection\": true if that is intended",
                        c->name, item, c->rows_total);
     }
-    if (is_all && !dr_plan_may_take_all(p, c)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the filter matches every %s (%" PRIu64
-                       "); set \"whole_collection\": true if that is intended",
-                       c->name, item, c->rows_total);
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the filter matches every %s (%" PRIu64
+                   "); set \"whole_collection\": true if that is intended",
+                   c->name, item, c->rows_total);
+}
+
+bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced)
+{
+    return c->referenced == DR_EXTENT_COUNTED ? referenced > 0 && referenced >= c->rows_matched
+                                              : c->referenced != DR_EXTENT_PART;
+}
+
+enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_err *err)
+{
+    const struct dr_collection *first = NULL;
+    uint32_t count = 0;
+    bool is_believed = p->request->allow_row_security;
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (c->sight == DR_SEES_ALL || !dr_plan_is_wanted(p, c)) {
+            continue;
+        }
+        first = count++ == 0 ? c : first;
+        /* A job that may take all of the login's rows finds none on the next night. */
+        const bool may_be_emptied =
+            c->sight == DR_SEES_OWN && (takes_all || dr_plan_may_take_all(p, c));
+        is_believed = is_believed || c->rows_total > 0 || may_be_emptied;
     }
+    if (first == NULL) {
+        return DR_OK;
+    }
+    const char *names = count == 1
+                            ? first->name
+                            : dr_plan_text(p, "%s and %" PRIu32 " more", first->name, count - 1);
+    if (!is_believed) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: row security shows this login no row at all, so rows may be due that "
+                       "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
+                       "set \"allow_row_security\": true if this login has no rows",
+                       names);
+    }
+    dr_plan_add_scope(p, "warning",
+                      "row security applies to %s: rows that are hidden from this login stay, and "
+                      "rows that it may only read block the run",
+                      names);
     return DR_OK;
 }
 
@@ -118,7 +168,6 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
                       : DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
         .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
         .allows_triggers = p->request->allow_triggers,
-        .allows_row_security = p->request->allow_row_security,
         .covers = is_erased_too,
         .arg = p};
     enum dr_code rc = dr_sql_guard(c->obstacles, c->name, &intent, err);

@@ -115,6 +115,11 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
         dr_plan_tell_age(p);
         rc = p->request->kind->plan(p, err);
     }
+    if (rc == DR_OK && p->request->allow_misfits && !p->request->irreversible) {
+        dr_plan_add_scope(p, "misfits",
+                          "rows that could not be put back are archived and purged too; a rollback "
+                          "lists them as misfits until the database accepts them");
+    }
     if (rc == DR_OK && p->request->analyze && p->table_count > 0) {
         add_analyze(p);
     }

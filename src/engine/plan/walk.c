@@ -16,7 +16,8 @@ void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_wa
                   .epoch = c->epoch,
                   .is_live = true,
                   .mask = p->request->mask,
-                  .allows_triggers = p->request->allow_triggers},
+                  .allows_triggers = p->request->allow_triggers,
+                  .allows_misfits = p->request->allow_misfits},
         .count = c->chunk_count,
         .chunk = c->chunk,
     };

@@ -12,7 +12,7 @@ enum { DR_ARCHIVE_DAYS_DEFAULT = 30 };
 DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
-/* "allow_triggers", "allow_row_security" and "analyze", for kinds that erase rows of SQL tables. */
+/* The keys of DR_OPTIONS_SQL_CONSENT, for kinds that erase rows of SQL tables. */
 void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r);
 /* "collections", when the job has it: names, each once, at least one ("none" must never be read as
  * "all"). `check` may be NULL and looks at each name as well. Into the arena. */

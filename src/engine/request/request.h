@@ -52,7 +52,8 @@ struct dr_request {
     json_t *erasure; /* engine/erasure/erasure.h; owned. NULL unless it erases people */
 
     bool allow_scan;
-    bool allow_triggers, allow_row_security, analyze; /* see dr_request_read_sql_consent */
+    /* See dr_request_read_sql_consent. */
+    bool allow_triggers, allow_row_security, allow_misfits, analyze;
     bool irreversible;
     bool whole_collection;
     uint64_t max_items;  /* 0: no limit */

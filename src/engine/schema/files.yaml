@@ -123,7 +123,7 @@ place:
     options:
       <<: *closed
       description: further keys for its jobs
-      properties: {allow_triggers: *flag, allow_row_security: *flag, tuning: *tuning}
+      properties: {allow_triggers: *flag, allow_row_security: *flag, allow_misfits: *flag, tuning: *tuning}
     children:
       <<: *object
       description: tables that refer to it; those that are not listed share its fate

@@ -171,6 +171,7 @@ static enum dr_code check_options(struct map_reader *r, const json_t *options)
     dr_jr_init(&jr, options, "options", r->err);
     (void)dr_jr_bool(&jr, "allow_triggers", false, &flag);
     (void)dr_jr_bool(&jr, "allow_row_security", false, &flag);
+    (void)dr_jr_bool(&jr, "allow_misfits", false, &flag);
     (void)dr_jr_object(&jr, "tuning", false, &tuning);
     return finish_object(r, &jr);
 }

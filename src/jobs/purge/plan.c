@@ -23,7 +23,7 @@ static enum dr_code guard_collection(const struct dr_plan *p, const struct dr_co
                                      struct dr_err *err)
 {
     struct dr_collection seen = *c;
-    bool do_all_stay = c->rows_referenced > 0 && c->rows_referenced >= c->rows_matched;
+    bool do_all_stay = dr_plan_may_keep_all(c, c->rows_referenced);
     for (const struct dr_sql_obstacle *o = c->obstacles; do_all_stay && o != NULL; o = o->next) {
         seen.keeps_parents = seen.keeps_parents && o->on_delete == DR_SQL_RESTRICT;
     }
@@ -43,6 +43,9 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     dr_walk_init(p, c, w);
     w->range.filter = c->filter != NULL ? c->filter : p->request->filter;
     enum dr_code rc = guard_collection(p, c, err);
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_sight(p, false, err);
+    }
     if (rc == DR_OK) {
         rc = guard_filter(p, c, p->request->filter, err);
     }

@@ -56,8 +56,8 @@ uint64_t dr_keyseq_count(const struct dr_keyseq *s);
 
 /* Which values of a dimension ("application", "metric", "user" or one of the layout) are selected.
  * A list that is left out means all, with one exception: a description that names applications or
- * end users selects only the named ones of both. DR_EXTENT_UNUSED: no section has the dimension. */
-enum dr_keyseq_extent { DR_EXTENT_UNUSED, DR_EXTENT_NONE, DR_EXTENT_LISTED, DR_EXTENT_ALL };
+ * end users selects only the named ones of both. DR_KEYSEQ_UNUSED: no section has the dimension. */
+enum dr_keyseq_extent { DR_KEYSEQ_UNUSED, DR_KEYSEQ_NONE, DR_KEYSEQ_LISTED, DR_KEYSEQ_ALL };
 enum dr_keyseq_extent dr_keyseq_extent(const struct dr_keyseq *s, const char *dimension);
 /* True if the sequence holds every selected key, so that it can be used in place of a scan. */
 bool dr_keyseq_is_complete(const struct dr_keyseq *s);

@@ -71,11 +71,11 @@ enum dr_keyseq_extent dr_keyseq_extent(const struct dr_keyseq *s, const char *di
             continue;
         }
         if (l->is_open) {
-            return DR_EXTENT_ALL;
+            return DR_KEYSEQ_ALL;
         }
-        return l->count > 0 ? DR_EXTENT_LISTED : DR_EXTENT_NONE;
+        return l->count > 0 ? DR_KEYSEQ_LISTED : DR_KEYSEQ_NONE;
     }
-    return DR_EXTENT_UNUSED;
+    return DR_KEYSEQ_UNUSED;
 }
 
 bool dr_keyseq_is_complete(const struct dr_keyseq *s)

@@ -26,15 +26,15 @@ static void add_extent(struct dr_str *out, enum dr_keyseq_extent extent, const c
                        const json_t *list)
 {
     switch (extent) {
-    case DR_EXTENT_UNUSED:
+    case DR_KEYSEQ_UNUSED:
         break;
-    case DR_EXTENT_NONE:
+    case DR_KEYSEQ_NONE:
         dr_str_addf(out, "%sno %ss", separator(out), noun);
         break;
-    case DR_EXTENT_ALL:
+    case DR_KEYSEQ_ALL:
         dr_str_addf(out, "%sall %ss", separator(out), noun);
         break;
-    case DR_EXTENT_LISTED:
+    case DR_KEYSEQ_LISTED:
         dr_str_addf(out, "%s%s%s ", separator(out), noun, json_array_size(list) > 1 ? "s" : "");
         add_names(out, list);
         break;
@@ -44,7 +44,7 @@ static void add_extent(struct dr_str *out, enum dr_keyseq_extent extent, const c
 static void add_selection(struct dr_str *out, const json_t *job, const struct dr_keyseq *seq)
 {
     const bool has_totals = dr_keyseq_has_service_totals(seq);
-    const bool has_codes = dr_keyseq_extent(seq, "code") == DR_EXTENT_LISTED;
+    const bool has_codes = dr_keyseq_extent(seq, "code") == DR_KEYSEQ_LISTED;
     add_extent(out, dr_keyseq_extent(seq, "metric"), "metric", json_object_get(job, "metrics"));
     add_extent(out, dr_keyseq_extent(seq, "application"), "application",
                json_object_get(job, "applications"));

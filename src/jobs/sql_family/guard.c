@@ -46,8 +46,6 @@ static void guard_table(const struct family_model *m, const json_t *job,
     const struct dr_sql_intent intent = {.events = events,
                                          .children = DR_CHILDREN_FOLLOWED,
                                          .allows_triggers = family_flag(job, "allow_triggers"),
-                                         .allows_row_security =
-                                             family_flag(job, "allow_row_security"),
                                          .covers = covers,
                                          .arg = &(struct guarded){m, t}};
     if (t->described->has_unreadable_column && t->is_purged) {

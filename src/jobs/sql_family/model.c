@@ -416,7 +416,9 @@ static void follow(struct family_model *m, const json_t *job)
             }
         }
     }
-    for (size_t i = 0; !family_flag(job, "irreversible") && i < m->order_count; i++) {
+    const bool takes_misfits =
+        family_flag(job, "irreversible") || family_flag(job, "allow_misfits");
+    for (size_t i = 0; !takes_misfits && i < m->order_count; i++) {
         find_restorable(m, m->order[i]);
     }
     for (size_t i = 0; family_ok(m->db) && i < m->table_count; i++) {

@@ -61,37 +61,73 @@ static void warn_of_unrestorable(const struct family_table *t, json_t **warnings
         count += l->is_guard && !l->is_legal ? l->rows : 0;
     }
     if (count > 0) {
-        dr_json_push(warnings, json_sprintf("rows of %s stay with their families, because %s",
-                                            t->shown, t->restorable.reason));
+        dr_json_push(
+            warnings,
+            json_sprintf(
+                "rows of %s stay with their families, because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                t->shown, t->restorable.reason, t->restorable.remedy));
+    }
+}
+
+static json_t *tell_misfits(const char *table, const char *reason)
+{
+    return json_sprintf("rows of %s will be misfits in a rollback: %s", table, reason);
+}
+
+static void warn_of_misfits(struct family_model *m, const struct family_table *t, json_t **warnings)
+{
+    struct family_db *db = m->db;
+    const struct dr_sql_promise_table table = promise_table(db, t);
+    struct dr_sql_condition fits = {0};
+    if (t->rows > 0 && db->sql->engine != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->rc = dr_sql_promise_restorable(&table, &fits, &db->err);
+    }
+    if (fits.sql != NULL && family_census_has(m, t, family_text(db, "NOT %s", fits.sql))) {
+        dr_json_push(warnings, tell_misfits(t->shown, fits.reason));
     }
 }
 
 /* ---- the rehearsal ---- */
 
-static void refuse_row(void *arg, const struct family_section *s, const struct dr_reject *reject,
-                       DR_UNUSED json_t *marks)
+struct rehearsal {
+    struct family_run *run;
+    json_t *misfit; /* the warning about the first one, if the job allows them */
+};
+
+static void take_misfit(void *arg, const struct family_section *s, const struct dr_reject *reject,
+                        DR_UNUSED json_t *marks)
 {
-    family_fail(arg, DR_REFUSED,
-                "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: %s; "
-                "correct that, or use --irreversible, which gives up the undo",
-                reject->key, s->shown, reject->reason);
+    struct rehearsal *h = arg;
+    if (!family_flag(h->run->job, "allow_misfits")) {
+        family_fail(&h->run->db, DR_REFUSED,
+                    "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
+                    "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
+                    reject->key, s->shown, reject->reason);
+    } else if (h->misfit == NULL) {
+        h->misfit = tell_misfits(s->shown, reject->reason);
+        family_have(&h->run->db, h->misfit != NULL);
+    }
 }
 
-static void put_back(struct family_run *r)
+/* Returns a warning if a row is a misfit, or NULL. */
+static json_t *put_back(struct family_run *r)
 {
+    struct rehearsal h = {.run = r};
     struct family_db *db = &r->db;
     struct family_restorer *x = &r->restorer;
     json_t *schema = family_frame_schema(r);
     struct family_sections all = family_sections_parse(db, schema);
     family_restorer_init(x, db, &(struct dr_restore){.mode = DR_RESTORE_WRITE});
-    x->list = refuse_row;
-    x->arg = db;
+    x->list = take_misfit;
+    x->arg = &h;
     family_sections_fill(db, &all, r->frame.item, r->frame.item_count);
     for (size_t i = 0; i < all.count; i++) {
         family_section_link(x, &all.at[i], json_object_get(schema, "links"));
     }
     family_restore(x, &all);
     json_decref(schema);
+    x->arg = NULL;
+    return h.misfit;
 }
 
 static void erase_some(struct family_run *r, struct family_table *t)
@@ -114,7 +150,7 @@ static void erase_some(struct family_run *r, struct family_table *t)
 
 /* Only a row that does not come back refuses the job. The purge itself deals with locks and the
  * like. Returns why there was no rehearsal, or NULL. */
-static const char *rehearse(struct family_run *r, struct family_table *t)
+static const char *rehearse(struct family_run *r, struct family_table *t, json_t **warnings)
 {
     struct family_db *db = &r->db;
     if (db->sql->engine == DR_SQL_SQLITE) {
@@ -124,8 +160,10 @@ static const char *rehearse(struct family_run *r, struct family_table *t)
     }
     erase_some(r, t);
     bool is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
-    if (is_erased) {
-        put_back(r);
+    json_t *misfit = is_erased ? put_back(r) : NULL;
+    const char *obstacle = misfit != NULL ? "some of the first rows are misfits" : NULL;
+    if (misfit != NULL) {
+        dr_json_push(warnings, misfit);
     }
     if (db->sql->engine == DR_SQL_SQLITE) {
         family_rollback(db);
@@ -133,7 +171,7 @@ static const char *rehearse(struct family_run *r, struct family_table *t)
         dr_sql_promise_end(db->server);
     }
     if (is_erased && (family_ok(db) || db->rc == DR_REFUSED)) {
-        return NULL;
+        return obstacle;
     }
     const char *why = family_ok(db) ? "the first rows are too large or too many"
                                     : family_text(db, "%s", db->err.msg);
@@ -168,9 +206,12 @@ json_t *family_promise(struct family_run *r)
         obstacle = obstacle != NULL ? obstacle : own;
         warn_of_large_objects(m, m->table[i], &warnings);
         warn_of_unrestorable(m->table[i], &warnings);
+        if (with_archive && family_flag(r->job, "allow_misfits")) {
+            warn_of_misfits(m, m->table[i], &warnings);
+        }
     }
     if (with_archive && obstacle == NULL && root != NULL && family_ok(m->db)) {
-        obstacle = rehearse(r, root);
+        obstacle = rehearse(r, root, &warnings);
     }
     return json_pack("{s:o, s:I, s:o*}", "warnings", warnings, "rehearsed",
                      (json_int_t)(obstacle == NULL ? r->frame.item_count : 0), "obstacle",

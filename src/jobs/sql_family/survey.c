@@ -216,6 +216,23 @@ enum dr_code family_survey_end(struct family_run *r, struct dr_err *err)
     return rc;
 }
 
+/* A tenant's survey lists only the tables with row security, and whether each shows a row. */
+static void list_hidden(const struct family_model *m, struct dr_survey *s)
+{
+    s->collection = dr_arena_alloc(s->arena, (m->order_count + 1) * sizeof *s->collection);
+    for (size_t i = 0; family_have(m->db, s->collection != NULL) && i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->described->sight != DR_SEES_ALL) {
+            struct dr_collection *c = &s->collection[s->collection_count++];
+            *c = (struct dr_collection){
+                .name = dr_arena_strdup(s->arena, t->shown),
+                .rows_total = family_number(m->db, "SELECT 1 FROM %s LIMIT 1", t->quoted),
+                .sight = t->described->sight};
+            family_have(m->db, c->name != NULL);
+        }
+    }
+}
+
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
@@ -229,6 +246,9 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     }
     if (r.model != NULL && family_ok(db)) {
         family_slices_fix(r.model, request, job, s->collection);
+        if (s->collection == NULL) {
+            list_hidden(r.model, s);
+        }
         family_census_choose(r.model);
         family_census_count(r.model);
         family_survey_keep(db, describe(r.model, job, family_promise(&r)), s);

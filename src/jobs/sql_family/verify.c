@@ -36,6 +36,21 @@ static uint64_t count_selected(const struct family_model *m)
     return count;
 }
 
+/* Rows without a key cannot be looked up, and would count as written later. Under row security they
+ * may instead be rows that DELETE has passed over. */
+static uint64_t count_passed_over(const struct family_model *m)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->seed != NULL && t->key.count == 0 && t->described->may_hide_rows) {
+            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted,
+                                   family_erasable(m->db, t, t->seed));
+        }
+    }
+    return count;
+}
+
 static json_t *tables_json(const struct family_run *r)
 {
     json_t *tables = json_array();
@@ -108,18 +123,20 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     (void)family_journal_inspect(r);
     const bool has_lost_commits = family_journal_has_lost_commits(r);
     const uint64_t selected = count_selected(r->model);
-    const uint64_t remaining = count_remaining(r, &held);
+    const uint64_t passed_over = count_passed_over(r->model);
+    const uint64_t remaining = count_remaining(r, &held) + passed_over;
+    const uint64_t matching = r->matching + passed_over;
     const bool is_verified = !has_lost_commits && remaining == 0 && r->state.orphans == 0;
     if (!family_ok(&r->db)) {
         return;
     }
-    report->late = selected > kept + r->matching ? selected - kept - r->matching : 0;
+    report->late = selected > kept + matching ? selected - kept - matching : 0;
     const struct {
         const char *name;
         uint64_t count;
     } counts[] = {
         {"chosen", chosen},
-        {"kept", kept + r->matching - remaining},
+        {"kept", kept + matching - remaining},
         {"held", held},
         {"no_longer_selected", r->present > r->matching ? r->present - r->matching : 0},
         {"remaining", remaining},
@@ -148,11 +165,12 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     json_decref(facts);
     dr_fault_mark("family.certified");
     if (!is_verified) {
-        family_fail(&r->db, DR_CONFLICT,
-                    "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
-                    " orphans remain, because kept rows depend on them now or the server has lost "
-                    "commits; stop this operation and run the job again",
-                    remaining, (uint64_t)r->state.orphans);
+        family_fail(
+            &r->db, DR_CONFLICT,
+            "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
+            " orphans remain, because kept rows depend on them now, row security keeps them, "
+            "or the server has lost commits; stop this operation and run the job again",
+            remaining, (uint64_t)r->state.orphans);
     }
 }
 

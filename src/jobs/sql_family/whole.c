@@ -94,8 +94,9 @@ static bool has_row(struct family_db *db, const struct family_table *t, const ch
 static void guard_whole(struct family_db *db, const json_t *job, const struct family_table *t)
 {
     if (t->restorable.sql != NULL && has_row(db, t, family_text(db, "NOT %s", t->restorable.sql))) {
-        family_fail(db, DR_REFUSED, "%s cannot be emptied: rows would stay because %s", t->shown,
-                    t->restorable.reason);
+        family_fail(db, DR_REFUSED,
+                    "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                    t->shown, t->restorable.reason, t->restorable.remedy);
     }
     for (const struct family_link *l = t->links; l != NULL; l = l->next) {
         if (l->action == FAMILY_KEEP && !l->is_guard &&
@@ -145,7 +146,9 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
     struct family_db *db = &run.db;
     for (uint32_t i = 0; i < s->collection_count; i++) {
         if (is_wanted(r, &s->collection[i])) {
-            note(db, l.wanted, s->collection[i].table, s->collection[i].rows_total);
+            const struct dr_collection *c = &s->collection[i];
+            /* A table that could not be counted must not pass for an empty one. */
+            note(db, l.wanted, c->table, c->rows_total + (c->selected == DR_EXTENT_UNKNOWN));
         }
     }
     if (family_ok(db) && json_object_size(l.wanted) > 0) {

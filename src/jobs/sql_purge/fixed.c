@@ -116,6 +116,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
+    s->asks_extent = c->selected != DR_EXTENT_COUNTED;
     enum dr_code rc = dr_sql_purge_connect(r->store_url, &db, err);
     if (rc == DR_OK) {
         rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
@@ -134,6 +135,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         return dr_fail_nomem(err);
     }
     c->rows_matched = p->fixed.rows;
+    c->selected = p->fixed.extent;
     return guard_fixed(r, c, err);
 }
 
@@ -178,7 +180,7 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
 
 /* The survey has counted only the first slice. A tree cannot be counted slice by slice. */
 static enum dr_code count_referenced(const struct dr_request *r, struct dr_store *store,
-                                     const struct dr_collection *c, json_t *extra, bool names_key,
+                                     struct dr_collection *c, json_t *extra, bool names_key,
                                      struct dr_err *err)
 {
     json_t *references = json_object_get(extra, "references");
@@ -202,6 +204,7 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
         dr_free(spec);
     }
     const uint64_t rows = c->rows_matched > free_rows ? c->rows_matched - free_rows : 0;
+    c->referenced = DR_EXTENT_COUNTED;
     return rc != DR_OK ||
                    json_object_set_new(references, "rows", json_integer((json_int_t)rows)) == 0
                ? rc
@@ -245,6 +248,12 @@ static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *st
         rc = dr_store_survey_spec(store, spec, &sliced, err);
     }
     if (rc == DR_OK) {
+        const struct dr_collection *whole = (*survey)->collection;
+        struct dr_collection *c = sliced->collection;
+        if (c->selected != DR_EXTENT_COUNTED) { /* that is about one slice only */
+            c->selected = whole->selected;
+            c->rows_total = whole->rows_total;
+        }
         dr_survey_destroy(*survey);
         *survey = sliced;
     }
@@ -270,7 +279,6 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     dr_json_put(&extra, "moment", json_incref(moment));
     dr_json_put(&extra, "advice", json_null());
     dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
-    dr_json_put(&extra, "matches_all", json_boolean(c->rows_total > 0 && rows >= c->rows_total));
     if (dr_spool_count(r->slices) >
         1) { /* what the first slice shows need not hold for the others */
         (void)json_object_del(json_object_get(extra, "references"), "chained");

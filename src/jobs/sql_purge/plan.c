@@ -30,7 +30,6 @@ struct facts {
     bool is_unique;
     bool uses_index;
     bool serves; /* an index narrows what the expression selects */
-    bool matches_all;
 };
 
 static const struct dr_sql_purge *wants(const struct dr_plan *p)
@@ -81,7 +80,6 @@ static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err
     f->advice = text_of(p->extra, "advice", NULL);
     f->is_unique = json_is_true(json_object_get(p->extra, "key_is_unique"));
     f->uses_index = json_is_true(json_object_get(p->extra, "uses_index"));
-    f->matches_all = json_is_true(json_object_get(p->extra, "matches_all"));
     f->references = json_object_get(p->extra, "references");
     f->referenced = (uint64_t)json_integer_value(json_object_get(f->references, "rows"));
     enum dr_code rc = list_key(p, f, err);
@@ -135,7 +133,10 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
 static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_err *err)
 {
-    if (!f->matches_all || dr_plan_may_take_all(p, c)) {
+    if (c->selected != DR_EXTENT_COUNTED) {
+        return dr_plan_guard_filter(p, c, "row", err);
+    }
+    if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_may_take_all(p, c)) {
         return DR_OK;
     }
     if (p->request->mask != NULL) {
@@ -241,12 +242,20 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
                             "rows without children needs a key, the right to read every child, and "
                             "an expression that does not query a table that cascades to itself",
                             err);
-    } else if (f->referenced > 0 && f->referenced >= c->rows_matched) {
+    } else if (c->referenced == DR_EXTENT_UNKNOWN) {
+        rc = guard_cascades(p,
+                            "no selected row without children was found in time; raise "
+                            "read_timeout in the URL, or use --with-children or --skip-referenced",
+                            err);
+    } else if (dr_plan_may_keep_all(c, f->referenced)) {
         rc = guard_cascades(
             p, "use --with-children or --skip-referenced, or purge the children first", err);
     }
     if (rc == DR_OK) {
         rc = dr_plan_guard_collection(p, c, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_sight(p, false, err);
     }
     return rc == DR_OK ? guard_key(p, f, err) : rc;
 }
@@ -424,6 +433,16 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
                        "constraints, or use \"mode\": \"rows\" or --with-children",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
+    /* One command removes every row, so nothing can stop it at the limit. */
+    if (p->request->tuning.max_items > 0 &&
+        (c->selected != DR_EXTENT_COUNTED || c->sight != DR_SEES_ALL)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: its rows could not all be counted, so the limit cannot be kept; %s, or "
+                       "leave out \"max_items\"",
+                       p->target,
+                       c->sight != DR_SEES_ALL ? "use a login with BYPASSRLS"
+                                               : "raise read_timeout in the URL");
+    }
     if (is_drop && c->drop_refusal != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", p->target, c->drop_refusal);
     }
@@ -453,6 +472,9 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     }
     dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
                       want->mode == DR_SQL_DROP ? ", and the table itself" : "");
+    if (c->sight != DR_SEES_ALL) {
+        dr_plan_add_scope(p, "warning", "rows that row security hides from this login go too");
+    }
     w->part.strategy = DR_BY_CHUNK_RANGE;
     w->part.estimated = c->rows_total;
     if (want->mode == DR_SQL_DROP) {

@@ -35,7 +35,8 @@ struct subject_erasure {
     struct subject_search search;
     struct subject_step *step; /* in their order */
     size_t step_count, step_room;
-    uint64_t cleared; /* other rows that lose a reference */
+    const struct subject_site *uncounted; /* one whose items could not be counted, or NULL */
+    uint64_t cleared;                     /* other rows that lose a reference */
 };
 
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */

@@ -87,6 +87,12 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
         subject_check(s, site, dr_plan_to_json(child.plan, false, &summary, &s->err))) {
         take_summary(p, site, child.plan, summary);
         estimated = dr_plan_estimated(child.plan);
+        /* The plans of Redis only estimate, but the search has read those keys. */
+        if (json_is_false(json_object_get(summary, "estimate_known")) &&
+            site->place->kind != DR_SUBJECT_REDIS && !dr_job_is_nothing_due(&child)) {
+            p->erasure->uncounted = site;
+            estimated += estimated == 0; /* so that the job keeps its place in the order */
+        }
     }
     json_decref(summary);
     dr_prepared_fini(&child);

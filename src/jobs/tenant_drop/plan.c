@@ -77,6 +77,23 @@ static void add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count, 
     }
 }
 
+static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
+{
+    const bool is_dropped = dr_tenant_drop_of(p->request)->drop_when_empty;
+    for (uint32_t i = 0; is_dropped && i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (c->sight != DR_SEES_ALL && dr_plan_is_wanted(p, c)) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: row security may hide rows from this login, and dropping the table "
+                           "would lose them; use a login with BYPASSRLS, or leave out "
+                           "\"drop_when_empty\"",
+                           c->name);
+        }
+    }
+    const enum dr_code rc = dr_plan_guard_names(p, err);
+    return rc == DR_OK ? dr_plan_guard_sight(p, true, err) : rc;
+}
+
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
@@ -86,7 +103,7 @@ enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
     if (walks == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_plan_guard_names(p, err);
+    enum dr_code rc = guard_job(p, err);
     for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];
         if (dr_plan_is_wanted(p, c)) {

@@ -400,6 +400,9 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                                                 .total = to->rows_total};
         rc = mongodb_use_choose(w->s, &wish, use, err);
         to->is_counted = use->sampled == 0;
+        if (rc == DR_OK && to->is_counted) {
+            rc = mongodb_check_total(w->s, use->matched, &to->rows_total, err);
+        }
         warn_of_estimate(use, warning);
         rc = rc != DR_OK ? rc : mongodb_warn_of_missing(w->s, &wish, warning, err);
     }

@@ -171,6 +171,19 @@ static enum dr_code estimate(struct mongodb_store *s, const struct mongodb_count
     return rc;
 }
 
+enum dr_code mongodb_check_total(struct mongodb_store *s, uint64_t matched, uint64_t *total,
+                                 struct dr_err *err)
+{
+    const bson_t all = BSON_INITIALIZER;
+    uint64_t seen = 0;
+    if (matched == 0 || matched >= *total) {
+        return DR_OK;
+    }
+    const enum dr_code rc = count_among(s, oldest_stages(matched + 1), &all, false, &seen, err);
+    *total = rc == DR_OK && seen <= matched ? matched : *total;
+    return rc;
+}
+
 static bool has_text(const bson_iter_t *from)
 {
     bson_iter_t it = *from, inner;

@@ -108,6 +108,10 @@ bool mongodb_chunk_can_match(const struct mongodb_coll *c, const bson_t *query, 
 DR_MUST enum dr_code mongodb_count_matches(struct mongodb_store *s,
                                            const struct mongodb_count_wish *wish,
                                            struct mongodb_use *out, struct dr_err *err);
+/* The server's total includes orphans, and is wrong after a crash. Sets *total to `matched` if the
+ * collection has no more documents than that. */
+DR_MUST enum dr_code mongodb_check_total(struct mongodb_store *s, uint64_t matched, uint64_t *total,
+                                         struct dr_err *err);
 /* Copies a document of s->coll that matches, or gives NULL. Unless `is_thorough`, a large
  * collection is searched only at both ends, in a sample, and briefly by an index. */
 DR_MUST enum dr_code mongodb_find_match(struct mongodb_store *s, const bson_t *query,

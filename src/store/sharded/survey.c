@@ -14,6 +14,7 @@ struct sum {
     json_t *key;                 /* of the first shard */
     uint64_t rows_total, rows_matched, rows_held, bytes;
     bool is_known;
+    bool has_rest, is_doubtful; /* a shard has rows that stay; one could not tell */
 };
 
 /* Text is ordered by a collation of the server, so only numbers can be compared here. */
@@ -48,6 +49,8 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
     sum->rows_held += c->rows_held;
     sum->bytes += c->bytes_total;
     sum->is_known = sum->is_known && c->chunk[0].is_rows_known;
+    sum->has_rest |= c->rows_total > 0 && dr_collection_selected(c) == DR_EXTENT_PART;
+    sum->is_doubtful |= c->selected == DR_EXTENT_UNKNOWN;
     sum->key = sum->key == NULL ? json_incref(key) : sum->key;
     if (!json_equal(sum->key, key)) { /* bounds on different keys cannot be compared */
         json_decref(sum->last_key);
@@ -119,12 +122,9 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
     (void)json_object_del(moment, "listed_index"); /* an index's name differs between shards */
     int bad = set_bound(sum->extra, "last_key", sum->last_key);
     bad |= json_is_object(moment) ? set_bound(moment, "last_row", sum->last_row) : 0;
-    bad |= json_object_update_new(
-        sum->extra,
-        json_pack("{s:b, s:n, s:{s:s, s:s, s:s}}", "matches_all",
-                  sum->rows_total > 0 && sum->rows_matched + sum->rows_held == sum->rows_total,
-                  "advice", "model", "url", copy.node->url, "schema", copy.schema, "table",
-                  copy.table));
+    bad |= json_object_update_new(sum->extra, json_pack("{s:n, s:{s:s, s:s, s:s}}", "advice",
+                                                        "model", "url", copy.node->url, "schema",
+                                                        copy.schema, "table", copy.table));
     char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     dr_free(text);
@@ -149,6 +149,11 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     c->epoch = 0;
     c->rows_total = sum->rows_total;
     c->rows_held = sum->rows_held;
+    c->selected = sum->is_known         ? DR_EXTENT_COUNTED
+                  : sum->has_rest       ? DR_EXTENT_PART
+                  : sum->is_doubtful    ? DR_EXTENT_UNKNOWN
+                  : sum->rows_total > 0 ? DR_EXTENT_ALL
+                                        : DR_EXTENT_PART;
     c->rows_matched = chunk->rows = sum->rows_matched;
     c->bytes_total = chunk->bytes = sum->bytes;
     chunk->is_rows_known = sum->is_known;

@@ -164,6 +164,19 @@ static struct dr_value *make_row(const struct sql_store_change *c)
     return dr_arena_alloc(c->arena, (c->table->archived_count + 1) * sizeof(struct dr_value));
 }
 
+static enum dr_code count_identical(struct sql_store_change *c, const struct dr_value *stored,
+                                    int64_t *out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    sql_store_query_init(&q, c->store);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->table->from);
+    add_same_row(&q, c->table, stored, &is_first);
+    enum dr_code rc = sql_store_query_number(c->store, &q, out, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
 enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err *err)
 {
     if (c->range->mask != NULL) {
@@ -181,8 +194,13 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
         if (rc == DR_OK && affected == 0) {
             rc = delete_one(c, row, NULL, &affected, err);
         }
+        int64_t left = 0; /* a policy may let this login read a row, and not delete it */
+        if (rc == DR_OK && affected == 0 && c->table->described->has_row_security) {
+            rc = count_identical(c, row, &left, err);
+        }
         c->tally->erased += affected;
-        c->tally->absent += affected == 0;
+        c->tally->changed += left > 0;
+        c->tally->absent += affected == 0 && left == 0;
         c->batch->item[i].has_stayed = affected == 0;
     }
     return rc;
@@ -205,19 +223,6 @@ enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *
     if (rc == DR_OK && c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }
-    return rc;
-}
-
-static enum dr_code count_identical(struct sql_store_change *c, const struct dr_value *stored,
-                                    int64_t *out, struct dr_err *err)
-{
-    struct sql_store_query q;
-    bool is_first = true;
-    sql_store_query_init(&q, c->store);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->table->from);
-    add_same_row(&q, c->table, stored, &is_first);
-    enum dr_code rc = sql_store_query_number(c->store, &q, out, err);
-    sql_store_query_fini(&q);
     return rc;
 }
 

@@ -21,6 +21,9 @@ enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_w
                                          struct dr_err *err)
 {
     struct sql_store_table *t = w->table;
+    if (w->allows_misfits) {
+        return DR_OK;
+    }
     const struct dr_sql_promise_table table = {
         .db = s->db, .arena = t->arena, .schema = t->schema, .table = t->name};
     enum dr_code rc =
@@ -56,7 +59,7 @@ static enum dr_code count_selected(struct checking *k, const char *prefix, const
 
 static enum dr_code check_erased(struct checking *k, struct dr_err *err)
 {
-    struct sql_store_walk w = {0};
+    struct sql_store_walk w = {.allows_misfits = k->range.allows_misfits};
     int64_t rows = 0;
     enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &w.table, err);
     if (rc == DR_OK) {
@@ -68,14 +71,17 @@ static enum dr_code check_erased(struct checking *k, struct dr_err *err)
     /* Copies, because counting may load the table again. */
     const char *condition = dr_arena_strdup(k->table.arena, w.restorable);
     const char *reason = dr_arena_strdup(k->table.arena, w.table->restorable.reason);
+    const char *remedy = w.table->restorable.remedy; /* static */
     rc = condition == NULL || reason == NULL
              ? dr_fail_nomem(err)
              : count_selected(k, "NOT ", condition, INT64_MAX, &rows, err);
     if (rc != DR_OK || rows == 0) {
         return rc;
     }
-    return dr_fail(err, DR_REFUSED, "%s: the other rows are done, but %" PRId64 " stay because %s",
-                   k->range.collection, rows, reason);
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the other rows are done, but %" PRId64
+                   " stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                   k->range.collection, rows, reason, remedy);
 }
 
 /* ---- planning ---- */
@@ -120,9 +126,12 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
     if (rc == DR_OK) {
         rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
     }
-    if (rc == DR_OK && is_met) {
+    if (rc == DR_OK && is_met && k->range.allows_misfits) {
+        dr_copy_text(k->check->misfit, sizeof k->check->misfit, condition.reason);
+    } else if (rc == DR_OK && is_met) {
         sql_store_warn(&k->warning, "some rows may stay and block the run, because ");
-        dr_str_add(&k->warning, condition.reason);
+        dr_str_addf(&k->warning, "%s; %s, " DR_SQL_MISFIT_OPTIONS, condition.reason,
+                    condition.remedy);
     }
     dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
     return rc == DR_OK && k->warning.is_short ? dr_fail_nomem(err) : rc;

@@ -78,7 +78,8 @@ static void warn_of_child(const struct sql_store_child *child, struct dr_str *wa
 }
 
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
-                                         json_t **out, struct dr_str *warning, struct dr_err *err)
+                                         struct dr_collection *c, json_t **out,
+                                         struct dr_str *warning, struct dr_err *err)
 {
     struct sql_store_query q;
     struct dr_str names;
@@ -107,7 +108,11 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
     }
     dr_str_addc(&q.text, ')');
     enum dr_code rc = names.len > 0 ? sql_store_query_number(s, &q, &rows, err) : DR_OK;
-    if (rc == DR_UNREACHABLE || rc == DR_BUSY) {
+    const bool has_timed_out = rc == DR_UNREACHABLE || rc == DR_BUSY;
+    if (has_timed_out || (rows > 0 && c->selected != DR_EXTENT_COUNTED)) {
+        c->referenced = sql_store_probe_referenced(s, w);
+    }
+    if (has_timed_out) {
         sql_store_warn(warning,
                        "rows that other tables refer to stay; they could not be counted in time");
         dr_err_clear(err);

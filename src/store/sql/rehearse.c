@@ -58,9 +58,9 @@ static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
 static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
 {
     if (rc == DR_OK) {
-        return r->check->rehearsed > 0 ? ""
-               : r->batch->count == 0  ? "no row can be changed now"
-                                       : "its first rows are in use";
+        return r->check->rehearsed > 0 || r->check->obstacle[0] != '\0' ? ""
+               : r->batch->count == 0 ? "no row can be changed now"
+                                      : "its first rows are in use";
     }
     if (rc == DR_BUSY) {
         return "its first rows are in use, or took too long to find";
@@ -99,16 +99,16 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
     dr_batch_destroy(r.batch);
     check->rehearsed = rc == DR_OK ? check->rehearsed : 0;
     if (obstacle != NULL) {
-        dr_copy_text(check->obstacle, sizeof check->obstacle, obstacle);
+        if (obstacle[0] != '\0') {
+            dr_copy_text(check->obstacle, sizeof check->obstacle, obstacle);
+        }
         dr_err_clear(err);
         return DR_OK;
     }
     if (rc == DR_DENIED || rc == DR_CONFLICT || rc == DR_EXISTS) {
         const struct dr_err cause = *err;
-        return dr_fail(err, DR_REFUSED,
-                       "%s: in a rehearsal, deleted rows could not be put back (%s); correct that, "
-                       "or use --irreversible, which gives up the undo",
-                       range->collection, cause.msg);
+        dr_err_clear(err);
+        return dr_sql_batch_judge_misfit(range, cause.msg, check, err);
     }
     return rc;
 }

@@ -266,6 +266,7 @@ struct sql_store_walk {
     bool is_listed;         /* `index` only finds the rows: see ../key_list.h */
     bool checks_references; /* rows that a foreign key refers to are left out */
     bool is_tree;           /* one of those keys is the table's own */
+    bool allows_misfits;    /* as its range */
     bool may_cascade;       /* a key that changes other rows cannot be checked */
 };
 enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, struct dr_arena *a,
@@ -278,8 +279,12 @@ enum dr_code sql_store_walk_plan_current(struct sql_store *s, const struct dr_ra
 enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err);
 /* Lists the rows that this index finds. NULL leaves the choice to the server. */
 void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x);
-/* Adds " WHERE ..." or " AND ...": filter, where and last key. */
+/* Adds " WHERE " or " AND ". */
 void sql_store_add_and(struct sql_store_query *q, bool *is_first);
+/* Adds " WHERE ..." or " AND ...": filter, where and last key. */
+void sql_store_add_choice(struct sql_store_query *q, const struct sql_store_walk *w,
+                          bool *is_first);
+/* The same, without the rows that are held or could not be put back. */
 void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
                              bool *is_first);
 /* Adds range `number` (0 to ref_count - 1) of those after a position. False if it must be empty. */
@@ -310,7 +315,8 @@ void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_stor
                                 bool *is_first);
 /* How many selected rows other tables refer to. The caller owns *out. */
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
-                                         json_t **out, struct dr_str *warning, struct dr_err *err);
+                                         struct dr_collection *c, json_t **out,
+                                         struct dr_str *warning, struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is encoded as ../sql_rows.h says. A key is the values of its columns as plain SQL reads
@@ -429,10 +435,16 @@ enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_ta
 enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
                                            struct dr_err *err);
 
+/* ---- uncounted.c: what the guards ask, after a count has failed ---- */
+/* Sets c->selected and c->rows_total. The walk must have no bound but the job's own. */
+void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
+                              struct dr_collection *c);
+enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w);
+
 /* ---- promise.c, rehearse.c ---- */
 enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err);
-/* Narrows a walk to the rows that could be put back. */
+/* Narrows a walk to the rows that could be put back, unless it allows misfits. */
 enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
                                          struct dr_err *err);
 enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,

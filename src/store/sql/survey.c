@@ -54,8 +54,9 @@ static void warn_of_table(const struct sql_store_table *t, struct dr_str *warnin
         sql_store_warn(warning,
                        "keeps the history of its rows itself: what is deleted stays there");
     }
-    if (t->described->may_hide_rows) {
-        sql_store_warn(warning, "has row level security: rows that are hidden from this user stay");
+    if (t->described->may_hide_rows && t->described->sight == DR_SEES_ALL) {
+        sql_store_warn(warning,
+                       "has row security: rows that this login may only read block the run");
     }
 }
 
@@ -75,6 +76,7 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     out->epoch = t->epoch;
     out->is_view = t->is_view;
     out->is_system = t->is_system;
+    out->sight = t->described->sight;
     out->has_triggers = dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE);
     for (uint32_t i = 0; i < t->child_count; i++) {
         out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
@@ -207,28 +209,29 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
     if (rc != DR_OK) {
         return rc;
     }
-    rc = count_table(s, t, NULL, &c->rows_total, err);
+    const struct sql_store_walk w = {.table = t, .filter = c->filter};
+    rc = filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
     if (rc != DR_OK) {
-        c->rows_total = t->rows_estimate < 0 ? 0 : (uint64_t)t->rows_estimate;
+        c->selected = DR_EXTENT_UNKNOWN;
         return soften(rc, warning, err);
     }
+    rc = count_table(s, t, NULL, &c->rows_total, err);
     c->rows_matched = c->rows_total;
     if (missing != NULL) {
         dr_str_addf(warning, "%shas no field \"%s\"", warning->len > 0 ? "; " : "", missing);
         c->rows_matched = 0;
-    } else if (filter != NULL) {
-        rc = sql_store_filter_check(t, filter, err);
-        if (rc == DR_OK) {
-            rc = count_table(s, t, c->filter, &c->rows_matched, err);
-        }
+    } else if (rc == DR_OK && filter != NULL) {
+        rc = count_table(s, t, c->filter, &c->rows_matched, err);
         if (rc == DR_OK) {
             rc = sql_store_survey_listing(s, t, a, c, err);
         }
     }
     if (rc == DR_OK && c->rows_matched > 0) {
-        rc = sql_store_count_held(s, &(struct sql_store_walk){.table = t, .filter = c->filter},
-                                  &c->rows_held, err);
+        rc = sql_store_count_held(s, &w, &c->rows_held, err);
         c->rows_matched -= c->rows_held < c->rows_matched ? c->rows_held : c->rows_matched;
+    }
+    if (rc != DR_OK) {
+        sql_store_probe_selected(s, &w, c);
     }
     c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;
@@ -306,8 +309,9 @@ static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table
     sql_store_plan_references(&w);
     enum dr_code rc = sql_store_survey_relatives(s, &w, c, err);
     c->keeps_parents = c->keeps_parents && filter != NULL;
-    if (rc == DR_OK && w.checks_references && c->rows_matched > 0) {
-        rc = sql_store_survey_references(s, &w, &references, warning, err);
+    const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
+    if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
+        rc = sql_store_survey_references(s, &w, c, &references, warning, err);
         c->rows_referenced = (uint64_t)json_integer_value(json_object_get(references, "rows"));
         json_decref(references);
     }

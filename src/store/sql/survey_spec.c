@@ -277,8 +277,8 @@ struct facts {
     json_t *references; /* NULL if a cascade cannot be ruled out */
     json_t *moment;     /* NULL without an expression */
     bool serves;        /* the walked index narrows what the expression selects */
-    bool matches_all;
-    bool is_unique; /* the walk is ordered by a unique key alone */
+    bool has_own_last;  /* the job gives the last key */
+    bool is_unique;     /* the walk is ordered by a unique key alone */
 };
 
 static json_t *make_extra(const struct sql_store *s, const struct facts *f,
@@ -293,18 +293,17 @@ static json_t *make_extra(const struct sql_store *s, const struct facts *f,
         return NULL;
     }
     const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
-    return json_pack(
-        "{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:b, s:O, s:o, s:s?, "
-        "s:o, s:O?, s:b, s:O?, s:O*}",
-        "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk), "key_index",
-        x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique, "last_key",
-        list_values(&f->last), "plan", f->explained.plan, "uses_index", f->explained.uses_index,
-        "estimate", (json_int_t)f->explained.estimate, "rows", (json_int_t)c->rows_matched,
-        "matches_all", f->matches_all, "partitioned", t->is_partitioned, "partitions",
-        f->partitions, "cascades", list_cascades(t), "advice",
-        f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings, "moment",
-        f->moment, "serves", f->serves, "references", f->references, "whole_partitions",
-        f->whole_partitions);
+    return json_pack("{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:O, s:o, s:s?, "
+                     "s:o, s:O?, s:b, s:O?, s:O*}",
+                     "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk),
+                     "key_index", x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique,
+                     "last_key", list_values(&f->last), "plan", f->explained.plan, "uses_index",
+                     f->explained.uses_index, "estimate", (json_int_t)f->explained.estimate, "rows",
+                     (json_int_t)c->rows_matched, "partitioned", t->is_partitioned, "partitions",
+                     f->partitions, "cascades", list_cascades(t), "advice",
+                     f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings,
+                     "moment", f->moment, "serves", f->serves, "references", f->references,
+                     "whole_partitions", f->whole_partitions);
 }
 
 /* ---- gathering ---- */
@@ -394,12 +393,14 @@ static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_co
     enum dr_code rc = sql_store_query_rows(s, &q, take_counts, c, err);
     sql_store_query_fini(&q);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
-        const struct sql_store_table *t = f->walk.table;
+        /* A row that was added during the count is no sign that the selection spares any. */
+        struct sql_store_walk chosen = f->walk;
+        chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
         sql_store_warn(&f->warning,
                        "the rows could not be counted in time; numbers are estimates. The "
                        "final verification counts too, so raise read_timeout in the URL");
         dr_err_clear(err);
-        c->rows_total = t->rows_estimate < 0 ? 0 : (uint64_t)t->rows_estimate;
+        sql_store_probe_selected(s, &chosen, c);
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
         return DR_OK;
     }
@@ -408,7 +409,6 @@ static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_co
     }
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = rc == DR_OK;
-    f->matches_all = c->rows_total > 0 && c->rows_matched + c->rows_held >= c->rows_total;
     return rc;
 }
 
@@ -504,7 +504,8 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
 {
     struct sql_store_walk *w = &f->walk;
     const struct sql_store_index *serving = NULL;
-    bool is_key_given = w->spec.key_count > 0 || w->spec.last.parts > 0;
+    f->has_own_last = w->spec.last.parts > 0;
+    bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
     enum dr_code rc =
         w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err);
     w->spec.listed_index = NULL; /* of an earlier plan */
@@ -605,7 +606,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         rc = sql_store_survey_relatives(s, &f->walk, c, err);
     }
     if (rc == DR_OK && !f->walk.may_cascade) {
-        rc = sql_store_survey_references(s, &f->walk, &f->references, &f->warning, err);
+        rc = sql_store_survey_references(s, &f->walk, c, &f->references, &f->warning, err);
     }
     if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
         rc = survey_tree(s, &f->walk, f->references, c, err);
@@ -621,7 +622,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
             rc = add_partition_advice(s, &f->walk, f->partitions, &f->advice, err);
         }
     }
-    if (rc == DR_OK && f->matches_all && f->advice.len == 0) {
+    if (rc == DR_OK && dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0) {
         dr_str_add(&f->advice,
                    "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");

@@ -250,8 +250,10 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     enum dr_code rc =
         c->arena == NULL ? dr_fail_nomem(err) : sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;
-    /* With an archive it builds on what a scan has found out about the table. */
-    bool is_ready = rc == DR_OK && (!c->has_values || c->table->row_bytes > 0);
+    /* With an archive it builds on what a scan has found out about the table. Under row security,
+     * DELETE would silently pass over the rows that this login may only read. */
+    bool is_ready = rc == DR_OK && !c->table->described->may_hide_rows &&
+                    (!c->has_values || c->table->row_bytes > 0);
     if (is_ready && c->has_values) {
         rc = sql_store_select_restorable(s, &c->walk, err);
     }

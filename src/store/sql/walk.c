@@ -189,7 +189,7 @@ static enum dr_code check_last(const struct sql_store_walk *w, struct dr_err *er
 enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, struct dr_arena *a,
                                  struct sql_store_walk *out, struct dr_err *err)
 {
-    *out = (struct sql_store_walk){.filter = r->filter};
+    *out = (struct sql_store_walk){.filter = r->filter, .allows_misfits = r->allows_misfits};
     enum dr_code rc = sql_store_table_get(s, r->collection, &out->table, err);
     if (rc == DR_OK) {
         rc = dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err);
@@ -297,8 +297,7 @@ static void add_last(struct sql_store_query *q, const struct sql_store_table *t,
     }
 }
 
-void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
-                             bool *is_first)
+void sql_store_add_choice(struct sql_store_query *q, const struct sql_store_walk *w, bool *is_first)
 {
     if (w->spec.last.parts > 0) {
         sql_store_add_and(q, is_first);
@@ -316,6 +315,12 @@ void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_w
         sql_store_add_and(q, is_first);
         dr_sql_add_where(&q->text, w->spec.where);
     }
+}
+
+void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
+                             bool *is_first)
+{
+    sql_store_add_choice(q, w, is_first);
     if (w->restorable != NULL) {
         sql_store_add_and(q, is_first);
         dr_str_add(&q->text, w->restorable);

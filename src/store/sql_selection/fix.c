@@ -447,6 +447,27 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     return rc == DR_OK && s->list != NULL ? read_list(x, err) : rc;
 }
 
+static enum dr_code take_any(void *arg, DR_UNUSED const struct dr_value *v,
+                             DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    *(enum dr_extent *)arg = DR_EXTENT_PART;
+    return DR_OK;
+}
+
+/* Whether the table has more rows than were fixed. That reads no more rows than the purge will. */
+static enum dr_extent find_extent(const struct fixing *x)
+{
+    const struct dr_sql_table *t = x->table;
+    enum dr_extent extent = x->fixed->rows == 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
+    const char *sql =
+        dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu",
+                        t->dialect == DR_SQL_POSTGRES && !t->is_partitioned ? "ONLY " : "",
+                        t->quoted, (unsigned long long)x->fixed->rows);
+    return sql != NULL && dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
+               ? extent
+               : DR_EXTENT_UNKNOWN;
+}
+
 enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selection *s,
                                   struct dr_spool *slices, struct dr_arena *a,
                                   struct dr_sql_fixed *out, struct dr_err *err)
@@ -462,6 +483,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     enum dr_code rc = x.scratch == NULL ? dr_fail_nomem(err) : judge(&x, err);
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);
+        out->extent = rc == DR_OK && s->asks_extent ? find_extent(&x) : DR_EXTENT_COUNTED;
     }
     dr_sqldb_rollback(db);
     struct dr_str *texts[] = {

@@ -53,10 +53,6 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
         {t->has_hidden_cascade, DR_OBSTACLE_DELETE,
          "deleting its rows would change a table that this login cannot see, and that change would "
          "not be archived; grant PROCESS, so that drover can name the table"},
-        {t->may_hide_rows, DR_OBSTACLE_ROW_SECURITY,
-         "row security may hide rows from this login, and those would stay; use a login with "
-         "BYPASSRLS, or set \"allow_row_security\": true to purge only the rows that this one "
-         "sees"},
         {!t->is_transactional, DR_OBSTACLE_FAMILY, "its engine has no transactions"},
         {t->is_versioned, DR_OBSTACLE_FAMILY, "it is system-versioned"},
     };
@@ -179,9 +175,6 @@ static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_i
         return (intent->events & DR_SQL_ON_INSERT) != 0;
     case DR_OBSTACLE_FAMILY:
         return intent->children == DR_CHILDREN_FOLLOWED;
-    case DR_OBSTACLE_ROW_SECURITY:
-        return (deletes || (intent->events & DR_SQL_ON_UPDATE) != 0) &&
-               !intent->allows_row_security;
     case DR_OBSTACLE_TRIGGER:
         return (o->events & intent->events) != 0 && !intent->allows_triggers;
     case DR_OBSTACLE_HEIR:
@@ -265,7 +258,6 @@ enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_trigg
                                          .children = keeps_parents ? DR_CHILDREN_KEEP_PARENTS
                                                                    : DR_CHILDREN_IGNORED,
                                          .allows_triggers = allows_triggers,
-                                         .allows_row_security = true,
                                          .allows_shard = true,
                                          .covers = covers_all};
     struct dr_sql_obstacle *list = NULL;

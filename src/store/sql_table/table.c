@@ -21,6 +21,7 @@ static void take_table(struct sql_reading *r, const struct dr_value *v)
     t->has_deferrable_trigger = sql_table_is_true(&v[11]);
     t->can_check_itself = sql_table_is_true(&v[12]);
     t->is_without_rowid = sql_table_is_true(&v[13]);
+    t->sight = t->dialect == DR_SQL_POSTGRES ? (enum dr_sight)v[14].i : DR_SEES_ALL;
 }
 
 static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/sql_mask.h"
+#include "store/sql_walk/sql_promise.h"
 
 /* ---- writing ---- */
 
@@ -227,6 +228,20 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_tally *tally_o
     return rc;
 }
 
+enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+                                       struct dr_undo_check *check, struct dr_err *err)
+{
+    if (!range->allows_misfits) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: in a rehearsal, rows did not come back (%.400s); correct "
+                       "that, " DR_SQL_MISFIT_OPTIONS,
+                       range->collection, reason);
+    }
+    dr_copy_text(check->misfit, sizeof check->misfit, reason);
+    dr_copy_text(check->obstacle, sizeof check->obstacle, "some of its first rows are misfits");
+    return DR_OK;
+}
+
 enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
                                    struct dr_err *err)
 {
@@ -248,12 +263,10 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
         if (row->outcome != DR_ROW_SAME) {
-            return dr_fail(err, DR_REFUSED,
-                           "%s: in a rehearsal, a deleted row did not come back (%s); correct "
-                           "that, or use --irreversible, which gives up the undo",
-                           b->range->collection,
-                           row->outcome == DR_ROW_REJECTED ? row->reject.reason
-                                                           : "it was not found again");
+            return dr_sql_batch_judge_misfit(
+                b->range,
+                row->outcome == DR_ROW_REJECTED ? row->reject.reason : "one was not found again",
+                check, err);
         }
         equal += !batch->item[i].has_stayed;
     }

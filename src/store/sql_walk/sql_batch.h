@@ -53,5 +53,8 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
 DR_MUST enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
                                              struct dr_value *room, uint32_t count,
                                              struct dr_err *err);
+/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. */
+DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+                                               struct dr_undo_check *check, struct dr_err *err);
 
 #endif

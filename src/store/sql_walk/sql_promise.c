@@ -124,10 +124,10 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
         const struct dr_value param[] = {text_value(terms.quoted),
                                          text_value(t->alias != NULL ? t->alias : terms.quoted)};
         rc = dr_sqldb_query(t->db, promise_constraints_sql, param, 2, take_constraint, &terms, err);
-        reason = dr_arena_printf(t->arena,
-                                 "the server would not take them back under constraint %s; "
-                                 "correct the rows or drop the constraint, %s",
-                                 dr_str_text(&terms.names), without_undo);
+        reason =
+            dr_arena_printf(t->arena, "the server would not take them back under constraint %s",
+                            dr_str_text(&terms.names));
+        out->remedy = "correct the rows or drop the constraint";
     } else if (rc == DR_OK) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
         rc = dr_sqldb_query(
@@ -140,8 +140,9 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
             param, 2, take_large_column, &terms, err);
         reason = dr_arena_printf(t->arena,
                                  "they are too large to be put back with max_allowed_packet = "
-                                 "%" PRId64 "; raise it, %s",
-                                 terms.packet_bytes, without_undo);
+                                 "%" PRId64,
+                                 terms.packet_bytes);
+        out->remedy = "raise it";
     }
     return end_terms(&terms, rc, reason, out, err);
 }

@@ -16,13 +16,18 @@ struct dr_sql_promise_table {
 
 /* A condition in parentheses, without parameters, for statements that read only this table. */
 struct dr_sql_condition {
-    const char *sql;    /* never evaluates to NULL; NULL if there is no such condition */
-    const char *reason; /* for people */
+    const char *sql;             /* never evaluates to NULL; NULL if there is no such condition */
+    const char *reason, *remedy; /* for people */
 };
+
+/* What follows the remedy for rows that could not be put back. */
+#define DR_SQL_MISFIT_OPTIONS                                                                      \
+    "or use --allow-misfits, which archives and purges them anyway, or --irreversible, which "     \
+    "gives up the undo"
 
 /* The rows that the server would take back: small enough for max_allowed_packet, and accepted by
  * the constraints that existing rows need not meet. A purge that archives must leave the others.
- * `reason` completes "rows stay because ...", and says what to do. */
+ * `reason` completes "rows stay because ...", and `remedy` says how to make them fit. */
 DR_MUST enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
                                                struct dr_sql_condition *out, struct dr_err *err);
 /* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */

@@ -32,6 +32,7 @@ struct surveyor {
     const char *table;   /* its physical name */
     const char *primary; /* the node whose table is described */
     struct dr_str warning;
+    bool has_rest; /* a node has rows that the filter does not select */
 };
 
 /* Start a query of the layout whose parameters are texts. */
@@ -223,6 +224,7 @@ static enum dr_code soften(struct surveyor *v, enum dr_code rc, struct dr_err *e
 {
     if (rc != DR_OK && rc != DR_NOMEM) {
         v->at->is_counted = false;
+        v->at->selected = v->has_rest ? DR_EXTENT_PART : DR_EXTENT_UNKNOWN;
         warn(v, err->msg);
         dr_err_clear(err);
         return DR_OK;
@@ -377,6 +379,10 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
             rc = sqlite_survey_listing(n, t, v->survey->arena, v->at, err);
         }
     }
+    if (rc == DR_OK && matched < total) {
+        v->has_rest = true;
+        v->at->selected = v->at->is_counted ? DR_EXTENT_COUNTED : DR_EXTENT_PART;
+    }
     if (rc == DR_OK && matched > 0) {
         rc = sqlite_count_held(n, &(struct sqlite_walk){.table = t}, v->at->filter,
                                &v->at->rows_held, err);
@@ -450,6 +456,7 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     bool is_spread = v->at->sharding != DR_UNSHARDED;
     dr_str_clear(&v->warning);
     v->at->is_counted = true;
+    v->has_rest = false;
     if (v->filter != NULL) {
         rc = sqlite_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err);
     }

@@ -2,7 +2,8 @@
 WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
 tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
 rule AS (SELECT k.* FROM pg_constraint k WHERE conrelid = ANY (ARRAY(SELECT oid FROM tree))),
-policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS is_open FROM pg_policy
+policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS is_open,
+                  pg_get_expr(polqual, polrelid) !~ '^false$|current_setting\(' AS is_own FROM pg_policy
            WHERE polrelid = (SELECT oid FROM t) AND polcmd IN ('*', 'r', 'd')
              AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END))
 SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
@@ -28,5 +29,12 @@ SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v'
                               OR NOT has_table_privilege(confrelid, 'SELECT')
                               OR NOT has_table_privilege(confrelid, 'UPDATE'))
                       ELSE contype = 'x' OR pg_get_constraintdef(oid) LIKE '%NULLS NOT DISTINCT%' END),
-       false
+       false,
+       -- enum dr_sight. A table without pages has no row to hide.
+       CASE WHEN NOT row_security_active(c.oid) THEN 0
+            WHEN (SELECT sum(pg_relation_size(oid)) FROM tree) = 0 AND NOT (c.relkind = 'r' AND c.relhassubclass) THEN 0
+            ELSE (SELECT CASE WHEN bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open) THEN 0
+                              WHEN bool_or(polpermissive AND is_own) AND bool_and(polpermissive OR is_own) THEN 1
+                              ELSE 2 END
+                  FROM policy WHERE polcmd <> 'd') END
 FROM pg_class c WHERE c.oid = (SELECT oid FROM t)
