@@ -13,7 +13,7 @@ from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
 from tcp_proxy import Rule, TcpProxy
 
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
-DENIED = 5
+INPUT, DENIED = 4, 5
 SELECTIVE = (FILTER, PLAIN, FAMILY)
 UNBOUNDED_COUNT = rb"SELECT \(?(SELECT )?count\(\*\)(?!.*LIMIT).*big"
 PROBE = rb"SELECT 1 FROM \S*big\S* WHERE (CASE WHEN |NOT )?\(TRUE"
@@ -312,6 +312,14 @@ def without_a_count_one_row_without_children_is_enough(db):
         for command in FILTER, PLAIN:
             for last in 0, 6:
                 db.ask(command, "big", "--dry-run", url=url, last=last)
+
+
+@case("mysql")
+def without_a_count_the_first_rows_show_that_a_text_is_read_as_a_number(db):
+    db.fill("big", "id int PRIMARY KEY, code varchar(9)", "n, CASE n WHEN 1 THEN '1' ELSE 'a' END", 8)
+    with db.losing(UNBOUNDED_COUNT) as url:
+        db.purge("big", "code = 0", "--dry-run", url=url, code=INPUT)
+        db.purge("big", "lower(code) = 'a'", "--dry-run", url=url)
 
 
 # ---- row security ----

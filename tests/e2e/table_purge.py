@@ -12,6 +12,7 @@ from table_moves import must
 from table_reshard import SERVERS, create_fronted, drop_fronted, main, reshard
 from table_steps import IS_LONG, YES, kill_at, leave_held
 from shard_nodes import KINDS
+from tcp_proxy import Rule
 
 USAGE, INPUT = 2, 4
 WHERE = "id <= 200 AND id % 3 <> 0"
@@ -100,6 +101,20 @@ def what_would_split_the_copies_is_refused(case):
     check_purged(case)
 
 
+def without_counts_one_shard_with_a_row_that_stays_is_enough(case):
+    case.create(3, 1).fill(300)
+    proxies = {node.server.proxy for node in case.nodes.all}
+    for proxy in proxies:
+        proxy.set(Rule("cut_before", rb"SELECT \(SELECT count\(\*\)", times=100))
+    try:
+        case.drover.must(*purge(where="id > 0"), wanted=REFUSED)
+        must(not case.drover.json(*purge("--dry-run", where="id <> 150"))["estimate_known"], "it was counted")
+    finally:
+        for proxy in proxies:
+            proxy.set()
+    case.check_rows()
+
+
 def an_age_is_read_on_every_shard(case):
     case.create(3, 2).fill(300)
     age = "--older-than", "30d", "--field", "id"
@@ -146,7 +161,7 @@ CASES = ((every_copy_loses_the_rows_and_gets_them_back, KINDS),
          (a_reshard_comes_between_batches_and_before_the_rollback, SOME),
          (a_move_logs_what_a_purge_and_its_rollback_write, KINDS), (an_irreversible_purge_runs_beside_writers, SOME),
          (what_would_split_the_copies_is_refused, KINDS), (archived_rows_go_into_an_ordinary_table, SOME),
-         (an_age_is_read_on_every_shard, SOME),
+         (an_age_is_read_on_every_shard, SOME), (without_counts_one_shard_with_a_row_that_stays_is_enough, SERVERS),
          (a_front_purges_by_name_and_the_rollback_finds_the_shards, SERVERS))
 
 if __name__ == "__main__":

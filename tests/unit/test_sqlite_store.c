@@ -513,6 +513,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     assert_int_equal(c->chunk_count, 3);
     assert_true(c->chunk[0].is_rows_known && !c->chunk[1].is_rows_known);
     assert_has(c->warning, "gone.db");
+    assert_int_equal(c->selected, DR_EXTENT_UNKNOWN); /* the nodes that answer spare no row */
     assert_has(c->warning, "gap");
     dr_arena_destroy(got.arena);
     assert_int_equal(survey(s, "e", NULL, &got), DR_NOT_FOUND);

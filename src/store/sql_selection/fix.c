@@ -52,6 +52,22 @@ static enum dr_code add_count(void *arg, const struct dr_value *v, DR_UNUSED uin
 
 /* ---- texts that MariaDB and MySQL read as numbers ---- */
 
+/* Runs the expression for its warnings: on all rows, or only on the first ones. */
+static enum dr_code evaluate(struct fixing *x, bool is_sample, struct dr_err *err)
+{
+    uint64_t ignored = 0;
+    const enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
+    if (is_sample) {
+        dr_str_add(&x->sql, "SELECT count(drover_value) FROM (SELECT ");
+        dr_sql_add_where(&x->sql, x->selection->where);
+        dr_str_addf(&x->sql, " IS TRUE AS drover_value FROM %s LIMIT %d) drover_first",
+                    x->table->quoted, DR_SMALL_ITEMS_MAX);
+    } else {
+        add_select(x, "count(*)", x->selection->where);
+    }
+    return rc == DR_OK ? query(x, add_count, &ignored, err) : rc;
+}
+
 /* With `name = 0`, a SELECT matches every name that is not a number, and warns. A strict DELETE
  * fails instead. Where the client's DELETE would go on, drover's must not see the expression. */
 static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
@@ -60,18 +76,13 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     static const char *const ask[] = {
         "GET DIAGNOSTICS @drover_last = NUMBER",
         "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO"};
-    uint64_t ignored = 0;
     uint64_t has_warned = 0;
     uint64_t is_strict = 0;
-    enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
-    add_select(x, "count(*)", x->selection->where);
-    if (rc == DR_OK) {
-        rc = query(x, add_count, &ignored, err);
-    }
+    enum dr_code rc = evaluate(x, false, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
         dr_sqldb_rollback(x->db);
         dr_err_clear(err);
-        return DR_OK;
+        rc = evaluate(x, true, err);
     }
     for (size_t i = 0; rc == DR_OK && i < sizeof ask / sizeof ask[0]; i++) {
         rc = dr_sqldb_exec(x->db, ask[i], NULL, 0, NULL, err);
