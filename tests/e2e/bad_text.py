@@ -16,6 +16,7 @@ from ports import reserve_port  # noqa: E402
 DROVER = os.path.abspath(sys.argv[1])
 BAD = os.fsdecode(b"t.\xff=t")
 INTERNAL, INPUT = 1, 4
+COMMON = "options of all commands:"  # wording: a heading of the help
 ENDLESS = ("serve", "work", "watch", "tokenserver purge")
 PATHS = ("--data", "--report", "--output", "--idempotency-key")  # these must go on taking any bytes
 CLOSED = f"http://127.0.0.1:{reserve_port()}"
@@ -56,12 +57,12 @@ def attempt(words, options):
 
 
 def list_trials():
-    commands, _, common = run("help", "all")[1].partition("options of all commands:")
+    commands, _, common = run("help", "all")[1].partition(COMMON)
     seen = set()
     for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
         if command in ENDLESS:
             continue
-        text = run("help", *command.split())[1].partition("options of all commands:")[0]
+        text = run("help", *command.split())[1].partition(COMMON)[0]
         places = re.search(rf"usage: drover {command}(.*)", text)[1].replace("[OPTIONS]", "").split()
         words = [WORDS.get(place.strip("[]"), "x") for place in places if place[0] != "[" or "NAME" in place]
         base = {"--server": CLOSED} if command.startswith("collection") else {}

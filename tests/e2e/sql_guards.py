@@ -343,7 +343,8 @@ def a_tenant_purges_its_own_rows_with_a_warning(db):
                         ((*purge, "--with-children"), 198),
                         (("sql", "mask", *purge[2:], "--mask", "body=null"), 198),
                         (("tenant", "drop", "--url", url, "--tenant-column", "owner=acme", "--yes"), 100),
-                        (("tenant", "drop", "--url", url, "--database", "public", "--collection", "doc", "--yes"), 100)):
+                        (("tenant", "drop", "--url", url, "--database", "public", "--collection", "doc", "--yes"),
+                         100)):
         shutil.rmtree(db.data, ignore_errors=True)
         assert "row security" in db.drover(*words), words  # wording: the warning has no code
         assert db.number("SELECT count(body) FROM doc") == left, words
@@ -394,7 +395,8 @@ def rows_that_a_login_may_only_read_block_the_run(db):
             db.ask(command, "doc", "--batch-max", "40", url=url, last=150, code=BLOCKED)
             db.drover("rollback", "1", "--yes")
             assert db.rows("doc") == whole, command
-        db.sql("DROP POLICY IF EXISTS fixed ON doc; CREATE POLICY fixed ON doc AS RESTRICTIVE FOR UPDATE USING (id <> 100);")
+        db.sql("DROP POLICY IF EXISTS fixed ON doc;"
+               "CREATE POLICY fixed ON doc AS RESTRICTIVE FOR UPDATE USING (id <> 100);")
     db.drover("sql", "mask", *db.job("doc", "id <= 150", url)[2:], "--mask", "body=null", code=BLOCKED)
     db.ask(PLAIN, "loose", "--allow-no-key", url=url, code=BLOCKED)
     db.ask(TENANT, "loose", url=url, code=BLOCKED)
