@@ -24,6 +24,9 @@ class Case:
     seed: str = "seed"  # The store's method that makes the first data.
     stores: tuple = ()  # Texts without which the recording has missed its purpose.
     conflicts: int = 0  # Of the rollback.
+    place: str = ""  # Where the queue and the archives are; see shared.PLACES.
+    held: tuple = ()  # The selection of the event "legal-hold".
+    is_named: bool = False  # The job names its store, as it always does in shared state.
 
 
 PURGE = {"kind": "purge", "database": "main", "collection": "log", "filter": {"age": {"lt": 3}}, "temp_index": True}
@@ -218,4 +221,121 @@ SECOND = {
                 Case("filter-paused", MONGO_FILTER, "run:worker.saved@1 pause")],
 }
 
-RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND}
+
+# --- 0.3.0 ---
+
+MASK = ROWS | {"kind": "sql.mask", "where": "age < 3", "mask": {"note": "hash", "f": None}}
+HELD_ROW = ("--table", "log", "--where", "id = 8")
+MOVE = ROWS | {"dest": "$STORE", "dest_table": "old"}
+PARTITIONS = {"kind": "sql.purge", "table": "events", "where": "id < 10", "drop_partitions": True}
+LISTED = {"kind": "sql.purge", "table": "log", "keys": [1, 2, 3, 5, 8, 11]}
+FIXED = ROWS | {"where": "id <= (SELECT min(id) + 6 FROM log)"}
+NEWEST = {"kind": "sql.purge", "table": "log", "older_than": {"column": "seen", "age": "30d"}, "allow_scan": True,
+          "keep_newest": {"count": 1, "per": "age"}}
+RESTORE = {"kind": "archive.restore", "operation": 1, "filter": {"id": {"lt": 9}}}
+MAP = {"identities": ["name"], "places": {
+    "users": {"store": "$STORE", "find": {"name": "name"},
+              "children": {"invoices": {"mask": {"order_id": None}, "reason": "tax law"}}},
+    "events": {"store": "$STORE", "find": {"user_id": "users.id"}, "action": "keep", "reason": "evidence"}}}
+ERASE = {"kind": "subject.erase", "store": None, "map": MAP, "people": [{"name": "it's 2"}, {"name": "it's 5"}]}
+SESSIONS = {"kind": "redis.purge", "keys": [f"session:{n}" for n in range(8)]}
+EXPIRE = SESSIONS | {"kind": "redis.expire", "expire": "30d", "spread": "1h"}
+DOCUMENTS = {"kind": "mongodb.purge", "database": "acme", "collections": ["plain"], "filter": {"age": {"$lt": 2}},
+             "older_than": {"field": "at", "age": "30d"}, "allow_scan": True}
+MASK_DOCUMENTS = DOCUMENTS | {"kind": "mongodb.mask", "mask": {"name": "hash", "homes.street": None}}
+OBJECTS = {"kind": "s3.purge", "prefixes": ["users/4"], "keys": ["avatars/4.png"]}
+POINTS = {"kind": "qdrant.purge", "collection": "articles",
+          "filter": {"must": [{"key": "tenant", "match": {"value": "acme"}}]}}
+COPY = {"kind": "qdrant.reshard", "collection": "live", "shard_key_field": "tenant", "writes_stopped": True,
+        "tuning": {"batch_items_min": 2, "batch_items_max": 2}}
+PROMOTE = {"kind": "qdrant.promote", "collection": "articles", "storage": ["q1", "q2"], "peer_check": False}
+RESHARD = {"kind": "table.reshard", "table": "users", "shards": 3, "fence_ms": 60000}
+SHARDED_ROWS = {"kind": "sql.purge", "store": "catalog:tables", "table": "users", "where": "id < 9"}
+DISTRIBUTE = {"kind": "table.distribute", "table": "users", "url": "f1", "nodes": ["n1", "n2"], "shards": 2,
+              "fence_ms": 60000}
+GATHER = {"kind": "table.undistribute", "table": "users", "fence_ms": 60000}
+
+
+def moved(place, *cases):
+    return [dataclasses.replace(case, name=f"{case.name}-{place}", place=place) for case in cases]
+
+
+def in_both(*cases, place="state"):
+    """In a data folder, and in shared state."""
+    return [*cases, *moved(place, *cases)]
+
+
+def purge_states(name, job, point="erase.after@2", undo_point="restore.after@2", held=(), **more):
+    """With `held`, the killed operation gets a legal hold that its plan does not know."""
+    return [Case(f"{name}-killed", job, f"run:{point}" + " legal-hold" * bool(held), held=held, **more),
+            Case(f"{name}-finished", job, "run", UNDO, **more),
+            Case(f"{name}-half-undone", job, f"run rollback:{undo_point}", UNDO, **more)]
+
+
+def change_states(name, job, point, then=None, **more):
+    """For jobs that can be rolled back only until their hold ends."""
+    return [Case(f"{name}-killed", job | {"hold_s": 0}, f"run:{point}", FINISH_OR_UNDO, **more),
+            Case(f"{name}-held", job, "hold", FINISH_OR_UNDO, **more),
+            Case(f"{name}-half-undone", job, "hold rollback:worker.finished@2", UNDO, **more),
+            Case(f"{name}-finished", job | {"hold_s": 0}, "run", FINISH, then=then, **more)]
+
+
+def restore_states():
+    """A restore has no rollback, but the purge before it still has."""
+    return [Case("restore-killed", RESTORE, "run:restore.after@2", ("run undo-first",), setup=(ROWS,)),
+            Case("restore-finished", RESTORE, "run", ("undo-first",), setup=(ROWS,))]
+
+
+def archive_cases(place):
+    """Format 2, also after the queue is lost."""
+    cases = [Case("rows-uploading", ROWS, "run:remote.put.after@4") if place == "bucket" else
+             Case("rows-torn-archive", ROWS, "run:archive.put.half@3"),
+             Case("family-committed", FAMILY, "run:family.committed@2"),
+             Case("rows-finished", ROWS, "run", ("restore rollback", "import rollback"))]
+    return moved(place, *cases) if place else cases
+
+
+def erase_states(**more):
+    return purge_states("erase", ERASE, "family.committed@1", "family.committed@1", seed="seed_shop", **more)
+
+
+THIRD = {
+    "mariadb": [
+        *purge_states("partitions", PARTITIONS, "partition.detached@2", "partition.remade@1", seed="seed_partitions"),
+        purge_states("mask", MASK, held=HELD_ROW, seed="seed_wide")[0],
+        Case("move-killed", MOVE, "run:erase.archived@2", seed="seed_history")],
+    "postgres": [
+        *in_both(*purge_states("partitions", PARTITIONS, "partition.detached@2", "partition.remade@1",
+                               seed="seed_partitions")),
+        *in_both(*purge_states("move", MOVE, "erase.archived@2", seed="seed_history")),
+        *in_both(*purge_states("mask", MASK, held=HELD_ROW, seed="seed_wide"), place="sealed"),
+        Case("newest-killed", NEWEST, "run:erase.after@2", is_named=True)],
+    "spider": change_states("distribute", DISTRIBUTE, "fleet.swap.locked", GATHER | {"hold_s": 0}, seed="seed_plain")[1:3],
+    "fdw": [
+        *in_both(*change_states("distribute", DISTRIBUTE | {"accept": ["upserts"]}, "fleet.swap.locked",
+                                ADD_NOW, seed="seed_plain")),
+        *in_both(*change_states("gather", GATHER, "fleet.swap.locked", table=FRONTED))],
+    "table": [
+        *in_both(*change_states("reshard", RESHARD, "fleet.switch.fenced", ADD_NOW, table=RF2)),
+        *purge_states("rows", SHARDED_ROWS, table=RF2)],
+    "sqlite": [
+        *archive_cases(""), *archive_cases("encrypted"), *archive_cases("bucket"),
+        *in_both(*restore_states()), *in_both(*erase_states(), place="sealed"),
+        Case("mask-killed", MASK, "run:erase.after@2"),
+        Case("listed-killed", LISTED, "run:erase.after@2"),
+        *moved("encrypted", Case("fixed-killed", FIXED, "run:erase.after@2"))],
+    "redis": [
+        *in_both(*purge_states("purge", SESSIONS, held=("--match", "session:[0-4]"), seed="seed_sessions")),
+        *in_both(*purge_states("expire", EXPIRE, seed="seed_sessions"))],
+    "mongodb": [
+        *in_both(*purge_states("purge", DOCUMENTS, "erase.after@1", seed="seed_people",
+                               held=("--database", "acme", "--collection", "plain", "--filter", '{"k": 7}'))),
+        *in_both(*purge_states("mask", MASK_DOCUMENTS, seed="seed_people"))],
+    "s3": in_both(*purge_states("purge", OBJECTS, held=("--key", "users/4/5"))),
+    "qdrant": [
+        *in_both(*purge_states("purge", POINTS, held=("--collection", "articles", "--filter", '{"must": [{"has_id": [10]}]}'))),
+        *in_both(*change_states("reshard", COPY, "reshard.written@2"))],
+    "peers": in_both(*purge_states("promote", PROMOTE, "promote.replaced@2", "promote.replaced@1")),
+}
+
+RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD}

@@ -45,10 +45,21 @@ class Fronted(Store):
 
     def facts(self, folder):
         """A front knows each node by a hash of its URL."""
-        return {f"hash of {name}": f"{xxh64(self.node_url(name, '***')):016x}" for name in NODES}
+        urls = {name: self.node_url(name, "***") for name in NODES}
+        urls |= {f"named {name}": f"{url}?drover.store={name}" for name, url in urls.items()}
+        return {f"hash of {name}": f"{xxh64(url):016x}" for name, url in urls.items()}
+
+    def logins(self):
+        return {name: self.node_url(name) for name in DATABASES}
 
     def fill(self, drover):
         self.query("f1", "INSERT INTO users VALUES " + ",".join(f"({n}, 'user {n}')" for n in range(1, 13)))
+
+    def seed_plain(self, folder):
+        """An ordinary table in the database that becomes the front."""
+        self.seed(folder)
+        self.query("f1", f"CREATE TABLE users({self.columns})")
+        self.fill(None)
 
     def contents(self, folder):
         """The front's table is read through the front. Fences and logs are triggers."""

@@ -18,15 +18,29 @@ IMPORTED = ("0.2.0/sqlite-rows-killed", "0.2.0/sqlite-family-committed", "0.2.0/
             "0.2.0/redis-keys-killed")
 RESTORED = ("0.2.0/sqlite-rows-finished", "0.2.0/sqlite-family-finished", "0.2.0/postgres-family-finished",
             "0.2.0/mariadb-rows-finished", "0.2.0/redis-keys-finished", "0.2.0/mongodb-drop-finished")
-DATES = ("timestamp", "started", "ended")
+DATES = ("timestamp", "started", "ended", "received_on", "due_on", "final_on")
+COUNTS = ("done", "undone", "conflicts", "late", "held")
 
 
-def write_job(drover, store, job):
-    job = {"tuning": SMALL_BATCHES} | job | ({"store": store.url} if store.url else {})
+def named_stores(store, case):
+    """Shared state keeps no passwords."""
+    return store.logins() if case.is_named or "state" in shared.PLACES[case.place] else {}
+
+
+def write_job(drover, store, job, names=()):
+    """$STORE stands for the store. A key with the value None is left out. `names` replace their URLs."""
+    def node_url(name):
+        return name if name in names else store.node_url(name)
+    url = "shop" if "shop" in names else store.url
+    job = {"tuning": SMALL_BATCHES} | ({"store": url} if url else {}) | job
+    job = {key: value for key, value in json.loads(json.dumps(job).replace("$STORE", url or "")).items()
+           if value is not None}
     for key in job.keys() & {"nodes", "add", "fronts"}:
-        job[key] = [{"name": name, "url": store.node_url(name)} for name in job[key]]
-    if "nodes" in job:
+        job[key] = [{"name": name, "url": node_url(name)} for name in job[key]]
+    if job["kind"] == "table.create":
         job["columns"] = store.columns
+    if job["kind"] == "table.distribute":
+        job["url"] = node_url(job["url"])
     return drover.job(job)
 
 
@@ -46,9 +60,11 @@ def without_dates(answer):
 def progress(drover, op):
     status = drover.json("status", op)
     found = {"kind": status["kind"], "status": status["status"], "steps": status["steps"]["total"]}
-    found |= {key: status["items"][key] for key in ("done", "undone", "conflicts", "late")}
-    if (status["kind"], status["status"]) == ("sql.purge-family", "done"):
+    found |= {key: status["items"][key] for key in COUNTS if key in status["items"]}
+    if status["kind"] in ("sql.purge-family", "subject.erase") and status["status"] == "done":
         found["certificate"] = without_dates(drover.json("report", op)["certificate"])
+    if status["kind"] == "subject.erase":
+        found.get("certificate", {}).pop("result", None)  # a sentence
     return found
 
 
@@ -56,10 +72,20 @@ def answers(drover, case):
     return {command: without_dates(drover.json(*command.split(), "--yes")) for command in case.asks}
 
 
-def unpack(drover, store, name):
+def pack(drover, store, name, place):
+    store.save(drover.folder)
+    place.save(name)
+    snapshot.pack(drover.folder, name, [*store.ports, *place.ports], store.facts(drover.folder) | place.facts())
+
+
+def unpack(drover, store, name, place_name, is_backdated=True):
     store.prepare(drover.folder)
-    snapshot.unpack(name, drover.folder, store.ports, store.facts(drover.folder))
+    drover.env |= store.env
+    place = shared.Place(drover, place_name)
+    snapshot.unpack(name, drover.folder, [*store.ports, *place.ports], store.facts(drover.folder) | place.facts(),
+                    is_backdated)
     store.load(drover.folder)
+    place.load(name)
 
 
 def outage(drover, store, case):
@@ -74,8 +100,9 @@ def run_into_hold(drover, op):
 
 def play_history(drover, store, case, op):
     """An event is VERB, VERB:POINT (killed at that fault point), "hold" (killed during the hold), a key of COMMANDS,
-    or +METHOD of the store."""
-    job = write_job(drover, store, case.job)
+    "legal-hold" (adds that of the case), or +METHOD of the store."""
+    names = named_stores(store, case)
+    job = write_job(drover, store, case.job, names)
     last_undoable = (drover.json("plan", job).get("no_return") or 0) - 1
     drover.run("submit", job, "--yes")
     for event in case.history.replace("no-return", f"worker.finished@{last_undoable}").split():
@@ -84,6 +111,10 @@ def play_history(drover, store, case, op):
             drover.run(verb, op, "--yes", code=-signal.SIGKILL, DROVER_FAULT=f"{point}=kill")
         elif event == "hold":
             run_into_hold(drover, op)
+        elif event == "legal-hold":
+            held = drover.json("legal-hold", "add", "case-17", "--url", "shop" if names else store.url, *case.held,
+                               "--reason", "dispute")
+            assert held["items"] > 0, held
         elif event in COMMANDS:
             drover.run(*COMMANDS[event], "--yes")
         elif event.startswith("+"):
@@ -94,7 +125,7 @@ def play_history(drover, store, case, op):
 
 def finish(drover, store, case, op):
     with outage(drover, store, case):
-        drover.run("run", write_job(drover, store, case.then) if case.then else op, "--yes")
+        drover.run("run", write_job(drover, store, case.then, named_stores(store, case)) if case.then else op, "--yes")
     if case.dead:
         drover.run("cleanup", "--clusters", "--yes")
 
@@ -103,25 +134,31 @@ def record(new_drover, store, name, case):
     """Stores the folder, with the data before the operation and after the released program has finished it."""
     drover, op = new_drover(), 1 + bool(case.table) + len(case.setup)
     store.prepare(drover.folder)
+    drover.env |= store.env
+    place, names = shared.Place(drover, case.place), named_stores(store, case)
+    place.configure(names)
     getattr(store, "seed_shop" if case.job["kind"] == "sql.purge-family" else case.seed)(drover.folder)
+    expected = {"op": op} | ({"seeded": look(drover, store, case)} if "undo-first" in case.futures[0] else {})
     if case.table:
-        drover.run("run", write_job(drover, store, case.table), "--yes")
+        drover.run("run", write_job(drover, store, case.table, names), "--yes")
         store.fill(drover)
     for job in case.setup:
-        drover.run("run", write_job(drover, store, job), "--yes")
-    expected = {"op": op, "before": look(drover, store, case)}
+        drover.run("run", write_job(drover, store, job, names), "--yes")
+    expected["before"] = look(drover, store, case)
     with outage(drover, store, case):
         play_history(drover, store, case, op)
-    store.save(drover.folder)
-    snapshot.pack(drover.folder, name, store.ports, store.facts(drover.folder))
+    pack(drover, store, name, place)
+    is_changed = look(drover, store, case) != expected["before"]
     for text in case.stores:
         assert text in snapshot.path_of(name).read_text(), f"the folder lacks {text}"
     drover = new_drover()
-    unpack(drover, store, name)
+    unpack(drover, store, name, case.place)
     expected |= {"opened": progress(drover, op), "answers": answers(drover, case)}
     if case.futures[0].startswith("run"):
         finish(drover, store, case, op)
         expected |= {"finished": progress(drover, op), "after": look(drover, store, case)}
+    assert not case.held or expected["finished"]["held"] > 0, "the legal hold has kept nothing"
+    assert is_changed or "half-undone" not in case.name, "the rollback has nothing left to do"
     snapshot.add_text(name, "expected.json", json.dumps(expected))
 
 
@@ -141,18 +178,32 @@ def restore(drover, store, case, expected):
     same("data after the restore", look(drover, store, case), expected["before"])
 
 
+def import_archive(drover, case):
+    """Loses the data folder, but not the key file or the bucket."""
+    backup = lose(drover.folder / "drover-data")
+    drover.make_data_folder()
+    if "key" in shared.PLACES[case.place]:
+        drover.env["DROVER_KEY_FILE"] = "archive.key"
+    if "bucket" in shared.PLACES[case.place]:
+        backup = json.loads((backup / "drover.json").read_text())["archive"]
+    for result in "imported", "known":
+        same(result, drover.json("archive", "import", backup)[result], 1)
+
+
 def check(new_drover, store, name, case):
-    more = ("run import rollback",) * (name in IMPORTED and not shared.env) + ("restore rollback",) * (name in RESTORED)
+    more = ("run import rollback",) * (name in IMPORTED) + ("restore rollback",) * (name in RESTORED)
     for future in case.futures + more:
+        if "import" in future and shared.servers.is_migrating:
+            continue
         drover = new_drover()
-        unpack(drover, store, name)
+        unpack(drover, store, name, case.place)
         expected = json.loads((drover.folder / "expected.json").read_text())
         op = expected["op"]
         same_or_more("opened", progress(drover, op), expected["opened"])
         drover.json("steps", op)
         check_selection(drover, case, op)
         same_or_more("answer", answers(drover, case), expected.get("answers", {}))
-        if shared.env:
+        if shared.servers.is_migrating:
             before = progress(drover, op)
             shared.migrate(drover, store)
             same("migrated", progress(drover, op) | {"status": ""}, before | {"status": ""})  # "pausing" is over
@@ -163,14 +214,14 @@ def check(new_drover, store, name, case):
             same("data after finishing", look(drover, store, case), expected["after"])
             same_or_more("finished", progress(drover, op), expected["finished"])
         if "import" in future:
-            backup = lose(drover.folder / "drover-data")
-            drover.make_data_folder()
-            for result in "imported", "known":
-                same(result, drover.json("archive", "import", backup)[result], 1)
+            import_archive(drover, case)
         if "restore" in future:
             restore(drover, store, case, expected)
+        if "undo-first" in future:
+            drover.run("rollback", 1, "--yes")
+            same("data after the rollback of the first operation", look(drover, store, case), expected["seeded"])
         if "rollback" in future:
-            if any((drover.folder / name).exists() for name in ("drover-data/archive", "archive.moved")):
+            if any((drover.folder / name).exists() for name in ("drover-data/archive", "archive.moved", "bucket")):
                 drover.run("archive", "verify", op)
             drover.run("rollback", op, "--yes")
             same("data after the rollback", look(drover, store, case), expected["before"])

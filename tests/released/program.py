@@ -11,6 +11,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 LIMIT_S = 180
+FOREIGN_VARIABLES = ("DROVER_", "SYNC_", "PYTHON_LOG", "AWS_", "QDRANT_")
 FOLDER_BYTES = 120  # All working folders have paths of this length, so one can replace another in a binary file.
 
 
@@ -69,8 +70,8 @@ class Drover:
         self.program = program
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=top))
         self.folder = self.folder.rename(str(self.folder.resolve()).ljust(FOLDER_BYTES, "_"))
-        self.env = {k: v for k, v in os.environ.items() if not k.startswith(("DROVER_", "SYNC_", "PYTHON_LOG"))}
-        self.env |= {"MONGOC_DISABLE_SHM": "1", "XDG_STATE_HOME": str(self.folder)}
+        self.env = {k: v for k, v in os.environ.copy().items() if not k.startswith(FOREIGN_VARIABLES)}
+        self.env |= {"MONGOC_DISABLE_SHM": "1", "XDG_STATE_HOME": str(self.folder), "XDG_CONFIG_HOME": str(self.folder)}
         self.make_data_folder()
 
     def make_data_folder(self):

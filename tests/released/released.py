@@ -11,6 +11,7 @@ A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/tab
 import concurrent.futures
 import contextlib
 import functools
+import json
 import os
 import pathlib
 import sys
@@ -23,37 +24,58 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 import cases  # noqa: E402
 import catalog  # noqa: E402
 import fronts  # noqa: E402
+import http_stores  # noqa: E402
 import operations  # noqa: E402
 import shared  # noqa: E402
 import snapshot  # noqa: E402
+import standing  # noqa: E402
 import stores  # noqa: E402
 import surface  # noqa: E402
 from program import HERE, Drover, Skipped, same  # noqa: E402
 
 GROUPS_AT_ONCE = 4
+OPENAPI = HERE.parent.parent / "docs/openapi.json"
+CALLS_ITSELF = {"0.3.0": "0.2.0"}
 # The cases of a group run one after another on its server, whichever release they are of. Slow groups come first.
 GROUPS = {"mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
           "surface": stores.Redis, "mariadb": stores.MariaDb, "postgres": stores.Postgres, "table": stores.SqliteNodes,
-          "sqlite": stores.Sqlite, "sharded": stores.ShardedSqlite, "redis": stores.Redis, "catalog": stores.Store}
+          "sqlite": stores.Sqlite, "sharded": stores.ShardedSqlite, "redis": stores.Redis,
+          "qdrant": http_stores.Qdrant, "s3": http_stores.Bucket, "peers": http_stores.QdrantFolders,
+          "catalog": stores.Store, "version": stores.Store}
+
+
+def check_version(new_drover, store, name):
+    """A build that calls itself by a release's version cannot be told from that release."""
+    version = new_drover().json("version")["version"]
+    assert version not in cases.RELEASES, f"{version} has been released; raise the version in src/base/version.h"
+    same("the version in openapi.json", json.loads(OPENAPI.read_text())["info"]["version"], version)
 
 
 def all_cases(mode):
     """Maps RELEASE/GROUP-CASE to a function of (new_drover, store, name)."""
-    found = {}
+    found, cannot_migrate = {"build/version-is-new": check_version}, set()
+    verb = "record" if mode == "record" else "check"
     for release, groups in cases.RELEASES.items():
         for group, members in groups.items():
             for case in members:
-                found[f"{release}/{group}-{case.name}"] = functools.partial(getattr(operations, mode), case=case)
-        found |= {f"{release}/{name}": getattr(catalog, mode) for name in catalog.NAMES[release]}
-        found |= {f"{release}/{name}": getattr(surface, mode) for name in surface.NAMES[release]}
+                name = f"{release}/{group}-{case.name}"
+                found[name] = functools.partial(getattr(operations, verb), case=case)
+                cannot_migrate |= {name} if case.place else set()
+        for module in catalog, standing, surface:
+            found |= {f"{release}/{name}": getattr(module, verb) for name in module.NAMES.get(release, ())}
+        cannot_migrate |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
     same("folders without a case", set(HERE.glob("*/folders/*.txt")) - set(map(snapshot.path_of, found)), set())
-    return found
+    same("releases without cases", {path.parent.name for path in HERE.glob("*/surface")}, set(cases.RELEASES))
+    return {name: function for name, function in found.items() if mode != "migrate" or name not in cannot_migrate}
 
 
 def attempt(name, function, *args):
     try:
         function(*args, name)
         return "passed"
+    except Skipped as reason:
+        print(f"SKIP released {name}: {reason}", flush=True)
+        return "skipped"
     except Exception as error:
         print(f"FAIL {name}: {error if isinstance(error, AssertionError) else traceback.format_exc()}", flush=True)
         return "failed"
@@ -77,14 +99,17 @@ def main():
     if len(sys.argv) < 3 or sys.argv[1] not in ("check", "migrate", "record"):
         sys.exit(__doc__)
     mode, program, prefixes = sys.argv[1], os.path.abspath(sys.argv[2]), tuple(sys.argv[3:]) or ""
-    chosen = {name: function for name, function in all_cases("record" if mode == "record" else "check").items()
+    chosen = {name: function for name, function in all_cases(mode).items()
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
     with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
         os.chmod(top, 0o755)  # SQL servers may run as another user.
         if mode == "record":
             version = Drover(program, top).json("version")["version"]
-            same("the releases to record", {name.split("/")[0] for name in chosen}, {version})
-        with shared.servers(pathlib.Path(top)) if mode == "migrate" else contextlib.nullcontext():
+            releases = {name.split("/")[0] for name in chosen}
+            same("the releases to record", [CALLS_ITSELF.get(release, release) for release in releases], [version])
+        http_stores.Qdrant.program = program
+        shared.servers.top, shared.servers.is_migrating = pathlib.Path(top), mode == "migrate"
+        with shared.servers:
             results = sum(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS), [])
     same("cases that ran", len(results), len(chosen))
     print(", ".join(f"{results.count(result)} {result}" for result in ("passed", "failed", "skipped")))

@@ -2,13 +2,14 @@
 """Turns a folder into one text and back.
 
 Each file is a section that starts with "== FORM PATH": `sqlite` (a dump), `queue` (a dump without the schema, which
-all queues of a release share), `text`, `binary` (zlib and base64) or `folder` (an empty one). Unpacking changes only
-dates, ports and facts. A fact is a value that differs from run to run, such as the folder's path. It is stored as
-"<name>".
+all queues of a release share), `text`, `dated` (a text with dates), `binary` (zlib and base64) or `folder` (an empty
+one). Unpacking changes only dates, ports and facts. A fact is a value that differs from run to run, such as the
+folder's path. It is stored as "<name>". Archives are always `binary`, since their manifests have checksums.
 """
 import base64
 import contextlib
 import getpass
+import pathlib
 import re
 import socket
 import sqlite3
@@ -22,6 +23,8 @@ from program import HERE
 DAY_MS = 86400000
 AGE_MS = 2 * DAY_MS  # Leases and holds of one day are over; holds of a week and archives are not.
 LEFT_OUT = ("-wal", "-shm", "-journal", ".lock", ".log")
+DATED = ("state.sql", "server.redis")
+ARCHIVES = ("drover-data/archive/", "bucket/")
 RAFT_SEGMENT = re.compile(r"raft/(\d+-\d+|open-\d+)$")
 RAFT_SNAPSHOT = re.compile(r"raft/snapshot[-\d]+$")
 PORT = re.compile(rb"(?:(?<=127\.0\.0\.1:)|(?<=port ')|(?<=PORT ))\d{5}")
@@ -33,16 +36,31 @@ def path_of(name):
     return HERE / f"{name.replace('/', '/folders/')}.txt"
 
 
-def schema_of(name):
-    return path_of(name).with_name("queue_schema.sql")
+def schema_of(name, kind="queue"):
+    return path_of(name).with_name(f"{kind}_schema.sql")
+
+
+def birth_of(path):
+    """The inode, and the seconds and nanoseconds of the birth, by which drover tells a file from its copy."""
+    return map(int, re.split("[ .,]", subprocess.check_output(["stat", "-c", "%i %.9W", path], text=True)))
+
+
+def is_identified(file):
+    return "/" not in file or file == "drover-data/queue.db"
+
+
+def file_facts(folder, names):
+    """The identities of SQLite files, which must exist."""
+    def identity(name):
+        return ("file {1}.{2}" if name.endswith("/queue.db") else "{}:{}.{:09}").format(*birth_of(folder / name))
+    return {f"{pathlib.Path(name).stem} file": identity(name) for name in names}
 
 
 def facts_of(folder):
     """The owner of a sharded table is the inode and the birth of the data folder."""
     data = folder / "drover-data"
     data.mkdir(mode=0o700, exist_ok=True)
-    inode, seconds, nanoseconds = map(int, re.split("[ .,]", subprocess.check_output(
-        ["stat", "-c", "%i %.9W", data], text=True)))
+    inode, seconds, nanoseconds = birth_of(data)
     return {"folder": str(folder), "owner": f"{inode:x}-{seconds:x}.{nanoseconds:x}"}
 
 
@@ -64,18 +82,22 @@ def dump_sqlite(path):
     return pragmas + [s for s in statements if has_sequences or '"sqlite_sequence"' not in s]
 
 
-def dump_queue(path, schema):
-    """The rows, with dates relative to now and without the names of this user and host."""
-    statements = dump_sqlite(path)
-    if not schema.exists():
-        schema.write_text("".join(s + "\n" for s in statements if s.startswith(("PRAGMA", "CREATE"))))
-    text = "\n".join(s for s in statements if not s.startswith(("PRAGMA", "CREATE")))
-    host, now = socket.gethostname(), int(time.time() * 1000)
+def make_portable(text, now):
+    """Makes dates relative to `now`, and takes out the names of this user and host."""
+    host = socket.gethostname()
     text = text.replace(f"{getpass.getuser()}@{host}", "user@host").replace(f"'{host}:", "'host:")
+    text = text.replace(f"'{host}'", "'<host>'")
 
     def relative(match):
         return f"<ms{int(match[0]) - now:+}>" if is_date(int(match[0]), now) else match[0]
     return re.sub(r"\b\d{13}\b", relative, text)
+
+
+def dump_queue(path, schema):
+    statements = dump_sqlite(path)
+    if not schema.exists():
+        schema.write_text("".join(s + "\n" for s in statements if s.startswith(("PRAGMA", "CREATE"))))
+    return "\n".join(s for s in statements if not s.startswith(("PRAGMA", "CREATE")))
 
 
 def raft_checksum(data):
@@ -108,15 +130,18 @@ def edit_binary(path, data, edit):
     return edit(data) if RAFT_SNAPSHOT.search(str(path)) else data
 
 
-def pack_file(folder, path, name):
+def pack_file(folder, path, name, now):
     if path.is_dir():
         return "folder", ""
     data = path.read_bytes()
     if path.name == "queue.db":
-        return "queue", dump_queue(path, schema_of(name))
+        return "queue", make_portable(dump_queue(path, schema_of(name)), now)
+    if path.name in DATED:
+        return "dated", make_portable(data.decode(), now)
     if data.startswith(b"SQLite format 3"):
-        return "sqlite", "\n".join(dump_sqlite(path))
-    if re.fullmatch(rb"[\t\n -~]*", data):
+        text = "\n".join(dump_sqlite(path))
+        return "sqlite", make_portable(text, now) if path.name.startswith("reshard-") else text
+    if re.fullmatch(rb"[\t\n -~]*", data) and not str(path.relative_to(folder)).startswith(ARCHIVES):
         return "text", data.decode()
     if RAFT_SEGMENT.search(str(path)):  # An open segment ends in megabytes of zeros.
         data = data[:(len(data.rstrip(b"\0")) // 4096 + 2) * 4096]
@@ -128,12 +153,14 @@ def pack_file(folder, path, name):
 
 def pack(folder, name, ports, facts=None):
     """Stores `folder` under `name`. `ports` are those of the servers that it mentions."""
-    text = " ".join(["ports", *map(str, ports)]) + f"\nrecorded {int(time.time() * 1000)}"
+    now = int(time.time() * 1000)
+    text = " ".join(["ports", *map(str, ports)]) + f"\nrecorded {now}"
     for path in sorted(folder.rglob("*")):
         if not path.name.endswith(LEFT_OUT) and (path.is_file() or not any(path.iterdir())):
-            form, body = pack_file(folder, path, name)
-            text += f"\n== {form} {path.relative_to(folder)}\n{body}"
-    for fact, value in (facts_of(folder) | (facts or {})).items():
+            form, body = pack_file(folder, path, name, now)
+            text += f"\n== {form} {make_portable(str(path.relative_to(folder)), now)}\n{body}"
+    files = filter(is_identified, (str(path.relative_to(folder)) for path in folder.rglob("*.db")))
+    for fact, value in (facts_of(folder) | file_facts(folder, files) | (facts or {})).items():
         text = text.replace(value, f"<{fact}>")
     assert str(folder.parent) not in text, f"{name} mentions a path of this machine"
     path_of(name).write_text(text + "\n")
@@ -149,13 +176,23 @@ def load_sqlite(path, script):
         db.executescript("PRAGMA synchronous=OFF;" + script)
 
 
-def unpack(name, folder, ports, facts=None):
-    """Fills `folder` as if it had been left AGE_MS ago, with its servers on `ports`."""
+def unpack(name, folder, ports, facts=None, is_backdated=True):
+    """Fills `folder` as if it had been left AGE_MS ago, with its servers on `ports`.
+
+    The dates in archives cannot be moved. Unless `is_backdated`, no other date moves to before them."""
     head, *sections = path_of(name).read_text()[:-1].split("\n== ")
     head = {key: values for key, *values in map(str.split, head.splitlines())}
     new_port = {old.encode(): b"%05d" % new for old, new in zip(head["ports"], ports, strict=True)}
-    facts = facts_of(folder) | (facts or {})
+    files = [match[1] for section in sections
+             if (match := re.match("(?:sqlite|queue) (.*)", section)) and is_identified(match[1])]
+    for file in files:
+        (folder / file).touch()
+    facts = facts_of(folder) | file_facts(folder, files) | {"host": socket.gethostname()} | (facts or {})
     then = int(time.time() * 1000) - AGE_MS
+    then = then if is_backdated else max(then, int(head["recorded"][0]))
+
+    def absolute(text):
+        return re.sub(r"<ms([-+]\d+)>", lambda m: str(then + int(m[1])), text)
 
     def readdress(data):
         return PORT.sub(lambda m: new_port.get(m[0], m[0]), data)
@@ -172,17 +209,19 @@ def unpack(name, folder, ports, facts=None):
         section = re.sub(r"<([\w ]+)>", lambda m: facts.get(m[1], m[0]), readdress(section.encode()).decode())
         title, _, body = section.partition("\n")
         form, relative = title.split(" ", 1)
-        path = folder / relative
+        path = folder / absolute(relative)
         path.parent.mkdir(parents=True, exist_ok=True)
         if form == "queue":
-            rows = re.sub(r"<ms([-+]\d+)>", lambda m: str(then + int(m[1])), body)
-            load_sqlite(path, schema_of(name).read_text() + rows)
+            load_sqlite(path, schema_of(name).read_text() + absolute(body))
+        elif form == "dated":
+            path.write_text(absolute(body))
         elif form == "sqlite":
-            load_sqlite(path, body)
+            load_sqlite(path, absolute(body))
         elif form == "text" and path.parent.name == "tables":
             path.write_bytes(redate(body.encode()))
         elif form == "text":
             path.write_text(body)
+            path.chmod(0o600)  # for keys and passwords
         elif form == "folder":
             path.mkdir()
         else:

@@ -9,6 +9,7 @@ import re
 import socket
 import sqlite3
 import subprocess
+import time
 
 import manticore_nodes
 import mongo_client
@@ -58,6 +59,7 @@ def fnv1a(text):
 class Store:
     """Subclasses add seed(folder), which makes the first data, and contents(folder), which describes the data."""
     url, ports = None, ()
+    env = {}  # what drover needs to reach it
 
     def __init__(self, top):
         """Starts the server, if there is one."""
@@ -67,6 +69,10 @@ class Store:
 
     def facts(self, folder):
         """Values other than ports that drover stores about this server, by name."""
+        return {}
+
+    def logins(self):
+        """The URLs that have a password, by the names that they get in the configuration."""
         return {}
 
     def save(self, folder):
@@ -92,6 +98,10 @@ class Sqlite(Store):
 
     def seed_shop(self, folder):
         load_sqlite(folder / "app.db", SHOP)
+
+    def seed_history(self, folder):
+        self.seed(folder)
+        load_sqlite(folder / "app.db", "CREATE TABLE old(id INTEGER PRIMARY KEY, age INT, note TEXT, raw BLOB, f REAL);")
 
     def hide_row(self, folder):
         load_sqlite(folder / "app.db", "UPDATE log SET age = age + 10 WHERE id IN (1, 2);")
@@ -156,27 +166,43 @@ class SqliteNodes(Sqlite):
 
 
 class SqlServer(Store):
+    EVENTS = "INSERT INTO events VALUES " + ",".join(f"({n}, 'event {n}')" for n in range(1, 16, 2)) + ";"
+
     def __init__(self, top):
         self.server = sql_database.Database(self.kind, top / self.kind)
         self.url, self.ports = self.server.url, [self.server.port]
         self.query = self.client(self.server.port, "drover", "drover", self.server.password, LIMIT_S).query
+
+    def logins(self):
+        return {"shop": self.url}
 
     def tables(self):
         rows = self.query(f"SELECT table_name FROM information_schema.tables WHERE table_schema = '{self.schema}'")
         return [row[0] for row in rows]
 
     def replace(self, script):
-        drops = "".join(f"DROP TABLE {name} CASCADE;" for name in self.tables())
+        drops = "".join(f"DROP TABLE IF EXISTS {name} CASCADE;" for name in self.tables())
         self.query(self.before_load + drops + script + "SELECT 1")
 
     def seed_shop(self, folder):
         self.replace(SHOP)
 
-    def seed(self, folder):
+    def seed(self, folder, width=20):
         rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', {n / 4 if n % 5 else 'NULL'}, '2020-02-{n + 1:02}')"
                         for n in range(12))
-        self.replace("CREATE TABLE log(id INT PRIMARY KEY, age INT, note VARCHAR(20), f DECIMAL(6, 2), seen DATE);"
+        self.replace(f"CREATE TABLE log(id INT PRIMARY KEY, age INT, note VARCHAR({width}), f DECIMAL(6, 2), seen DATE);"
                      f"CREATE INDEX by_note ON log(note); INSERT INTO log VALUES {rows};")
+
+    def seed_history(self, folder):
+        self.seed(folder)
+        self.query("CREATE TABLE old(id INT PRIMARY KEY, age INT, note VARCHAR(20), f DECIMAL(6, 2), seen DATE)")
+
+    def seed_wide(self, folder):
+        """With room for a hash."""
+        self.seed(folder, 30)
+
+    def seed_partitions(self, folder):
+        self.replace(self.partitions + self.EVENTS)
 
     def save(self, folder):
         text = subprocess.check_output([*self.dump, "-h127.0.0.1", f"--port={self.server.port}", "drover"],
@@ -187,7 +213,10 @@ class SqlServer(Store):
         self.replace((folder / "server.sql").read_text())
 
     def contents(self, folder):
-        found = {name: digest(map(tuple, self.query(f"SELECT * FROM {name}"))) for name in self.tables()}
+        found = {name: digest(map(tuple, self.query(f"SELECT * FROM {name}"))) for name in self.tables()
+                 if name != "drover_moves"}
+        bounds = sorted(" ".join(row) for row in self.query(self.bounds))
+        found |= {"partitions": bounds} if bounds else {}
         return found | {"indexes": sorted(row[0] for row in self.query(self.indexes))}
 
     def close(self):
@@ -198,14 +227,26 @@ class MariaDb(SqlServer):
     kind, schema, client = "mariadb", "drover", sql_wire.MariaDb
     before_load = "SET foreign_key_checks = 0;"
     dump = ["mariadb-dump", "--no-defaults", "--compact", "-udrover"]
-    indexes = "SELECT index_name FROM information_schema.statistics WHERE table_schema = 'drover'"
+    indexes = "SELECT index_name FROM information_schema.statistics WHERE table_schema = 'drover' " \
+              "AND table_name <> 'drover_moves'"
+    bounds = """SELECT partition_name, partition_description FROM information_schema.partitions
+                WHERE table_schema = 'drover' AND partition_name IS NOT NULL"""
+    partitions = """CREATE TABLE events(id INT PRIMARY KEY, what VARCHAR(20)) PARTITION BY RANGE (id) (
+        PARTITION p0 VALUES LESS THAN (4), PARTITION p1 VALUES LESS THAN (8), PARTITION p2 VALUES LESS THAN (12),
+        PARTITION p3 VALUES LESS THAN (16));"""
 
 
 class Postgres(SqlServer):
     kind, schema, client = "postgres", "public", sql_wire.Postgres
     before_load = ""
     dump = ["pg_dump", "--rows-per-insert=100", "--no-owner", "--no-privileges", "-Udrover"]
-    indexes = "SELECT indexname FROM pg_indexes WHERE schemaname = 'public'"
+    indexes = "SELECT indexname FROM pg_indexes WHERE schemaname = 'public' AND tablename <> 'drover_moves'"
+    bounds = "SELECT relname, pg_get_expr(relpartbound, oid) FROM pg_class WHERE relispartition AND relkind = 'r'"
+    partitions = "CREATE TABLE events(id INT PRIMARY KEY, what VARCHAR(20)) PARTITION BY RANGE (id);" + "".join(
+        f"CREATE TABLE events_{n} PARTITION OF events FOR VALUES FROM ({4 * n}) TO ({4 * n + 4});" for n in range(4))
+
+    def facts(self, folder):
+        return {"server": self.query("SELECT system_identifier FROM pg_control_system()")[0][0]}
 
 
 class Redis(Store):
@@ -235,8 +276,12 @@ class Redis(Store):
     def facts(self, folder):
         """A plan notes a hash of the server's ids. While that stays the same, verification may only spot-check."""
         info = subprocess.check_output(["redis-cli", "-p", str(self.ports[0]), "INFO"], text=True)
-        ids = "".join(re.findall(r"(?:run_id|master_replid):(\w+)", info))
-        return {"servers": f"{fnv1a(ids):016x}"}
+        ids = re.findall(r"(?:run_id|master_replid):(\w+)", info)
+        return {"servers": f"{fnv1a(''.join(ids)):016x}", "run": f"{fnv1a(ids[0] + chr(0)):016x}"}
+
+    def seed_sessions(self, folder):
+        self.call("FLUSHALL", "SET other 1", *(f"SET session:{n} {n}" for n in range(4)),
+                  *(f"HSET session:{n} user {n}" for n in range(4, 8)))
 
     def seed_crowded(self, folder):
         """A small server is never spot-checked. The filler is not recorded."""
@@ -258,8 +303,12 @@ class Redis(Store):
     def commands(self):
         keys, marked = map(sorted, self.call("KEYS *", f"SMEMBERS {self.MARKED}"))
         keys = [key for key in keys if key != self.MARKED and not key.startswith("filler")]
-        values = self.call(*(f"GET '{key}'" for key in keys))
-        return ([f"SET '{key}' {value}" for key, value in zip(keys, values, strict=True)]
+        facts = self.call(*(f"{ask} '{key}'" for key in keys for ask in ("TYPE", "PEXPIRETIME")))
+        is_hash = {key: kind == "hash" for key, kind in zip(keys, facts[::2], strict=True)}
+        values = self.call(*(f"HGET '{key}' user" if is_hash[key] else f"GET '{key}'" for key in keys))
+        return ([f"HSET '{key}' user {value}" if is_hash[key] else f"SET '{key}' {value}"
+                 for key, value in zip(keys, values, strict=True)]
+                + [f"PEXPIREAT '{key}' {at}" for key, at in zip(keys, facts[1::2], strict=True) if at > 0]
                 + [f"SADD {self.MARKED} '{service}'" for service in marked])
 
     def save(self, folder):
@@ -269,7 +318,10 @@ class Redis(Store):
         self.call("FLUSHALL", (folder / "server.redis").read_text())
 
     def contents(self, folder):
-        return {"keys": digest(self.commands())}
+        """Expiries count in days from now, which is the same in each unpacked copy."""
+        def days(match):
+            return f"{round((int(match[0]) / 1000 - time.time()) / 86400)} days"
+        return {"keys": digest(re.sub(r"\d{13}$", days, line) for line in self.commands())}
 
     def close(self):
         self.process.kill()
@@ -315,6 +367,15 @@ class MongoDb(Store):
                   "documents": [{"_id": n, "k": n, "age": n % 3, "at": Date(n)} for n in range(6)]}
         keys = {"ranged": {"k": 1}, "hashed": {"k": "hashed"}, "plain": None}
         self.replace({name: common | {"key": key} for name, key in keys.items()})
+
+    def seed_people(self, folder):
+        documents = [{"_id": n, "k": n, "age": n % 3, "at": Date(1500000000000 + n), "name": f"user {n}",
+                      "homes": [{"street": "x"}]} for n in range(8)]
+        self.replace({"plain": {"options": {}, "no_balance": False, "indexes": {"by_at": {"at": 1}}, "key": None,
+                                "documents": documents}})
+
+    def facts(self, folder):
+        return {"cluster": ejson(self.client.find("config", "version")[0]["clusterId"])["$oid"]}
 
     def collections(self):
         found = {}

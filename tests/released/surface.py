@@ -7,6 +7,8 @@ since. Recording rewrites the shapes and commands.txt.
 """
 import ast
 import contextlib
+import functools
+import itertools
 import json
 import re
 import shlex
@@ -21,8 +23,10 @@ import time
 
 import cases
 import grpc_calls
+import http_stores
 import operations
 import shape
+import shared
 import sql_database
 import stores
 from ports import reserve_port, reserve_ports
@@ -31,11 +35,13 @@ from snapshot import DAY_MS
 
 NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
          "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
-TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer")}
+NAMES["0.3.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
+SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3")
+TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer", "rows", "holds")}
 SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "UID": "2", "PORT": "8125", "AGE": "2h", "DURATION": "2s",
            "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn", "JSON": "{}",
            "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db", "DAYS": "2w", "MS": "2s",
-           "SIZE": "4MB"}
+           "SIZE": "4MB", "DATE": "2019-12-16", "NAME=MASK": "note=null", "TENANT=AGE": "acme=1y", "QUERY": "{}"}
 WRITING = threading.Lock()  # Several cases record into one list.
 COMMANDS_HEAD = """\
 # A command and all its options, from the release's help. The line without a command has the options of every command.
@@ -65,14 +71,26 @@ def try_config(drover, line):
     drover.run("status", "--config", drover.write("config.json", config), code=int(code))
 
 
+def try_policies(drover, line):
+    code, policies = line.split(" ", 1)
+    return drover.run("policy", "check", drover.write("checked.json", policies), "--json", code=int(code))
+
+
+def write_file(drover, line):
+    name, text = line.split(" ", 1)
+    drover.write(name, text.replace("\\n", "\n"))
+
+
 def try_exit(drover, line):
+    if line.startswith("file "):
+        return write_file(drover, line.removeprefix("file "))
     if line.startswith("sqlite "):
         _, file, statement = line.split(" ", 2)
         return stores.load_sqlite(drover.folder / file, f"{statement};")
     line, _, mentioned = line.partition(" => ")
     first, _, second = line.partition(" & ")
-    code, *words = shlex.split(first)
-    env = dict(word.split("=", 1) for word in words if re.match("[A-Z_]+=", word))
+    code, *words = shlex.split(first, comments=True)
+    env = dict(word.split("=", 1) for word in words if re.match("[A-Z_0-9]+=", word))
     words = words[len(env):]
     if not second:
         return drover.run(*words, code=int(code), mentions=mentioned, **env)
@@ -89,7 +107,20 @@ def try_exit(drover, line):
     return None
 
 
-def try_route(port, line):
+def member_of(value, keys):
+    for key in keys:
+        assert isinstance(value, list) or key in (value or ()), f"the answer lacks {key}"
+        value = value[int(key) if key.isdigit() else key]
+    return value
+
+
+def try_route(drover, lists, port, line):
+    if line.startswith("file "):
+        return try_exit(drover, line)
+    if line.startswith("set "):
+        _, name, *keys = line.split()
+        lists.values[name] = member_of(json.loads(lists.answer), keys)
+        return None
     if line.startswith("until "):
         _, path, wanted = line.split(" ", 2)
         wait_for(line, lambda: wanted in json.dumps(json.loads(request(port, "GET", path, None, TOKENS["read"])[1])))
@@ -109,11 +140,12 @@ def try_grpc(port, line):
 # --- the lists ---
 
 class Lists:
-    """The lines that one case runs. A line that names $MONGODB or $POSTGRES belongs to the case with that server."""
+    """The lines that one case runs. A line that names one of SERVERS, as $NAME, belongs to the case with that server."""
 
     def __init__(self, name, values, is_recording):
         self.folder = HERE / name.split("/")[0] / "surface"
         self.values, self.is_recording, self.failures = values, is_recording, []
+        self.answer = ""  # to the line before
 
     def fill(self, text):
         return string.Template(text).safe_substitute(self.values)
@@ -125,7 +157,7 @@ class Lists:
 
     def is_mine(self, line):
         return not line.startswith("#") and all(
-            (f"${server}" in line) == (server in self.values) for server in ("MONGODB", "POSTGRES"))
+            (f"${server}" in line) == (server in self.values) for server in SERVERS)
 
     def run(self, name, try_line, target):
         shapes = {}
@@ -133,7 +165,8 @@ class Lists:
             if not self.is_mine(line):
                 continue
             try:
-                shapes[number] = shape.of(try_line(target, self.fill(line.lstrip("~! "))) or "")
+                self.answer = try_line(target, self.fill(line.lstrip("~! "))) or ""
+                shapes[number] = shape.of(self.answer)
                 lost = [] if self.is_recording else shape.lost(recorded, shapes[number], line.startswith("~"))
                 assert not lost, f"the answer has lost {' '.join(lost)}"
             except AssertionError as error:
@@ -156,17 +189,23 @@ class Lists:
 def list_commands(drover):
     def options(text):
         """A second line has the other spelling of an option, since both at once would be refused."""
-        found = re.findall(r"(?m)^  (--[\w-]+)(?: ([A-Z[]\S*|\w+\|\S+))? +(the same as --idem)?", text)
+        found = re.findall(r"(?m)^  (--[\w-]+)(?: ([A-Z[]\S*|\w+\|\S+))? +(the same as --)?", text)
         return [[f"{name}={value}" if value else name for name, value, alias in found if bool(alias) == is_alias]
                 for is_alias in (False, True)]
+
+    def other_names(text):
+        """Likewise a line for the second names of options, and one for the third."""
+        found = re.findall(r"(?m)^  --[\w-]+ (\S+) .*\n +\(also called (.*)\)", text)
+        names = [[f"{name}={value}" for name in re.findall(r"--[\w-]+", names)] for value, names in found]
+        return [list(filter(None, line)) for line in itertools.zip_longest(*names)]
     overview = drover.run("help")
     listed = drover.run("help", "all") if "help all" in overview else overview
     commands, _, common = listed.partition("options of all commands:")
     lines = options(common)[:1]
-    for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
+    for command in re.findall(r"(?m)^  ([a-z0-9-]+(?: [a-z-]+(?= ))?) ", commands):
         text = drover.run("help", *command.split()).partition("options of all commands:")[0]
         own, aliases = options(text.partition("\noptions:\n")[2])
-        lines += [[command, *own], [command, *aliases]] if aliases else [[command, *own]]
+        lines += [[command, *own], *([command, *more] for more in (aliases, *other_names(text)) if more)]
     return COMMANDS_HEAD + "".join(" ".join(line) + "\n" for line in lines)
 
 
@@ -181,9 +220,24 @@ def unanswered_commands(lists):
                 yield f"the answers lack drover {command} --json, or its dry run"
 
 
+def keys_of(schema):
+    if isinstance(schema, dict):
+        yield from schema.get("properties", ())
+    for member in schema.values() if isinstance(schema, dict) else schema if isinstance(schema, list) else ():
+        yield from keys_of(member)
+
+
+def unused_keys(drover, lists):
+    """Every key in the release's JSON Schemas needs a line."""
+    for schema, name in ("job", "jobs.txt"), ("map", "jobs.txt"), ("config", "config.txt"), ("policies", "policies.txt"):
+        text = (lists.folder / name).read_text() + (lists.folder / "jobs.txt").read_text() * (schema == "policies")
+        if keys := sorted({key for key in keys_of(drover.json("schema", schema)) if f'"{key}":' not in text}):
+            yield f"{name} lacks the keys {' '.join(keys)}"
+
+
 # --- the cases ---
 
-def prepare(drover, values):
+def prepare(drover, lists):
     """Makes the files and the three operations that the lists refer to."""
     plain, sharded, nodes = (kind(None) for kind in (stores.Sqlite, stores.ShardedSqlite, stores.SqliteNodes))
     for store in (plain, sharded, nodes):
@@ -200,7 +254,11 @@ def prepare(drover, values):
     drover.run("submit", operations.write_job(drover, plain, cases.DROP | {"hold_days": 7}), "--yes")
     drover.write("drover-data/drover.json", json.dumps({
         "protect": ["billing*"], "threads": 2, "log_level": "info", "defaults": {"rate": 1000}, "alerts": {},
-        "tend": {}, "redis_stats": {"store": values["REDIS"], "allow_scan": True}}))
+        "tend": {}, "redis_stats": {"store": lists.values["REDIS"], "allow_scan": True}}))
+    drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
+    stores.load_sqlite(drover.folder / "people.db", stores.SHOP + "ALTER TABLE users ADD email TEXT DEFAULT 'a@b';")
+    http_stores.QdrantFolders(None).seed(drover.folder)
+    lists.run("files.txt", write_file, drover)
     return drover
 
 
@@ -212,16 +270,18 @@ def damage_archives(drover):
 def run_commands(drover, store, lists):
     if lists.is_recording:
         (lists.folder / "commands.txt").write_text(list_commands(drover))
-    prepare(drover, lists.values)
+        lists.failures += unused_keys(drover, lists)
+    prepare(drover, lists)
     lists.run("commands.txt", try_command, drover)
     lists.run("jobs.txt", try_job, drover)
     lists.run("config.txt", try_config, drover)
+    lists.run("policies.txt", try_policies, drover)
     damage_archives(drover)
     lists.run("exits.txt", try_exit, drover)
 
 
 def run_answers(drover, store, lists):
-    lists.run("answers.txt", try_exit, prepare(drover, lists.values))
+    lists.run("answers.txt", try_exit, prepare(drover, lists))
     lists.failures += unanswered_commands(lists)
 
 
@@ -238,14 +298,13 @@ def tls_daemon(drover, port):
 
 
 def run_daemon(drover, store, lists):
-    prepare(drover, lists.values)
+    prepare(drover, lists)
     http, raft, grpc, https = reserve_ports(4)
     lists.values |= {"SERVER": f"http://127.0.0.1:{http}", "TLS_SERVER": f"https://127.0.0.1:{https}"}
-    drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
     drover.write("admin", TOKENS["admin"])
     with drover.serve(http, "--tokens", "tokens", "--peer-token-file", drover.write("peer", TOKENS["peer"]),
                       "--raft-listen", f"127.0.0.1:{raft}", "--bootstrap", "--grpc-listen", f"127.0.0.1:{grpc}"):
-        lists.run("routes.txt", try_route, http)
+        lists.run("routes.txt", functools.partial(try_route, drover, lists), http)
         lists.run("grpc.txt", try_grpc, grpc)
         lists.run("daemon_answers.txt", try_exit, drover)
         with tls_daemon(drover, https):
@@ -261,14 +320,37 @@ def run_mongodb(drover, store, lists):
 
 
 def run_postgres(drover, store, lists):
-    store.query((sql_database.HERE / "tokenserver_schema.postgres.sql").read_text())
+    store.query((sql_database.HERE / "tokenserver_schema.postgres.sql").read_text() + "CREATE TABLE plain(id BIGINT PRIMARY KEY)")
+    lists.values["POSTGRES_ADMIN"] = store.url.replace("//drover:", "//postgres:").removesuffix("/drover")
     lists.run("answers.txt", try_exit, drover)
     lists.run("environment.txt", try_exit, drover)
 
 
+def run_qdrant(drover, store, lists):
+    lists.run("jobs.txt", try_job, drover)
+    lists.run("answers.txt", try_exit, drover)
+    store.server.api_key = "qdrant-key"
+    try:
+        lists.run("environment.txt", try_exit, drover)
+    finally:
+        store.server.api_key = None
+
+
+def run_s3(drover, store, lists):
+    """Also shared state, which needs a bucket."""
+    stores.Sqlite(None).seed(drover.folder)
+    lists.values |= store.env | {"STATE": f"{shared.servers.state().url}?schema={drover.folder.name[:20]}"}
+    lists.run("environment.txt", try_exit, drover)
+    drover.env |= store.env
+    lists.run("config.txt", try_config, drover)
+    lists.run("jobs.txt", try_job, drover)
+    lists.run("answers.txt", try_exit, drover)
+
+
 PARTS = {"surface-commands": ("REDIS", run_commands), "surface-answers": ("REDIS", run_answers),
          "surface-daemon": ("REDIS", run_daemon), "mongodb-surface": ("MONGODB", run_mongodb),
-         "postgres-surface": ("POSTGRES", run_postgres)}
+         "postgres-surface": ("POSTGRES", run_postgres), "qdrant-surface": ("QDRANT", run_qdrant),
+         "s3-surface": ("S3", run_s3)}
 
 
 def check(new_drover, store, name, is_recording=False):
@@ -278,7 +360,7 @@ def check(new_drover, store, name, is_recording=False):
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
         ports = {"REFUSED": refusing.getsockname()[1], "FREE": reserve_port(), "FREE_TOO": reserve_port()}
-        values = {key: f"127.0.0.1:{port}" for key, port in ports.items()}
+        values = {key: f"127.0.0.1:{port}" for key, port in ports.items()} | {"FOLDER": drover.folder}
         lists = Lists(name, values | {server: store.url, "TOMORROW_MS": int(time.time() * 1000) + DAY_MS}, is_recording)
         run(drover, store, lists)
     assert not lists.failures, "\n".join(lists.failures)
