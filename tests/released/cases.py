@@ -26,6 +26,7 @@ class Case:
     conflicts: int = 0  # Of the rollback.
     place: str = ""  # Where the queue and the archives are; see shared.PLACES.
     held: tuple = ()  # The selection of the event "legal-hold".
+    is_long: bool = False  # Left out of the short form.
     is_named: bool = False  # The job names its store, as it always does in shared state.
 
 
@@ -226,6 +227,7 @@ SECOND = {
 
 MASK = ROWS | {"kind": "sql.mask", "where": "age < 3", "mask": {"note": "hash", "f": None}}
 HELD_ROW = ("--table", "log", "--where", "id = 8")
+HELD_POINT = ("--collection", "articles", "--filter", '{"must": [{"has_id": [10]}]}')
 MOVE = ROWS | {"dest": "$STORE", "dest_table": "old"}
 PARTITIONS = {"kind": "sql.purge", "table": "events", "where": "id < 10", "drop_partitions": True}
 LISTED = {"kind": "sql.purge", "table": "log", "keys": [1, 2, 3, 5, 8, 11]}
@@ -260,24 +262,29 @@ def moved(place, *cases):
     return [dataclasses.replace(case, name=f"{case.name}-{place}", place=place) for case in cases]
 
 
-def in_both(*cases, place="state"):
-    """In a data folder, and in shared state."""
-    return [*cases, *moved(place, *cases)]
+def long(*cases):
+    return [dataclasses.replace(case, is_long=True) for case in cases]
+
+
+def in_both(first, *others, place="state", is_slow=False):
+    """In a data folder, and in shared state, where the short form has at most the first."""
+    shared = moved(place, first, *long(*others))
+    return [first, *others, *(long(*shared) if is_slow else shared)]
 
 
 def purge_states(name, job, point="erase.after@2", undo_point="restore.after@2", held=(), **more):
     """With `held`, the killed operation gets a legal hold that its plan does not know."""
     return [Case(f"{name}-killed", job, f"run:{point}" + " legal-hold" * bool(held), held=held, **more),
-            Case(f"{name}-finished", job, "run", UNDO, **more),
+            Case(f"{name}-finished", job, "run", UNDO, is_long=True, **more),
             Case(f"{name}-half-undone", job, f"run rollback:{undo_point}", UNDO, **more)]
 
 
 def change_states(name, job, point, then=None, **more):
     """For jobs that can be rolled back only until their hold ends."""
     return [Case(f"{name}-killed", job | {"hold_s": 0}, f"run:{point}", FINISH_OR_UNDO, **more),
-            Case(f"{name}-held", job, "hold", FINISH_OR_UNDO, **more),
+            Case(f"{name}-held", job, "hold", FINISH_OR_UNDO, is_long=True, **more),
             Case(f"{name}-half-undone", job, "hold rollback:worker.finished@2", UNDO, **more),
-            Case(f"{name}-finished", job | {"hold_s": 0}, "run", FINISH, then=then, **more)]
+            Case(f"{name}-finished", job | {"hold_s": 0}, "run", FINISH, then=then, is_long=True, **more)]
 
 
 def restore_states():
@@ -310,11 +317,13 @@ THIRD = {
         *in_both(*purge_states("move", MOVE, "erase.archived@2", seed="seed_history")),
         *in_both(*purge_states("mask", MASK, held=HELD_ROW, seed="seed_wide"), place="sealed"),
         Case("newest-killed", NEWEST, "run:erase.after@2", is_named=True)],
-    "spider": change_states("distribute", DISTRIBUTE, "fleet.swap.locked", GATHER | {"hold_s": 0}, seed="seed_plain")[1:3],
+    "spider": [
+        Case("distribute-held", DISTRIBUTE, "hold", FINISH_OR_UNDO, seed="seed_plain", is_long=True),
+        Case("distribute-half-undone", DISTRIBUTE, "hold rollback:worker.finished@2", UNDO, seed="seed_plain")],
     "fdw": [
         *in_both(*change_states("distribute", DISTRIBUTE | {"accept": ["upserts"]}, "fleet.swap.locked",
-                                ADD_NOW, seed="seed_plain")),
-        *in_both(*change_states("gather", GATHER, "fleet.swap.locked", table=FRONTED))],
+                                ADD_NOW, seed="seed_plain"), is_slow=True),
+        *in_both(*change_states("gather", GATHER, "fleet.swap.locked", table=FRONTED), is_slow=True)],
     "table": [
         *in_both(*change_states("reshard", RESHARD, "fleet.switch.fenced", ADD_NOW, table=RF2)),
         *purge_states("rows", SHARDED_ROWS, table=RF2)],
@@ -329,12 +338,13 @@ THIRD = {
         *in_both(*purge_states("expire", EXPIRE, seed="seed_sessions"))],
     "mongodb": [
         *in_both(*purge_states("purge", DOCUMENTS, "erase.after@1", seed="seed_people",
-                               held=("--database", "acme", "--collection", "plain", "--filter", '{"k": 7}'))),
-        *in_both(*purge_states("mask", MASK_DOCUMENTS, seed="seed_people"))],
+                               held=("--database", "acme", "--collection", "plain", "--filter", '{"k": 7}')),
+                 is_slow=True),
+        *in_both(*purge_states("mask", MASK_DOCUMENTS, seed="seed_people"), is_slow=True)],
     "s3": in_both(*purge_states("purge", OBJECTS, held=("--key", "users/4/5"))),
     "qdrant": [
-        *in_both(*purge_states("purge", POINTS, held=("--collection", "articles", "--filter", '{"must": [{"has_id": [10]}]}'))),
-        *in_both(*change_states("reshard", COPY, "reshard.written@2"))],
+        *in_both(*purge_states("purge", POINTS, held=HELD_POINT)),
+        *in_both(*change_states("reshard", COPY, "reshard.written@2"), is_slow=True)],
     "peers": in_both(*purge_states("promote", PROMOTE, "promote.replaced@2", "promote.replaced@1")),
 }
 

@@ -97,9 +97,10 @@ class Spider(Fronted):
         text = self.dump("--databases", *NODES) + "".join(
             "CREATE SERVER {} FOREIGN DATA WRAPPER mysql OPTIONS "
             "(PORT {}, HOST '{}', DATABASE '{}', USER '{}', PASSWORD '{}');\n".format(*row) for row in servers)
-        text += self.dump("--no-data", "--databases", "f1")
-        for name, in self.query("f1", "SHOW TABLES LIKE 'drover%'"):
-            text += self.dump("--no-create-info", "f1", name)
+        text += self.dump("--no-data", "--skip-triggers", "--databases", "f1")
+        for name, *_ in self.query("f1", "SHOW TABLE STATUS WHERE Engine <> 'SPIDER'"):
+            text += self.dump("--no-create-info", "--skip-triggers", "f1", name)
+        text += self.dump("--no-data", "--no-create-info", "f1")  # The triggers must not see those rows.
         noise = r"(?m)^(/\*.*(character_set|collation_conn|sandbox).*|CREATE DATABASE .*)?\n"
         (folder / "server.sql").write_text(re.sub(noise, "", text))
 

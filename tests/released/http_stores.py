@@ -45,6 +45,7 @@ class Bucket(Store):
 
 class Qdrant(Store):
     """The real one if it is on PATH, and otherwise the stand-in, which runs on `program`."""
+    PARAMS = ("vectors", "shard_number", "sharding_method")
     program = None
 
     def __init__(self, top):
@@ -63,7 +64,7 @@ class Qdrant(Store):
             params = self.call("GET", f"/collections/{name}")["config"]["params"]
             shards = self.call("GET", f"/collections/{name}/cluster")["local_shards"]
             found[name] = {
-                "params": {key: params[key] for key in ("vectors", "shard_number", "sharding_method") if params.get(key)},
+                "params": {key: params[key] for key in self.PARAMS if params.get(key)},
                 "keys": sorted({shard["shard_key"] for shard in shards if shard.get("shard_key")}),
                 "aliases": sorted(alias["alias_name"] for alias in aliases if alias["collection_name"] == name),
                 "points": sorted([point["id"], key, point["vector"], point["payload"]]

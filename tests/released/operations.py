@@ -223,7 +223,9 @@ def check(new_drover, store, name, case):
         if "rollback" in future:
             if any((drover.folder / name).exists() for name in ("drover-data/archive", "archive.moved", "bucket")):
                 drover.run("archive", "verify", op)
-            drover.run("rollback", op, "--yes")
+            # A manifest that the release wrote names the database by its path in the recording.
+            is_moved = future == "import rollback"
+            drover.run("rollback", op, "--yes", *("--url", store.url, "--same-database") * is_moved)
             same("data after the rollback", look(drover, store, case), expected["before"])
             undone = progress(drover, op)
             same("rolled back", (undone["status"], undone["conflicts"]), ("rolled back", case.conflicts))

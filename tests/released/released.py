@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that a build keeps what was released, or records that with the released program.
 
-    released.py check PROGRAM [PREFIX...]
+    released.py check PROGRAM [--long | PREFIX...]
     released.py migrate PROGRAM [PREFIX...]     as check, but operations go on in shared state
     released.py record PROGRAM RELEASE/[PREFIX]...
 
 A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/table-move-held".
+Without one, and without --long, the cases that are marked as long are left out.
 """
 import concurrent.futures
 import contextlib
@@ -51,22 +52,24 @@ def check_version(new_drover, store, name):
     same("the version in openapi.json", json.loads(OPENAPI.read_text())["info"]["version"], version)
 
 
-def all_cases(mode):
+def all_cases(mode, is_short):
     """Maps RELEASE/GROUP-CASE to a function of (new_drover, store, name)."""
-    found, cannot_migrate = {"build/version-is-new": check_version}, set()
+    found, left_out = {"build/version-is-new": check_version}, set()
     verb = "record" if mode == "record" else "check"
     for release, groups in cases.RELEASES.items():
         for group, members in groups.items():
             for case in members:
                 name = f"{release}/{group}-{case.name}"
                 found[name] = functools.partial(getattr(operations, verb), case=case)
-                cannot_migrate |= {name} if case.place else set()
+                if (is_short and case.is_long) or (mode == "migrate" and case.place):
+                    left_out.add(name)
         for module in catalog, standing, surface:
             found |= {f"{release}/{name}": getattr(module, verb) for name in module.NAMES.get(release, ())}
-        cannot_migrate |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
+        if mode == "migrate":  # which suspends policies
+            left_out |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
     same("folders without a case", set(HERE.glob("*/folders/*.txt")) - set(map(snapshot.path_of, found)), set())
     same("releases without cases", {path.parent.name for path in HERE.glob("*/surface")}, set(cases.RELEASES))
-    return {name: function for name, function in found.items() if mode != "migrate" or name not in cannot_migrate}
+    return {name: function for name, function in found.items() if name not in left_out}
 
 
 def attempt(name, function, *args):
@@ -98,8 +101,9 @@ def run_group(program, top, chosen, group):
 def main():
     if len(sys.argv) < 3 or sys.argv[1] not in ("check", "migrate", "record"):
         sys.exit(__doc__)
-    mode, program, prefixes = sys.argv[1], os.path.abspath(sys.argv[2]), tuple(sys.argv[3:]) or ""
-    chosen = {name: function for name, function in all_cases(mode).items()
+    mode, program, words = sys.argv[1], os.path.abspath(sys.argv[2]), sys.argv[3:]
+    prefixes = tuple(word for word in words if word != "--long") or ""
+    chosen = {name: function for name, function in all_cases(mode, not words).items()
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
     with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
         os.chmod(top, 0o755)  # SQL servers may run as another user.

@@ -95,7 +95,8 @@ def check_policies(drover):
 def check_holds(drover):
     drover.run("policy", "run", "steady")
     same("rows under a hold", ids(drover, 0), [4])
-    drover.run("sql", "purge", "--url", STORE, "--table", "log", "--mode", "drop", "--irreversible", "--yes", code=REFUSED)
+    drover.run("sql", "purge", "--url", STORE, "--table", "log", "--mode", "drop", "--irreversible", "--yes",
+               code=REFUSED, mentions="active")
 
 
 def check_erasures(drover):

@@ -99,10 +99,6 @@ class Sqlite(Store):
     def seed_shop(self, folder):
         load_sqlite(folder / "app.db", SHOP)
 
-    def seed_history(self, folder):
-        self.seed(folder)
-        load_sqlite(folder / "app.db", "CREATE TABLE old(id INTEGER PRIMARY KEY, age INT, note TEXT, raw BLOB, f REAL);")
-
     def hide_row(self, folder):
         load_sqlite(folder / "app.db", "UPDATE log SET age = age + 10 WHERE id IN (1, 2);")
 
@@ -190,8 +186,8 @@ class SqlServer(Store):
     def seed(self, folder, width=20):
         rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', {n / 4 if n % 5 else 'NULL'}, '2020-02-{n + 1:02}')"
                         for n in range(12))
-        self.replace(f"CREATE TABLE log(id INT PRIMARY KEY, age INT, note VARCHAR({width}), f DECIMAL(6, 2), seen DATE);"
-                     f"CREATE INDEX by_note ON log(note); INSERT INTO log VALUES {rows};")
+        self.replace(f"CREATE TABLE log(id INT PRIMARY KEY, age INT, note VARCHAR({width}), f DECIMAL(6, 2), "
+                     f"seen DATE); CREATE INDEX by_note ON log(note); INSERT INTO log VALUES {rows};")
 
     def seed_history(self, folder):
         self.seed(folder)
@@ -227,8 +223,8 @@ class MariaDb(SqlServer):
     kind, schema, client = "mariadb", "drover", sql_wire.MariaDb
     before_load = "SET foreign_key_checks = 0;"
     dump = ["mariadb-dump", "--no-defaults", "--compact", "-udrover"]
-    indexes = "SELECT index_name FROM information_schema.statistics WHERE table_schema = 'drover' " \
-              "AND table_name <> 'drover_moves'"
+    indexes = """SELECT index_name FROM information_schema.statistics
+                 WHERE table_schema = 'drover' AND table_name <> 'drover_moves'"""
     bounds = """SELECT partition_name, partition_description FROM information_schema.partitions
                 WHERE table_schema = 'drover' AND partition_name IS NOT NULL"""
     partitions = """CREATE TABLE events(id INT PRIMARY KEY, what VARCHAR(20)) PARTITION BY RANGE (id) (

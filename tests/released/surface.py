@@ -36,6 +36,8 @@ from snapshot import DAY_MS
 NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
          "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
 NAMES["0.3.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
+SCHEMA_LISTS = {"job": ["jobs.txt"], "map": ["jobs.txt"], "config": ["config.txt"],
+                "policies": ["policies.txt", "jobs.txt"]}
 SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3")
 TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer", "rows", "holds")}
 SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "UID": "2", "PORT": "8125", "AGE": "2h", "DURATION": "2s",
@@ -140,7 +142,7 @@ def try_grpc(port, line):
 # --- the lists ---
 
 class Lists:
-    """The lines that one case runs. A line that names one of SERVERS, as $NAME, belongs to the case with that server."""
+    """The lines that one case runs. A line with $NAME for one of SERVERS belongs to the case with that server."""
 
     def __init__(self, name, values, is_recording):
         self.folder = HERE / name.split("/")[0] / "surface"
@@ -229,10 +231,10 @@ def keys_of(schema):
 
 def unused_keys(drover, lists):
     """Every key in the release's JSON Schemas needs a line."""
-    for schema, name in ("job", "jobs.txt"), ("map", "jobs.txt"), ("config", "config.txt"), ("policies", "policies.txt"):
-        text = (lists.folder / name).read_text() + (lists.folder / "jobs.txt").read_text() * (schema == "policies")
+    for schema, names in SCHEMA_LISTS.items():
+        text = "".join((lists.folder / name).read_text() for name in names)
         if keys := sorted({key for key in keys_of(drover.json("schema", schema)) if f'"{key}":' not in text}):
-            yield f"{name} lacks the keys {' '.join(keys)}"
+            yield f"{names[0]} lacks the keys {' '.join(keys)}"
 
 
 # --- the cases ---
@@ -320,7 +322,8 @@ def run_mongodb(drover, store, lists):
 
 
 def run_postgres(drover, store, lists):
-    store.query((sql_database.HERE / "tokenserver_schema.postgres.sql").read_text() + "CREATE TABLE plain(id BIGINT PRIMARY KEY)")
+    store.query((sql_database.HERE / "tokenserver_schema.postgres.sql").read_text())
+    store.query("CREATE TABLE plain(id BIGINT PRIMARY KEY)")
     lists.values["POSTGRES_ADMIN"] = store.url.replace("//drover:", "//postgres:").removesuffix("/drover")
     lists.run("answers.txt", try_exit, drover)
     lists.run("environment.txt", try_exit, drover)
