@@ -246,12 +246,12 @@ def flags_for_other_clients_do_not_require_tls(db):
     verify = "ssl-verify-server-cert"
     plain = Site(db.kind, db.folder + "-plain")
     plain.fill("t", "id int PRIMARY KEY", "n", 20)
-    for lines in "ssl", f"ssl {verify} skip-ssl disable-{verify}", f"ssl-mode=DISABLED {verify}", "ssl-mode=", verify:
+    for lines in f"ssl {verify} skip-ssl disable-{verify}", f"ssl-mode=DISABLED {verify}", "ssl-mode=", verify:
         reaches(plain.url, lines)
     db.drover(*db.job("t", "id <= 7", plain.url))
     db.drover("rollback", "1", "--yes")
     assert len(plain.rows("t")) == 20
-    for lines in "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}":
+    for lines in "ssl", "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}":
         reaches(plain.url, lines, STORE)
     reaches(plain.url, verify, STORE, "drover")
     reaches(f"{plain.url}?ssl=true", "skip-ssl", STORE)

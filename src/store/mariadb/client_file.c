@@ -316,8 +316,8 @@ static bool is_tls_off(const struct settings *s)
     return s->value[SSL] != NULL && !is_on(s->value[SSL]) && !is_on(s->value[VERIFY]);
 }
 
-/* Some clients take "ssl" or "ssl-verify-server-cert" to require TLS, and others do not. By itself,
- * and in a group for all clients, either applies only to a server that offers TLS. */
+/* "ssl-verify-server-cert" says how to check a certificate, not that there must be one. By itself,
+ * and in a group for all clients, it applies only to a server that offers TLS. */
 static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sqldb_url *u,
                                     enum dr_sql_tls mode)
 {
@@ -327,9 +327,9 @@ static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sq
         return mode;
     }
     const bool is_required = mode >= DR_SQL_TLS_REQUIRE || u->tls >= DR_SQL_TLS_REQUIRE ||
-                             s->is_for_drover[verifies ? VERIFY : SSL] ||
-                             (verifies && (is_on(s->value[SSL]) || is_given(s->value[CA]) ||
-                                           is_given(s->value[CERT]) || u->tls_ca != NULL));
+                             s->is_for_drover[VERIFY] || is_on(s->value[SSL]) ||
+                             is_given(s->value[CA]) || is_given(s->value[CERT]) ||
+                             u->tls_ca != NULL;
     return is_required || !mariadb_link_lacks_tls(u) ? tls : mode;
 }
 
