@@ -57,12 +57,14 @@ fuzz:
 	@tools/deps.sh build test check
 	@tests/fuzz/run.sh 600
 
+# SLICE=NAME runs one slice, and SLICE=list names them. All of them together take about a day.
 soak:
+ifneq ($(SLICE),list)
 	@tools/deps.sh build test demo check package
 	@tests/support/conda.sh install
-	@CHECK_STATES=225000 tools/check.sh
-	@tests/run.sh soak
-	@$(MAKE) coverage
+endif
+	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))
+	$(if $(SLICE),,@$(MAKE) coverage)
 
 coverage:
 	@tools/deps.sh build test

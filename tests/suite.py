@@ -18,6 +18,11 @@ from runner import Task, run
 CORES = len(os.sched_getaffinity(0))
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 
+
+def parts(count):
+    return [f"{n}/{count}" for n in range(1, count + 1)]
+
+
 # Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
 VARIANTS = {
     "plain": ("build/test", "-O2", []),
@@ -67,9 +72,9 @@ ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", 
 # `make soak` runs every script so.
 UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
                         "policies)")
-# The fuzzers need a build of their own, and the matrix only meets stand-ins. The others repeat at length what
-# test_nights, test_mongodb_filters and test_queue_trouble show.
-ONLY_IN_SOAK = {"fuzz", "crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
+# The matrix only meets stand-ins. The others repeat at length what test_nights, test_mongodb_filters and
+# test_queue_trouble show.
+ONLY_IN_SOAK = {"crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
                   "points|page|docs|released|cluster|nights)|"
@@ -83,7 +88,7 @@ WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test
                   "test_export_readers", "test_import", "test_legal_holds_daemons", "test_legal_holds_redis",
                   "test_legal_holds_sql", "test_look", "test_mongodb_purge", "test_named_stores", "test_nights",
                   "test_passwords", "test_peers", "test_policies", "test_redis", "test_redis_archive",
-                  "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_restore",
+                  "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_released", "test_restore",
                   "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",
                   "test_sql_indexes", "test_sql_mask", "test_sql_moment", "test_sql_move", "test_sql_night",
                   "test_sql_partitions", "test_sql_proxy", "test_sql_rollback", "test_sql_selection",
@@ -99,9 +104,10 @@ ON_POSTGRES = [f"test_queue{name}" for name in ("_rounds", "_trouble", "_sim", "
 CRASH = {
     "crash": ("--random 60", ["--random 5000"]),
     "crash_sql": ("--random 15", [f"--random 2000 --long --kind {kind}" for kind in ("mariadb", "postgres", "mysql")]),
-    "crash_table": ("--matrix small", ["--matrix full"]),
-    "crash_table_manticore": ("--matrix small", ["--matrix full"]),
-    "crash_mongodb": ("--random 12", ["--random 1000 --long"]),
+    "crash_table": ("--matrix small", [f"--matrix full --part {part}" for part in parts(slices.TABLE_PARTS)]),
+    "crash_table_manticore": ("--matrix small",
+                              [f"--matrix full --part {part}" for part in parts(slices.MANTICORE_PARTS)]),
+    "crash_mongodb": ("--random 12", [f"--random {1000 // slices.MONGODB_PARTS + 1} --long"] * slices.MONGODB_PARTS),
 }
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # Scripts run the installed program, which loads only the libraries that it needs and starts ten times as fast.
@@ -190,7 +196,7 @@ def scripts(mode, variant):
     for script, (short, long) in CRASH.items():
         for n, options in enumerate(long if is_long else [short]) if is_run(script) else ():
             name = prefix + script.replace("_", " ") + f" {n + 1}" * (is_long and len(long) > 1)
-            seed = f"--seed {soak_seed() + n}" * is_long
+            seed = f"--seed {soak_seed() + n * ('--part' not in options)}" * is_long
             yield name, f"python3 tests/crash/{script}.py {folder_of(script)} {options} {seed}"
     for script in sorted(Path("tests/e2e").glob("test_*.sh")):
         form = "--long" * (is_long and script.stem in WITH_LONG_FORM)
@@ -201,7 +207,10 @@ def scripts(mode, variant):
 
 def other_tests(mode):
     """Name and command of each test that needs no build of the suite's."""
-    yield "fuzz", "tests/fuzz/run.sh 1200"
+    if mode == "soak":
+        yield "fuzz", "tests/fuzz/run.sh 1380"
+        for n, part in enumerate(parts(slices.LINT_PARTS), 1):
+            yield f"deep lint {n}", f"tools/check.sh --deep {part}"
     yield "parts left out", "tests/e2e/options.sh"
     yield "stand-in of a Manticore node", "python3 tests/support/test_manticore_standin.py"
     yield "proxy that loses things", "python3 tests/support/test_tcp_proxy.py"
@@ -232,7 +241,8 @@ def choose_tasks(mode, is_wanted):
     for variant in MODES[mode]:
         runs = [(variant, name, []) for name in sorted(programs(mode, variant))]
         if (mode, variant) == ("soak", "plain"):
-            runs += [("valkey", path.stem, ["tests/support/on_valkey.sh"]) for path in Path("tests/redis").glob("test_*.c")]
+            runs += [("valkey", source.stem, ["tests/support/on_valkey.sh"])
+                     for source in sorted(Path("tests/redis").glob("test_*.c"))]
             runs += [("mysql", name, ["tests/support/on_mysql.sh"]) for name in ON_MYSQL]
         runs = [(f"{place} {name}", name, wrapper) for place, name, wrapper in runs if is_wanted(f"{place} {name}")
                 and (mode != "test" or f"{place} {name}" not in ONLY_IN_SOAK)]
@@ -246,15 +256,20 @@ def choose_tasks(mode, is_wanted):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [--list] [PATTERN...]")
+    parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [OPTION...] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
-    parser.add_argument("--slice", help="with soak: the slice to run, or 'list'")
+    parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="of soak; 'list' names them")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan test_raft$'")
     words = sys.argv[1:]
     mode = words.pop(0) if words and words[0] in MODES else "test"
     args = parser.parse_args(words)
+    if args.slice and mode != "soak":
+        parser.error("--slice belongs to soak")
+    if args.slice == "list":
+        print("\n".join(f"{name:18} {what}" for name, (_, what) in slices.SLICES.items()))
+        return 0
     matches = re.compile("|".join(args.patterns)).search
-    tasks = choose_tasks(mode, lambda name: matches(name) and args.slice in (None, slices.find(name)))
+    tasks = choose_tasks(mode, lambda name: matches(name) and (not args.slice or slices.find(name) == args.slice))
     if not tasks:
         parser.error("no test matches; --list names them all")
     if args.list:

@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # `make check`: formatter, layers, style, scripts, cppcheck, clang-tidy. Names each and stops at none, so that
 # one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
-# sixteenth of the states it would look at by itself; `make soak` looks at all of them (CHECK_STATES).
+# sixteenth of the states it would look at by itself.
 #
+# `check.sh --deep K/N` runs only clang-tidy, with all its states, on the K-th of N parts of the files (`make soak`).
 # `check.sh --changed [COMMIT]` formats and lints only the files that differ from COMMIT: by default, from where the
 # branch left its upstream, or from HEAD if it has none. A changed header is linted through the C file of its name.
 set -u
 cd "$(dirname "$0")/.." || exit 1
-states=${CHECK_STATES:-14000}
 fail=0
 run() {
     name=$1
@@ -42,19 +42,29 @@ lint_scripts() {
     on_files '\.sh$|^\.ci/run$' shellcheck --severity=warning --format=gcc || result=1
     return "$result"
 }
+configure() {
+    cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
+        -DDROVER_BENCH=ON >/dev/null || exit 1
+    cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see
+}
+if [ "${1:-}" = --deep ]; then
+    files=$(echo "$files" | grep '^src/.*\.c$' | sed -n "${2%/*}~${2#*/}p")
+    configure
+    run clang-tidy on_files . tools/tidy.py build/check 225000
+    echo "$((1 - fail)) passed, $fail failed"
+    exit "$fail"
+fi
 run format on_files '\.[ch]$' clang-format --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run style tools/check_style.sh
 run scripts lint_scripts
 run sentences tools/check_sentences.py
-cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
-    -DDROVER_BENCH=ON >/dev/null || exit 1
-cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see
+configure
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
     --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
     -Isrc -j "$(nproc)"
-run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check "$states"
+run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check 14000
 [ "$fail" = 0 ] && echo "check: all clean"
 exit "$fail"

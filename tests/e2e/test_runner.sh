@@ -65,6 +65,14 @@ for isolate in 0 1; do
     expect 124 "a test that hangs is ended" -- "$here/../one.sh" 0.2 sleep 300
 done
 
+# Every test of `make soak` is in a slice, every slice has a test, and every script runs under ASan.
+expect 0 "the slices cover the long tests" -- env -C "$here/../.." PYTHONPATH=tests python3 -B -c '
+import slices, suite
+names = [task.name for task in suite.choose_tasks("soak", bool) if task.is_test]
+assert set(map(slices.find, names)) == set(slices.SLICES)
+assert all(f"asan e2e {script.stem}" in names for script in suite.Path("tests/e2e").glob("test_*.sh"))
+assert all(f"asan {script.stem}".replace("_", " ") in names for script in suite.Path("tests/crash").glob("crash*.py"))'
+
 ports=$(for _ in 1 2 3 4; do "$support/ports.py" 5 & done; wait)
 same "no port is given twice" "$(echo "$ports" | tr ' ' '\n' | sort -u | wc -l)" 20
 
