@@ -384,6 +384,14 @@ def a_login_that_sees_no_row_is_refused(db):
 
 
 @case("postgres")
+def statistics_are_no_proof_that_a_login_sees_a_row(db):
+    db.fill("big", "id int PRIMARY KEY", "n", 30)
+    db.sql("ALTER TABLE big ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; ANALYZE big;")
+    with db.losing(rb"SELECT \(?(SELECT )?count\(\*\).*big") as url:
+        assert "--allow-row-security" in db.ask(TENANT, "big", "--dry-run", url=url, code=REFUSED)
+
+
+@case("postgres")
 def rows_that_a_login_may_only_read_block_the_run(db):
     """The row lies beyond the first batch, where a walk may delete without reading."""
     url = tenants(db, "reader", "USING (true)", "AS RESTRICTIVE FOR DELETE USING (id <> 100)")

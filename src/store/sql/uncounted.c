@@ -68,12 +68,14 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
 {
     struct sql_store_query q;
     int64_t rows = 0;
-    const int64_t estimate = w->table->rows_estimate;
     sql_store_query_init(&q, s);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first",
                 w->table->from, DR_SMALL_ITEMS_MAX + 1);
     const bool is_answered = ask(s, &q, false, &rows);
     const bool is_small = is_answered && rows <= DR_SMALL_ITEMS_MAX;
+    /* The statistics include hidden rows, so they cannot show that this login sees any. */
+    const bool may_be_blind = !is_answered && w->table->described->sight != DR_SEES_ALL;
+    const int64_t estimate = may_be_blind ? 0 : w->table->rows_estimate;
     c->rows_total = (uint64_t)(is_small || rows > estimate ? rows : estimate);
     c->selected = !is_answered ? DR_EXTENT_UNKNOWN
                   : rows == 0  ? DR_EXTENT_PART
