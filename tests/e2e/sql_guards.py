@@ -392,6 +392,14 @@ def statistics_are_no_proof_that_a_login_sees_a_row(db):
 
 
 @case("postgres")
+def a_function_in_a_policy_may_read_a_setting(db):
+    db.sql("CREATE FUNCTION tenant() RETURNS text STABLE LANGUAGE sql"
+           " AS $$ SELECT current_setting('app.tenant', true) $$;")
+    url = tenants(db, "unset", "USING (owner = tenant())")
+    assert "--allow-row-security" in db.ask(TENANT, "doc", url=url, code=REFUSED)
+
+
+@case("postgres")
 def rows_that_a_login_may_only_read_block_the_run(db):
     """The row lies beyond the first batch, where a walk may delete without reading."""
     url = tenants(db, "reader", "USING (true)", "AS RESTRICTIVE FOR DELETE USING (id <> 100)")

@@ -3,7 +3,12 @@ WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
 tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
 rule AS (SELECT k.* FROM pg_constraint k WHERE conrelid = ANY (ARRAY(SELECT oid FROM tree))),
 policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS is_open,
-                  pg_get_expr(polqual, polrelid) !~ '^false$|current_setting\(' AS is_own FROM pg_policy
+                  pg_get_expr(polqual, polrelid) !~ '^false$|current_setting\('
+                  -- A function of the user's may read a setting too.
+                  AND NOT EXISTS (SELECT FROM pg_depend d JOIN pg_proc f ON f.oid = d.refobjid
+                                  WHERE d.classid = 'pg_policy'::regclass AND d.objid = pg_policy.oid
+                                    AND d.refclassid = 'pg_proc'::regclass AND f.provolatile <> 'i') AS is_own
+           FROM pg_policy
            WHERE polrelid = (SELECT oid FROM t) AND polcmd IN ('*', 'r', 'd')
              AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END))
 SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
