@@ -217,10 +217,10 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
     " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND e.closed_at=0)"      \
-    " AND (atomic=1 OR is_rolling_back=1 OR NOT EXISTS(SELECT 1 FROM operations a WHERE"           \
-    " a.archive_days>0 AND a.archive_expired=0 AND a.items_done>0 AND a.id<>operations.id AND"     \
-    " a.id IN (SELECT op_id FROM rollbacks WHERE started_at<=operations.ended_at UNION ALL SELECT" \
-    " r.source_op FROM operations r WHERE r.source_op>0 AND r.started_at<=operations.ended_at)))"  \
+    " AND (atomic=1 OR is_rolling_back=1 OR ended_at<coalesce((SELECT min(r.started_at) FROM"      \
+    " (SELECT op_id, started_at FROM rollbacks UNION ALL SELECT source_op, started_at FROM"        \
+    " operations WHERE source_op>0 AND started_at>0) r JOIN operations a ON a.id=r.op_id WHERE"    \
+    " a.archive_days>0 AND a.archive_expired=0 AND a.items_done>0), ended_at+1))"                  \
     " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 
