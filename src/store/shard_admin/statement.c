@@ -6,11 +6,12 @@
 #include "store/shard_admin/front_private.h"
 #include "store/sql_text/sqlscan.h"
 
+static const enum dr_dialect dialects[ADMIN_DIALECTS] = {[ADMIN_SQLITE] = DR_SQL_SQLITE,
+                                                         [ADMIN_MARIADB] = DR_SQL_MARIADB,
+                                                         [ADMIN_POSTGRES] = DR_SQL_POSTGRES};
+
 static struct dr_sql_token after(const struct admin_script *x, struct dr_sql_token t)
 {
-    static const enum dr_dialect dialects[ADMIN_DIALECTS] = {[ADMIN_SQLITE] = DR_SQL_SQLITE,
-                                                             [ADMIN_MARIADB] = DR_SQL_MARIADB,
-                                                             [ADMIN_POSTGRES] = DR_SQL_POSTGRES};
     return dr_sql_scan_after(dialects[x->dialect], t);
 }
 
@@ -62,11 +63,7 @@ struct dr_sql_token admin_altered_table(const struct admin_script *x, const char
 
 bool admin_has_word(const struct admin_script *x, const char *statement, const char *words)
 {
-    struct dr_sql_token t = first(x, statement);
-    while (t.len > 0 && !dr_sql_token_is(t, words)) {
-        t = after(x, t);
-    }
-    return t.len > 0;
+    return dr_sql_scan_has_word(dialects[x->dialect], statement, words);
 }
 
 bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider)
