@@ -102,6 +102,12 @@ purged
 "$drover" restore 1 --key 7 --key 8 --yes --quiet
 later t 'id = 7'
 expect_json 0 "a restored row that was purged again stays out" "$(counts 299 1 0 0)" -- "$drover" rollback 1 --yes
+make_table
+DROVER_FAULT=erase.after=kill later t 'id <= 40' --batch-min 50 2>/dev/null
+DROVER_FAULT=restore.after=kill back 1
+later t 'id <= 10'
+back 1
+same "so do rows of a frame that a killed purge had not recorded" "$(rows 't WHERE id <= 40')" 30
 purged
 DROVER_FAULT=restore.after@2=kill back 1
 same "a killed rollback has brought some rows back" "$? $(rows)" "137 200"

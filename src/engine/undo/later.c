@@ -28,8 +28,8 @@ struct taken {
     uint64_t name; /* a hash of the table's name and of the columns that tell its rows apart */
     uint64_t *key; /* hashes; sorted between looks */
     size_t count, room;
-    int64_t unknown_op; /* one that may have taken any row, or 0 */
-    json_t *seen;       /* {ID: the progress of that operation when it was read} */
+    json_t *seen;       /* {ID: [the progress of that operation when it was read, is_unknown]} */
+    int64_t unknown_op; /* one of those that may have taken any row, or 0 */
 };
 
 struct dr_later {
@@ -41,7 +41,8 @@ struct dr_later {
     int64_t step_id;
     uint64_t token;
     bool is_first_return;
-    json_t *ops; /* as at the last look */
+    json_t *ops;     /* as at the last look */
+    uint64_t frames; /* of the step, as at the last look */
     struct dr_choice known, unknown;
     uint64_t known_count;
     struct dr_reject known_reject, unknown_reject;
@@ -344,10 +345,10 @@ static enum dr_code read_archive(struct look *k, const struct dr_archived_table 
 /* The archive of an operation that is deleting right now is not complete. An erasure needs none:
  * its record keeps its people out (engine/erasure/sieve.h). */
 static enum dr_code read_op(struct look *k, const struct dr_archived_table *own, struct taken *t,
-                            struct dr_err *err)
+                            bool *is_unknown_out, struct dr_err *err)
 {
     bool is_whole = false;
-    bool is_concerned = false;
+    *is_unknown_out = false;
     if (k->other.has_children ||
         !(is_sharded(k) ? own->kind == DR_ARCHIVED_SQL_ROW
                         : dr_url_is_same_engine(k->lease->store_url, k->other.store_url))) {
@@ -357,12 +358,11 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
     enum dr_code rc =
         k->other.count[DR_S_LEASED] > 0 ? DR_OK : read_archive(k, own, t, &is_whole, err);
     if (rc == DR_OK && !is_whole && k->other.parent_id == 0) {
-        rc = is_in_plan(k, own, &is_concerned, err);
+        rc = is_in_plan(k, own, is_unknown_out, err);
     }
-    if (rc == DR_OK && is_concerned && !is_sharded(k)) {
-        rc = may_be_same_store(k, &is_concerned, err);
+    if (rc == DR_OK && *is_unknown_out && !is_sharded(k)) {
+        rc = may_be_same_store(k, is_unknown_out, err);
     }
-    t->unknown_op = is_concerned ? k->other.id : t->unknown_op;
     return rc;
 }
 
@@ -386,30 +386,46 @@ static struct taken *find_taken(struct dr_later *later, const struct dr_archived
     return &later->table[later->table_count++];
 }
 
+/* An operation that has gone on is read again from its beginning, so keys repeat. */
+static void sort_keys(struct taken *t)
+{
+    size_t kept = 1;
+    qsort(t->key, t->count, sizeof *t->key, compare_keys);
+    for (size_t i = 1; i < t->count; i++) {
+        t->key[kept] = t->key[i];
+        kept += t->key[i] != t->key[kept - 1];
+    }
+    t->count = kept;
+}
+
 /* Reads the operations that are new, or have gone on since they were read. */
 static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own, struct taken *t,
                              struct dr_err *err)
 {
     const size_t sorted = t->count;
     enum dr_code rc = DR_OK;
+    t->unknown_op = 0;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(k->found.ops); i++) {
         char name[ID_BYTES];
         const json_t *entry = json_array_get(k->found.ops, i);
         const int64_t id = json_integer_value(json_array_get(entry, 0));
+        json_t *progress = json_array_get(entry, 1);
         (void)snprintf(name, sizeof name, "%" PRId64, id);
-        if (json_equal(json_object_get(t->seen, name), json_array_get(entry, 1))) {
-            continue;
+        const json_t *seen = json_object_get(t->seen, name);
+        bool is_unknown = json_is_true(json_array_get(seen, 1));
+        if (!json_equal(json_array_get(seen, 0), progress)) {
+            rc = dr_queue_op(k->env->queue, id, &k->other, err);
+            if (rc == DR_OK) {
+                rc = read_op(k, own, t, &is_unknown, err);
+            }
+            if (rc == DR_OK && !k->text.is_short) {
+                (void)json_object_set_new(t->seen, name, json_pack("[O, b]", progress, is_unknown));
+            }
         }
-        rc = dr_queue_op(k->env->queue, id, &k->other, err);
-        if (rc == DR_OK) {
-            rc = read_op(k, own, t, err);
-        }
-        if (rc == DR_OK && !k->text.is_short) {
-            (void)json_object_set(t->seen, name, json_array_get(entry, 1));
-        }
+        t->unknown_op = is_unknown ? id : t->unknown_op;
     }
     if (t->count > sorted) {
-        qsort(t->key, t->count, sizeof *t->key, compare_keys);
+        sort_keys(t);
     }
     return rc;
 }
@@ -548,8 +564,11 @@ enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease 
         k.later->token = l->token;
         forget_items(k.later);
     }
-    if (rc == DR_OK && !k.later->is_first_return && !json_equal(k.later->ops, k.found.ops)) {
+    /* After a crash, the undo finds frames that the step's mark did not have. */
+    if (rc == DR_OK && !k.later->is_first_return &&
+        (!json_equal(k.later->ops, k.found.ops) || k.later->frames != l->mark.archive_frames)) {
         forget_items(k.later);
+        k.later->frames = l->mark.archive_frames;
         rc = json_array_size(k.found.ops) > 0 ? compare_step(&k, err) : DR_OK;
         k.later->ops = rc == DR_OK ? json_incref(k.found.ops) : NULL;
     }

@@ -131,8 +131,8 @@ void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str 
         json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN)));
     if (items > 0) {
         dr_str_addf(out,
-                    "left alone: %s, which a later operation has or may have deleted or masked; "
-                    "to put them back too: drover rollback %lld --undo-later\n",
+                    "%s items were left alone, because a later operation has or may have deleted "
+                    "or masked them; to put them back too: drover rollback %lld --undo-later\n",
                     dr_human_count((uint64_t)items, count, sizeof count), (long long)op_id);
     }
 }

@@ -209,8 +209,8 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
  * step that has begun may have erased more than it has counted. */
-/* An atomic operation that was stopped half way still holds what it has begun. While an archive can
- * be rolled back, that needs its restores and what ran after its items came back (later.h). */
+/* An atomic operation that was stopped half way still holds what it has begun. A rollback must know
+ * an archive's restores, and what ran after its items came back (later.h), so those stay too. */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
