@@ -258,7 +258,7 @@ def choose_tasks(mode, is_wanted):
 def main():
     parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [OPTION...] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
-    parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="of soak; 'list' names them")
+    parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="'list' names them")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan test_raft$'")
     words = sys.argv[1:]
     mode = words.pop(0) if words and words[0] in MODES else "test"

@@ -13,6 +13,7 @@ from sql_site import DROVER, open_site
 
 import column_types
 from column_types import BAD_TEXT
+from peak import run_within
 from sql_cases import ALL, case, run_cases
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -41,14 +42,11 @@ def hyparquet(path):
 
 
 def export(site, form, *options):
-    """Returns the file that the export on standard output was written to, and its peak of memory in MiB."""
+    """Returns the file that the export on standard output was written to."""
     path = f"{site.folder}.{form}"
-    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[2:], stdout=open(sys.argv[1], 'w'), "
-               "check=True); print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
-    run = subprocess.run([sys.executable, "-c", measure, path, DROVER, "--data", site.data, "archive", "export", "1",
-                          "--format", form, *options], capture_output=True, text=True, check=False)
-    assert run.returncode == 0, run.stderr
-    return path, int(run.stdout) / 1024
+    command = [DROVER, "--data", site.data, "archive", "export", "1", "--format", form, *options]
+    run_within(MEMORY_MIB_MAX, command, path)
+    return path
 
 
 # ---- values in one form: numbers, days or microseconds since 1970, and bytes in hexadecimal ----
@@ -170,13 +168,13 @@ def parse_json(columns, rows):
 
 def check_jsonl(site, columns, held):
     types = ", ".join(f"{c.name}: '{'JSON' if c.parquet == 'JSON' else 'VARCHAR'}'" for c in columns)
-    source = f"read_ndjson('{export(site, 'jsonl')[0]}', columns = {{id: 'INTEGER', {types}}})"
+    source = f"read_ndjson('{export(site, 'jsonl')}', columns = {{id: 'INTEGER', {types}}})"
     got = text_by_duckdb(source, columns, is_json=True)
     check_equal("JSON Lines", columns, parse_json(columns, got), parse_json(columns, held))
 
 
 def check_csv(site, columns, held):
-    source = (f"read_csv('{export(site, 'csv', '--exact')[0]}', header = true, all_varchar = true,"
+    source = (f"read_csv('{export(site, 'csv', '--exact')}', header = true, all_varchar = true,"
               f" allow_quoted_nulls = false, nullstr = '{'NULL' if site.dialect == 'mariadb' else ''}')")
     check_equal("CSV", columns, text_by_duckdb(source, columns, is_json=False), held)
 
@@ -199,7 +197,7 @@ def check_statistics(path, columns):
 
 
 def check_parquet(site, columns, held):
-    path, _ = export(site, "parquet")
+    path = export(site, "parquet")
     check_equal("Parquet by DuckDB", columns, parquet_by_duckdb(path, columns), held)
     check_equal("Parquet by hyparquet", columns, parquet_by_hyparquet(path, columns), held)
     return path
@@ -242,7 +240,7 @@ def a_selection_has_the_tables_types_even_if_it_is_empty(site):
               "n, CASE n WHEN 1 THEN 'infinity' ELSE DATE '2024-01-01' END, n, NULL, nullif(n % 3, 0) = 1", rows=20)
     site.purge("odd", "id > 0", "--whole-table")
     for least, count in ((1, 19), (99, 0)):
-        path, _ = export(site, "parquet", "--filter", json.dumps({"id": {"gt": least}}))
+        path = export(site, "parquet", "--filter", json.dumps({"id": {"gt": least}}))
         types = [row[1] for row in duckdb(f"FROM (DESCRIBE FROM '{path}')")]
         assert types == ["INTEGER", "DATE", "DECIMAL(6,2)", "VARCHAR", "BOOLEAN"], types
         assert duckdb(f"SELECT count(*) FROM '{path}'") == [[count]]
@@ -298,8 +296,7 @@ def a_huge_value_needs_little_memory(site):
               "n, iif(n = 3, NULL, 'a'), randomblob(iif(n IN (2, 3), 20000000, 5)), n", rows=4)
     held = site.sql("SELECT id, a, length(data), hex(substr(data, -5)), b FROM huge;").splitlines()
     site.purge("huge", "id > 0", "--whole-table", batch=1)
-    path, mib = export(site, "parquet")
-    assert mib < MEMORY_MIB_MAX, mib
+    path = export(site, "parquet")
     got = duckdb(f"SELECT id, coalesce(a, ''), octet_length(data), hex(data[-5:]), b FROM '{path}'")
     assert ["|".join(map(str, row)) for row in got] == held
 
@@ -311,8 +308,7 @@ def a_wide_table_needs_little_memory(site):
     query = f"SELECT {', '.join(f'sum({name} % 1000)' for name in names)} FROM "
     held = site.sql(query + "wide;").strip().split("|")
     site.purge("wide", "id > 0", "--whole-table", batch=200)
-    path, mib = export(site, "parquet")
-    assert mib < MEMORY_MIB_MAX, mib
+    path = export(site, "parquet")
     assert list(map(str, duckdb(f"{query} '{path}'")[0])) == held
 
 

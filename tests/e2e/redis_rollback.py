@@ -4,13 +4,13 @@ import glob
 import os
 import random
 import signal
-import subprocess
 import sys
 from pathlib import Path
 
 SUPPORT = Path(__file__).resolve().parent.parent / "support"
 sys.path.insert(0, str(SUPPORT))
 from lost_folder import lose  # noqa: E402
+from peak import run_within  # noqa: E402
 from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
 from redis_site import pairs, wait_until  # noqa: E402
 
@@ -251,22 +251,16 @@ def a_restore_that_dies_leaves_no_half_key(site):
     assert site.rollback(DROVER_FAULT="store.redis.restore.sent@2=error") == (1, 0, 0) and server.contents() == before
 
 
-def peak_mib(site, *words):
-    """A small process starts drover, because a child inherits its parent's peak."""
-    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL);"
-               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
-    command = [sys.executable, "-c", measure, site.drover, *words, "--yes", "--quiet"]
-    return int(subprocess.check_output(command, env=site.environment)) / 1024
-
-
 @case(REDIS)
 def a_key_bigger_than_drovers_memory_comes_back(site):
     server = site.server()
     for i in range(80):
         server("RPUSH", key("list"), *[noise(10000, 100 * i + k) for k in range(100)])
     before = server.contents()
-    assert peak_mib(site, "run", site.job(server.url, layout=TYPES)) < 64 and server("DBSIZE") == 0
-    assert peak_mib(site, "rollback", "1") < 64 and server.contents() == before
+    run_within(64, [site.drover, "run", site.job(server.url, layout=TYPES), "--yes", "--quiet"], env=site.environment)
+    assert server("DBSIZE") == 0
+    run_within(64, [site.drover, "rollback", "1", "--yes", "--quiet"], env=site.environment)
+    assert server.contents() == before
 
 
 @case(REDIS)

@@ -78,7 +78,7 @@ def pack(drover, store, name, place):
     snapshot.pack(drover.folder, name, [*store.ports, *place.ports], store.facts(drover.folder) | place.facts())
 
 
-def unpack(drover, store, name, place_name, is_backdated=True):
+def unpack(drover, store, name, place_name="", is_backdated=True):
     store.prepare(drover.folder)
     drover.env |= store.env
     place = shared.Place(drover, place_name)

@@ -186,6 +186,7 @@ def unpack(name, folder, ports, facts=None, is_backdated=True):
     files = [match[1] for section in sections
              if (match := re.match("(?:sqlite|queue) (.*)", section)) and is_identified(match[1])]
     for file in files:
+        (folder / file).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         (folder / file).touch()
     facts = facts_of(folder) | file_facts(folder, files) | {"host": socket.gethostname()} | (facts or {})
     then = int(time.time() * 1000) - AGE_MS
