@@ -251,9 +251,10 @@ def flags_for_other_clients_do_not_require_tls(db):
     db.drover(*db.job("t", "id <= 7", plain.url))
     db.drover("rollback", "1", "--yes")
     assert len(plain.rows("t")) == 20
-    for lines in "ssl", "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}":
+    for lines in "ssl", "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}", f"{verify} ssl-capath=.":
         reaches(plain.url, lines, STORE)
     reaches(plain.url, verify, STORE, "drover")
+    reaches(plain.url, f"{verify} [client] {verify}", STORE, "drover")
     reaches(f"{plain.url}?ssl=true", "skip-ssl", STORE)
     reaches(plain.url, "ssl-mode=REQUIRD", INPUT)
     reaches(f"{plain.url}?ssl-mode=PREFERRED", "ssl-mode=REQUIRD")

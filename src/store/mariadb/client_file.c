@@ -51,9 +51,9 @@ struct settings {
     struct dr_arena *arena;
     const char *group; /* of the URL, or NULL */
     const char *value[KEY_COUNT];
-    bool is_for_drover[KEY_COUNT]; /* it comes from the group [drover], or that of the URL */
-    const char *file;              /* the one being read, or that includes it */
-    const char *login_file;        /* the last one with a password or key */
+    bool expects_tls;       /* another TLS setting was seen, or any in a group for drover */
+    const char *file;       /* the one being read, or that includes it */
+    const char *login_file; /* the last one with a password or key */
 };
 
 static char *trim(char *text)
@@ -131,6 +131,10 @@ static bool take_setting(struct settings *s, enum group group, char *line)
         *at = '-';
     }
     const char *flag = cut_prefix(&name);
+    const bool is_tls = strncmp(name, "ssl-", 4) == 0 || strncmp(name, "tls-", 4) == 0;
+    const bool is_vague = strcmp(name, key_names[VERIFY]) == 0;
+    s->expects_tls |= is_tls && strcmp(name, key_names[MODE]) != 0 &&
+                      (is_vague ? group == DROVER_GROUP : value != NULL && trim(value)[0] != '\0');
     for (enum key k = 0; k < KEY_COUNT; k++) {
         if (strcmp(name, key_names[k]) == 0 && (k >= SSL || (value != NULL && flag == NULL))) {
             s->value[k] = value != NULL  ? dr_arena_strdup(s->arena, unquote(trim(value)))
@@ -139,7 +143,6 @@ static bool take_setting(struct settings *s, enum group group, char *line)
             if (value != NULL && flag != NULL && flag[0] == '0') { /* skip-ssl=1 */
                 s->value[k] = is_on(s->value[k]) ? "0" : "1";
             }
-            s->is_for_drover[k] = group == DROVER_GROUP;
             s->login_file = k == PASSWORD || k == KEY || k == CERT ? s->file : s->login_file;
             return s->value[k] != NULL;
         }
@@ -327,9 +330,7 @@ static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sq
         return mode;
     }
     const bool is_required = mode >= DR_SQL_TLS_REQUIRE || u->tls >= DR_SQL_TLS_REQUIRE ||
-                             s->is_for_drover[VERIFY] || is_on(s->value[SSL]) ||
-                             is_given(s->value[CA]) || is_given(s->value[CERT]) ||
-                             u->tls_ca != NULL;
+                             s->expects_tls || is_on(s->value[SSL]) || u->tls_ca != NULL;
     return is_required || !mariadb_link_lacks_tls(u) ? tls : mode;
 }
 
