@@ -256,7 +256,8 @@ def choose_tasks(mode, is_wanted):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [OPTION...] [PATTERN...]")
+    parser = argparse.ArgumentParser(prog="tests/run.sh",
+                                     usage="%(prog)s [quick|soak|coverage] [--slice NAME] [--list] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
     parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="'list' names them")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan test_raft$'")

@@ -84,7 +84,11 @@ static void vote_by_keys(struct votes *v, const json_t *known, json_t *root)
     {
         char *text =
             json_is_string(value) ? dr_strdup(json_string_value(value)) : dr_json_text(value);
-        vote(v, known, key, text != NULL ? text : "");
+        /* A list in the place of a section is not a typing mistake. */
+        const bool is_misplaced =
+            json_is_array(value) &&
+            json_object_get(json_object_get(known, key), "properties") != NULL;
+        vote(v, is_misplaced ? NULL : known, key, text != NULL ? text : "");
         dr_text_wipe(text);
     }
 }

@@ -214,7 +214,7 @@ def files_of_other_programs_are_ignored_but_broken_ones_are_not():
     data.mkdir(exist_ok=True)
     for text in ("server:\n  port: 80\n", "log_level: TRACE\nthreads: 900\nport: 1\n", "- a\n- b\n",
                  "project: [a]\ndefaults: [db]\narchive: /var/old\nmodel: x\nseed: 1\n", "a: 1\n---\nb: !ref c\n",
-                 "host: {{ .Host }}\n\tport: [\n"):
+                 "host: {{ .Host }}\n\tport: [\n", "defaults:\n  - db: mysql\n  - _self_\n"):
         (data / "config.yaml").write_text(text)
         drover("stores")
         (data / "drover.json").write_text('{"stores": {"own": "sqlite:n.db"}}')
