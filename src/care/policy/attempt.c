@@ -8,6 +8,7 @@
  *        |         '-> running: the operation is stored on hold, tied to the run, then started
  *        '-- the policy was edited meanwhile */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/fault.h"
 #include "base/instant.h"
@@ -144,7 +145,7 @@ struct outcome {
     bool may_start;
     int64_t allowed; /* by an approval */
     enum dr_run_status status;
-    char reason[DR_REASON_BYTES];
+    char reason[DR_REASON_BYTES]; /* of a wait, or the plan's warnings if nothing is due */
 };
 
 /* The first run clears the backlog of years, so it counts only as long as it is the only one. */
@@ -271,7 +272,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     }
     c->policy.waiting_since = 0;
     if (o->is_nothing_due) {
-        dr_policy_end_run(c, DR_RUN_NOTHING_DUE, "");
+        dr_policy_end_run(c, DR_RUN_NOTHING_DUE, o->reason);
         run->is_success = true;
         c->policy.success_at = c->now;
     } else {
@@ -340,6 +341,18 @@ static dr_wall_ms time_in(const json_t *summary, const char *key)
     return text != NULL && dr_parse_instant(text, &at) ? at + (at == 0) : 0; /* 0 means none */
 }
 
+/* No operation will show them. */
+static void keep_warnings(const json_t *scope, struct outcome *o)
+{
+    struct dr_str lines = {0};
+    dr_plan_print_scope(scope, "warning", &lines);
+    (void)snprintf(o->reason, sizeof o->reason, "%s", dr_str_text(&lines));
+    for (char *end = o->reason; (end = strchr(end, '\n')) != NULL;) {
+        *end = end[1] == '\0' ? '\0' : ' ';
+    }
+    dr_str_fini(&lines);
+}
+
 static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prepared *p,
                          struct outcome *o, struct dr_err *err)
 {
@@ -365,6 +378,9 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
         o->held = json_integer_value(json_object_get(summary, "held"));
         o->cutoff = time_in(summary, "cutoff");
         o->oldest_overdue = time_in(summary, "oldest_overdue");
+        if (o->is_nothing_due) {
+            keep_warnings(json_object_get(summary, "scope"), o);
+        }
         o->place = DR_AT_DATA;
         rc = find_limit(c->queue, &t->policy, t->lineage, o, err);
     }
