@@ -139,6 +139,13 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_may_take_all(p, c)) {
         return DR_OK;
     }
+    if (c->sight != DR_SEES_ALL) { /* TRUNCATE and DROP would take the hidden rows too */
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the expression selects all %s rows that row security shows this "
+                       "login; hidden rows were not counted, and stay. Set \"whole_collection\": "
+                       "true if that is intended",
+                       p->target, dr_plan_count_text(p, c->rows_total));
+    }
     if (p->request->mask != NULL) {
         return dr_fail(
             err, DR_REFUSED,
@@ -432,6 +439,13 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
                        "lose what they refer to; purge the children first and drop their "
                        "constraints, or use \"mode\": \"rows\" or --with-children",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
+    }
+    if (c->sight != DR_SEES_ALL && c->rows_total == 0 && !p->request->allow_row_security) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: row security shows this login no row at all, but %s would destroy the "
+                       "hidden rows; use a login that sees them, or set \"allow_row_security\": "
+                       "true if that is intended",
+                       p->target, is_drop ? "dropping the table" : "TRUNCATE");
     }
     /* One command removes every row, so nothing can stop it at the limit. */
     if (p->request->tuning.max_items > 0 &&

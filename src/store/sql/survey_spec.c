@@ -618,11 +618,12 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         rc = sql_store_survey_partitions(s, &f->walk, &f->whole_partitions, err);
     } else if (rc == DR_OK && f->walk.table->is_partitioned) {
         rc = read_partitions(s, f->walk.table, f->partitions, err);
-        if (rc == DR_OK && f->walk.spec.where != NULL) {
+        if (rc == DR_OK && f->walk.spec.where != NULL && c->sight == DR_SEES_ALL) {
             rc = add_partition_advice(s, &f->walk, f->partitions, &f->advice, err);
         }
     }
-    if (rc == DR_OK && dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0) {
+    if (rc == DR_OK && dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0 &&
+        c->sight == DR_SEES_ALL) {
         dr_str_add(&f->advice,
                    "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");
