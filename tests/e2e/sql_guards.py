@@ -397,6 +397,83 @@ def a_function_in_a_policy_may_read_a_setting(db):
            " AS $$ SELECT current_setting('app.tenant', true) $$;")
     url = tenants(db, "unset", "USING (owner = tenant())")
     assert "--allow-row-security" in db.ask(TENANT, "doc", url=url, code=REFUSED)
+    db.sql("ALTER TABLE doc ADD at timestamp DEFAULT '2001-01-01';")
+    db.purge("doc", "id > 0", "--older-than", "1y", "--field", "at", url=url, code=REFUSED)
+    os.makedirs(db.data, exist_ok=True)
+    pathlib.Path(db.data, "policies.yaml").write_text(json.dumps({"policies": {"old": {
+        "store": url, "table": "doc", "older_than": {"column": "at", "age": "1y"}, "allow_scan": True,
+        "schedule": "@daily"}}}))
+    db.drover("policy", "run", "old", "--yes", code=REFUSED)
+    db.sql("ALTER POLICY p0 ON doc USING (owner = current_user);")
+    db.drover("policy", "run", "old", "--yes")
+    assert len(db.rows("doc")) == 100
+    said = db.drover("policy", "run", "old", "--yes", "--json")
+    assert "nothing_due" in said and "row security" in said, said  # wording: the warning has no code
+
+
+@case("postgres")
+def a_login_that_loses_sight_of_planned_rows_is_blocked(db):
+    url = tenants(db, "fading", "USING (owner = current_user)")
+    for command, policy in ((FILTER, "false"), (TENANT, "false"), (PLAIN, "id > 100"), (FAMILY, "id > 100")):
+        db.ask(command, "doc", url=url, fault="family.collected=kill" if command == FAMILY else "erase.before=kill",
+               code=KILLED)
+        db.sql(f"ALTER POLICY p0 ON doc USING ({policy});")
+        db.drover("run", "1", "--yes", code=BLOCKED)
+        assert len(db.rows("doc")) == 200
+        db.sql("ALTER POLICY p0 ON doc USING (owner = current_user);")
+        if command != FAMILY:
+            db.drover("quarantine", "retry", "1")
+            db.drover("run", "1", "--yes")
+            assert len(db.rows("doc")) == (100 if command == TENANT else 198)
+            db.drover("rollback", "1", "--yes")
+    shutil.rmtree(db.data)
+    db.drover("tenant", "drop", "--url", url, "--tenant-column", "owner=fading", "--yes",
+              fault="family.collected=kill", code=KILLED)
+    db.sql("ALTER POLICY p0 ON doc USING (false);")
+    db.drover("run", "1", "--yes", code=BLOCKED)
+    db.admin("ALTER ROLE fading SET app.tenant = 'fading';")
+    db.sql("ALTER POLICY p0 ON doc USING (owner = current_setting('app.tenant', true));")
+    db.purge("doc", "id > 0", "--whole-table", url=url, fault="erase.before=kill", code=KILLED)
+    db.admin("ALTER ROLE fading RESET app.tenant;")
+    db.drover("run", "1", "--yes", code=BLOCKED)
+    db.admin("ALTER ROLE fading SET app.tenant = 'fading';")
+    db.purge("doc", "id > 0", "--whole-table", url=url)
+    assert len(db.rows("doc")) == 100
+
+
+@case("postgres")
+def truncate_is_not_advised_under_row_security_and_refused_to_a_blind_login(db):
+    url = tenants(db, "whole", "USING (owner = current_user)")
+    said = db.purge("doc", "id > 0", url=url, code=REFUSED)
+    assert "--whole-table" in said and "truncate" not in said.lower(), said
+    whole = "sql", "purge", "--url", url, "--table", "doc", "--irreversible", "--yes", "--mode"
+    db.drover(*whole, "truncate", "--dry-run")
+    db.sql("ALTER POLICY p0 ON doc USING (false);")
+    for mode in "truncate", "drop":
+        assert "--allow-row-security" in db.drover(*whole, mode, code=REFUSED)
+    db.drover(*whole, "truncate", "--allow-row-security")
+    db.drover(*whole, "truncate")
+
+
+@case("postgres")
+def the_plan_names_a_table_with_row_security_that_a_subquery_reads(db):
+    url = tenants(db, "asker", "USING (owner = current_user)")
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE VIEW own WITH (security_invoker) AS SELECT * FROM doc; CREATE VIEW every AS SELECT * FROM doc;"
+           "GRANT ALL ON note, own, every TO asker;")
+    for source, options in ("doc", ()), ("doc", ("--with-children",)), ("own", ()), ("every", ()):
+        where = f"NOT EXISTS (SELECT 1 FROM {source} d WHERE d.id = note.id)"
+        said = db.purge("note", where, "--dry-run", *options, url=url)
+        assert ("row security applies to doc" in said) == (source != "every"), said  # wording: it has no code
+
+
+@case("postgres")
+def the_plan_warns_of_rows_that_the_login_could_not_insert(db):
+    url = tenants(db, "picky", "USING (owner = current_user) WITH CHECK (owner = current_user AND id <> 190)")
+    for command in SELECTIVE:
+        for last in 188, 190:
+            said = db.ask(command, "doc", "--dry-run", "--allow-misfits", url=url, last=last)
+            assert ("(WITH CHECK)" in said) == (last == 190), said  # wording: the warning has no code
 
 
 @case("postgres")

@@ -4,6 +4,7 @@
 #include "jobs/sql_family/run_private.h"
 
 #include "base/json_build.h"
+#include "store/sql_walk/sql_sight.h"
 
 enum { FAMILIES_MAX = 3, ROWS_MAX = 200, BYTES_MAX = 4 * 1024 * 1024 };
 
@@ -40,8 +41,8 @@ static const char *check_table(struct family_db *db, const struct family_table *
     return obstacle == NULL ? NULL : family_text(db, "%s: %s", t->shown, obstacle);
 }
 
-static void warn_of_large_objects(struct family_model *m, const struct family_table *t,
-                                  json_t **warnings)
+static void warn_of_doubtful(struct family_model *m, const struct family_table *t,
+                             json_t **warnings)
 {
     struct family_db *db = m->db;
     const struct dr_sql_promise_table table = promise_table(db, t);
@@ -51,6 +52,13 @@ static void warn_of_large_objects(struct family_model *m, const struct family_ta
     }
     if (points.sql != NULL && family_census_has(m, t, points.sql)) {
         dr_json_push(warnings, json_string(points.reason));
+    }
+    struct dr_sql_condition refused = {0};
+    if (t->rows > 0 && t->described->has_row_security && family_is_connected(db)) {
+        db->rc = dr_sql_sight_misfits(&table, &refused, &db->err);
+    }
+    if (refused.sql != NULL && family_census_has(m, t, refused.sql)) {
+        dr_json_push(warnings, json_sprintf("%s: %s", t->shown, refused.reason));
     }
 }
 
@@ -204,7 +212,7 @@ json_t *family_promise(struct family_run *r)
             with_archive ? check_table(m->db, m->table[i], family_flag(r->job, "drop_when_empty"))
                          : NULL;
         obstacle = obstacle != NULL ? obstacle : own;
-        warn_of_large_objects(m, m->table[i], &warnings);
+        warn_of_doubtful(m, m->table[i], &warnings);
         warn_of_unrestorable(m->table[i], &warnings);
         if (with_archive && family_flag(r->job, "allow_misfits")) {
             warn_of_misfits(m, m->table[i], &warnings);

@@ -11,6 +11,7 @@
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
 #include "engine/queue/legal_holds.h"
+#include "store/sql_walk/sql_sight.h"
 
 enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
 
@@ -20,6 +21,19 @@ static void check_keys(struct family_run *r, const struct family_rows *keys)
                                      keys->table->quoted, family_by_key(&r->db, keys));
     r->present += present;
     r->matching += present > 0 ? family_keys_matching(r, keys) : 0;
+}
+
+/* A row that is not found may only be hidden. A tenant's plan may have accepted a table that shows
+ * no row, so that counts only if the table had rows. */
+static void check_sight(struct family_run *r, const struct family_table *t, bool had_rows)
+{
+    const json_t *moment = json_object_get(r->job, "moment");
+    const bool is_chosen =
+        moment != NULL && t == family_model_table(r->model, family_string(r->job, "table"));
+    if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
+        r->db.rc =
+            dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment : NULL, &r->db.err);
+    }
 }
 
 static uint64_t count_selected(const struct family_model *m)
@@ -120,6 +134,9 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     uint64_t kept = 0;
     uint64_t held = 0;
     family_keys_totals(r, &chosen, &kept);
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        check_sight(r, r->model->order[i], chosen == 0); /* the plan has seen rows */
+    }
     (void)family_journal_inspect(r);
     const bool has_lost_commits = family_journal_has_lost_commits(r);
     const uint64_t selected = count_selected(r->model);
@@ -196,6 +213,9 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
         struct family_rows keys = family_keys_next(r, KEYS_PER_BATCH);
         if (keys.count > 0 && keys.table->key.count > 0) {
             check_keys(r, &keys);
+        }
+        if (keys.count > 0) {
+            check_sight(r, keys.table, true);
         }
         family_keys_advance(r, keys.count);
         return false;

@@ -126,10 +126,11 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         return rc;
     }
     json_t *fixed = json_pack(
-        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
+        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
         "local", json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"),
         "where", no_row, "fixed_where", s->where, "warning", json_object_get(moment, "warning"),
-        "written_where", json_object_get(moment, "written_where"));
+        "written_where", json_object_get(moment, "written_where"), "sight",
+        json_object_get(moment, "sight"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
         return dr_fail_nomem(err);

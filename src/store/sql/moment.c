@@ -8,6 +8,7 @@
 #include "store/sql/sql_private.h"
 #include "store/sql_selection.h"
 #include "store/sql_text/sqltext.h"
+#include "store/sql_walk/sql_sight.h"
 
 struct asking {
     struct sql_store *store;
@@ -223,5 +224,8 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     rc = *moment_out == NULL
              ? dr_fail_nomem(err)
              : dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_sight_note(s->db, w->table->described, translated, *moment_out, err);
+    }
     return rc == DR_OK ? dr_purge_spec_narrow(&w->spec, a, err) : rc;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/sql/sql_private.h"
+#include "store/sql_walk/sql_sight.h"
 
 enum { CHECK_BLOCK_BYTES = 8 * 1024 };
 
@@ -108,19 +109,33 @@ static enum dr_code may_meet(struct checking *k, const char *prefix, const char 
     return rc;
 }
 
+typedef enum dr_code find_fn(const struct dr_sql_promise_table *t, struct dr_sql_condition *out,
+                             struct dr_err *err);
+
+static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err *err)
+{
+    struct dr_sql_condition condition;
+    bool is_met = false;
+    enum dr_code rc = find(&k->table, &condition, err);
+    if (rc == DR_OK) {
+        rc = may_meet(k, "", condition.sql, &is_met, err);
+    }
+    if (is_met) {
+        sql_store_warn(&k->warning, condition.reason);
+    }
+    return rc;
+}
+
 static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    enum dr_code rc = dr_sql_promise_large_objects(&k->table, &condition, err);
+    enum dr_code rc = warn_if_met(k, dr_sql_promise_large_objects, err);
     if (rc == DR_OK) {
-        rc = may_meet(k, "", condition.sql, &is_met, err);
+        rc = warn_if_met(k, dr_sql_sight_misfits, err);
     }
     if (rc != DR_OK) {
         return rc;
-    }
-    if (is_met) {
-        sql_store_warn(&k->warning, condition.reason);
     }
     rc = dr_sql_promise_restorable(&k->table, &condition, err);
     if (rc == DR_OK) {

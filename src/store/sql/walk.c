@@ -13,6 +13,7 @@
 
 #include "store/sql/sql_private.h"
 #include "store/sql_text/sqltext.h"
+#include "store/sql_walk/sql_sight.h"
 
 enum {
     SCAN_BLOCK_BYTES = 16 * 1024,
@@ -783,6 +784,9 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
         dr_batch_reset(batch);
         dr_err_clear(err);
         rc = DR_OK;
+    }
+    if (rc == DR_OK && batch->is_end && !budget->is_check) { /* the rest may only be hidden */
+        rc = dr_sql_sight_check_spec(c.store->db, c.walk.table->described, r->spec, err);
     }
     dr_str_fini(&c.key_text);
     dr_str_fini(&c.at_text);
