@@ -272,6 +272,14 @@ def a_count_that_times_out_lets_only_a_part_of_the_table_go(db):
     assert db.rows("big") == ["30"]
 
 
+@case("postgres")
+def a_read_that_times_out_shrinks_the_batch(db):
+    db.fill("big", "id int PRIMARY KEY", "n", 30)
+    with db.losing(rb"LIMIT 500\b", how="hang") as url:
+        db.drover(*db.job("big", "id < 30", url + "&read_timeout=2"))
+    assert db.rows("big") == ["30"]
+
+
 @case(*SERVERS)
 def without_a_count_one_row_that_stays_is_enough(db):
     db.fill("big", "id int PRIMARY KEY, v int, at timestamp NULL", "n, NULLIF(n, 450), '2001-01-01'", 900)

@@ -406,6 +406,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         rc = note_findings(w, l, &report, begin, err);
     }
     if (rc != DR_OK) {
+        if (is_counted && budget.items_max > 1 && (rc == DR_UNREACHABLE || rc == DR_BUSY)) {
+            dr_pace_note(&w->pace, &o.tuning, 1, ms, false); /* a timeout shrinks the next batch */
+        }
         return rc;
     }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
