@@ -8,7 +8,9 @@
 struct dr_later_ops {
     uint64_t returns;  /* rollbacks of the operation, and restores from its archive */
     bool was_complete; /* one of those rollbacks ended without misfits or damage */
-    json_t *ops;       /* [[id, progress_at or -1 while a step is leased]], oldest first */
+    /* [[id, progress_at or -1 while a step is leased, whether items may have been back while it
+     * ran]], oldest first */
+    json_t *ops;
 };
 /* Lists the operations that may have deleted or masked something since the first of those returns,
  * and that are not rolled back. Leaves out those that have made no progress since `ignored_until`.

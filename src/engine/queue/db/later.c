@@ -11,6 +11,7 @@
 struct reading {
     struct dr_later_ops *out;
     dr_wall_ms since;
+    dr_wall_ms back_since; /* 0: no item has been back */
 };
 
 static void take_returns(struct queue_statement *st, void *arg)
@@ -19,12 +20,17 @@ static void take_returns(struct queue_statement *st, void *arg)
     r->since = dr_q_number(st, 0);
     r->out->returns = (uint64_t)dr_q_number(st, 1);
     r->out->was_complete = dr_q_number(st, 2) != 0;
+    r->back_since = dr_q_number(st, 3);
 }
 
-static void take_op(struct queue_statement *st, void *list)
+static void take_op(struct queue_statement *st, void *arg)
 {
-    dr_json_push(
-        list, json_pack("[I, I]", (json_int_t)dr_q_number(st, 0), (json_int_t)dr_q_number(st, 1)));
+    struct reading *r = arg;
+    const dr_wall_ms ended_at = dr_q_number(st, 2);
+    const bool has_met_items = r->back_since > 0 && (r->back_since == r->since || ended_at == 0 ||
+                                                     ended_at >= r->back_since);
+    dr_json_push(&r->out->ops, json_pack("[I, I, b]", (json_int_t)dr_q_number(st, 0),
+                                         (json_int_t)dr_q_number(st, 1), has_met_items));
 }
 
 enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ignored_until,
@@ -34,7 +40,7 @@ enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ig
     *out = (struct dr_later_ops){.ops = json_array()};
     enum dr_code rc = dr_q_each(&q->r, take_returns, &r, err, returns_sql, "i", op_id);
     if (rc == DR_OK && out->returns > 0) {
-        rc = dr_q_each(&q->r, take_op, &out->ops, err, later_operations_sql, "iii", op_id, r.since,
+        rc = dr_q_each(&q->r, take_op, &r, err, later_operations_sql, "iii", op_id, r.since,
                        ignored_until);
     }
     return rc == DR_OK && out->ops == NULL ? dr_fail_nomem(err) : rc;

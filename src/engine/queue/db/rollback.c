@@ -43,9 +43,14 @@ enum dr_code dr_q_rollback_worked(struct dr_queue *q, int64_t op_id, uint64_t ms
 
 enum dr_code dr_q_rollback_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
+    /* is_incomplete is 2 if no item came back. The counts do not prove that if another operation
+     * ran meanwhile, which may have deleted a batch that a crash had kept from being counted. */
     static const char sql[] =
         "UPDATE rollbacks SET ended_at=?2, undone=(SELECT steps_undone FROM operations WHERE id=?1)"
-        " - undone_before, is_incomplete=(SELECT least(items_misfit+items_damaged, 1)"
+        " - undone_before, is_incomplete=(SELECT CASE WHEN items_misfit+items_damaged=0 THEN 0"
+        " WHEN items_undone+items_conflict+rechecks>0 OR EXISTS(SELECT 1 FROM operations o WHERE"
+        " o.id<>?1 AND o.started_at>0 AND (o.ended_at=0 OR o.ended_at>=rollbacks.started_at))"
+        " THEN 1 ELSE 2 END"
         " FROM operations WHERE id=?1) WHERE op_id=?1 AND ended_at=0";
     return dr_q_run(&q->w, err, sql, "ii", op_id, dr_queue_now(q));
 }

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- Operations other than ?1 and its siblings that may have deleted something since the time ?2,
 -- and have begun or made progress since the time of --undo-later: ?3, or that of ?1's parent.
-SELECT o.id, CASE WHEN o.steps_leased > 0 THEN -1 ELSE o.progress_at END
+SELECT o.id, CASE WHEN o.steps_leased > 0 THEN -1 ELSE o.progress_at END, o.ended_at
 FROM operations o
 WHERE o.id <> ?1 AND o.started_at > 0 AND o.source_op = 0 AND o.atomic = 0
   AND (o.irreversible = 1 OR o.archive_days > 0)
