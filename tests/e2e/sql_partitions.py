@@ -145,6 +145,43 @@ def partitions_are_dropped_and_made_again(db):
     assert m.planned() == ""
 
 
+def purge_later(db, table, where, *options):
+    db.drover("sql", "purge", "--url", db.url, "--table", table, "--where", where, "--allow-scan", "--yes", *options)
+
+
+@case("postgres")
+def a_repeat_keeps_a_later_purge_of_a_related_table(db):
+    for first, second, options in (("", "p1", ()), ("p1", "", ()), ("", "p1", ("--irreversible",))):
+        table = Months(db).table
+        db.purge(table + first, "id <= 20")
+        db.drover("rollback", "1", "--yes")
+        purge_later(db, table + second, "id <= 5", *options)
+        db.drover("rollback", "1", "--yes")
+        assert db.rows(table, "id <= 5") == [], (first, second, options)
+    table = Months(db).table
+    db.sql(f"CREATE TABLE {table}copy AS SELECT * FROM {table}; ALTER TABLE {table}copy ADD PRIMARY KEY (id, at);")
+    db.purge(table, "id <= 20")
+    db.drover("rollback", "1", "--yes")
+    purge_later(db, table + "copy", "id <= 20")
+    purge_later(db, table + "p1", "id <= 5")
+    db.sql(f"ALTER TABLE {table}p1 RENAME TO {table}renamed; DELETE FROM {table} WHERE id <= 20;")
+    db.drover("rollback", "1", "--yes")
+    assert len(db.rows(table, "id <= 20")) == 15  # the copy holds up nothing
+
+
+@case(*TWO)
+def a_repeat_keeps_a_later_purge_after_the_key_is_retyped(db):
+    table = next(names)
+    db.sql(f"CREATE TABLE {table} (id int, at {'timestamp' if is_pg(db) else 'datetime'}, PRIMARY KEY (id, at));"
+           f"INSERT INTO {table} SELECT seq, '2020-01-01' FROM {db.series(40)};")
+    db.purge(table, "id <= 5")
+    db.drover("rollback", "1", "--yes")
+    db.sql(f"ALTER TABLE {table} {'ALTER at TYPE timestamptz' if is_pg(db) else 'MODIFY at datetime(6)'};")
+    purge_later(db, table, "id <= 5")
+    db.drover("rollback", "1", "--convert-column", "at", "--yes")
+    assert db.rows(table, "id <= 5") == []
+
+
 @case(*TWO, long=SERVERS)
 def only_bounds_prove_that_a_partition_is_covered(db):
     m = Months(db, column="timestamp" if is_pg(db) else "datetime")

@@ -121,6 +121,37 @@ later t 'id <= 4' --irreversible
 sql "ALTER TABLE t DROP COLUMN note"
 expect_json 9 "an unknown fate does not complete a rollback" "$(counts 293 0 7 0)" -- "$drover" rollback 1 --yes
 same "and is listed" "$(listed)" "1 later_unknown 1 later_unknown 5 later_unknown "
+purged
+sql "ALTER TABLE t RENAME name TO title"
+back 1
+later t 'id > 390' --irreversible
+expect_json 0 "a rollback that put nothing back holds up nothing" "$(counts 300 0 0 0)" \
+    -- "$drover" rollback 1 --rename-column name=title --yes
+for change in REAL:40 TEXT:10 BIGINT:10; do
+    purged
+    back 1
+    sql "CREATE TABLE n(id ${change%:*} NOT NULL PRIMARY KEY, name TEXT, price TEXT); INSERT INTO n SELECT * FROM t;
+         DROP TABLE t; ALTER TABLE n RENAME TO t"
+    later t 'id + 0 <= 10'
+    sql "DELETE FROM t WHERE id + 0 <= 40"
+    back 1 --convert-column id
+    same "a key that became ${change%:*}: what may be purged stays out" "$(rows)" $((400 - ${change#*:}))
+done
+
+make_table
+sql "CREATE TABLE c(id INTEGER PRIMARY KEY, t_id INTEGER REFERENCES t ON DELETE SET NULL, note TEXT);
+     CREATE INDEX c_t ON c(t_id); INSERT INTO c SELECT value, value, 'a' FROM generate_series(1, 400)"
+later t 'id <= 100' --with-children
+back 1
+"$drover" sql mask --url "sqlite:$db" --table c --where 'id <= 4' --mask t_id=null --yes --quiet
+"$drover" sql mask --url "sqlite:$db" --table c --where 'id <= 50' --mask note=null --yes --quiet
+sql "UPDATE c SET t_id = 400 WHERE id = 70; UPDATE c SET t_id = NULL WHERE id = 20"
+later t 'id = 400' --with-children
+expect_json 0 "references that were masked or reset again" "$(counts 100 5 0 0)" -- "$drover" rollback 1 --yes
+same "are listed" "$(listed)" "$(printf '%s later_operation ' 1 2 3 4 70)"
+same "and only those stay NULL" "$(rows 'c WHERE id <= 100 AND t_id IS NULL')" 5
+back 1 --undo-later
+same "until the option says otherwise" "$(rows 'c WHERE id <= 100 AND t_id IS NULL')" 0
 
 make_table
 sql "CREATE TABLE c(id INTEGER PRIMARY KEY, t_id INTEGER REFERENCES t); CREATE INDEX c_t ON c(t_id);

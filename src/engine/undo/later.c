@@ -13,23 +13,27 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/url.h"
+#include "engine/custody/inventory.h"
 #include "engine/custody/look.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
 #include "engine/queue/later.h"
 #include "engine/step/step.h"
 #include "engine/undo/address.h"
+#include "engine/undo/identity.h"
+#include "engine/undo/references.h"
 
 /* 64 MiB for a table. Beyond that, the answer is unknown. */
 enum { KEYS_MAX = 8 * 1024 * 1024, REASON_BYTES = 256, ID_BYTES = 24 };
 
 /* What later operations have taken from one table. */
 struct taken {
-    uint64_t name; /* a hash of the table's name and of the columns that tell its rows apart */
+    uint64_t name; /* a hash of the table's name, key and columns */
     uint64_t *key; /* hashes; sorted between looks */
     size_t count, room;
-    json_t *seen;       /* {ID: [the progress of that operation when it was read, is_unknown]} */
-    int64_t unknown_op; /* one of those that may have taken any row, or 0 */
+    json_t *seen;        /* {ID: [the progress of that operation when it was read, is_unknown]} */
+    int64_t unknown_op;  /* one of those that may have taken any row, or 0 */
+    bool has_whole_rows; /* some hashes are of all columns */
 };
 
 struct dr_later {
@@ -56,6 +60,9 @@ struct look {
     struct dr_later_ops found;
     struct dr_op other;
     bool is_same_collection; /* both jobs have one table, the same under two names */
+    bool is_reference;       /* the items at hand are reset references, not deleted rows */
+    struct dr_sqldb *db;     /* PostgreSQL's catalog, once it is needed */
+    json_t *kin;             /* {"schema.name": true}: what shares rows with the table at hand */
     struct dr_str text;
 };
 
@@ -148,8 +155,29 @@ static struct dr_fit_place place_of(const struct look *k, const struct dr_archiv
     return (struct dr_fit_place){k->env->undo->restore.fit, own->shape.schema, own->shape.table};
 }
 
-/* Whether `text` is "schema.name", for the name that `own` had or that it gets by an option. With a
- * `schema`, the text may also be a name in that schema. Redis has only one table. */
+/* Only PostgreSQL lets a job name a partition or an inheriting table. */
+static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own,
+                             struct dr_err *err)
+{
+    char schema[DR_NAME_BYTES];
+    const struct dr_fit_place place = place_of(k, own);
+    const char *renamed = dr_fit_table_name(&place);
+    const char *table = renamed != NULL ? renamed : own->shape.table;
+    const char *dot = renamed != NULL ? strchr(renamed, '.') : NULL;
+    if (k->kin != NULL || !dr_url_is_same_engine(k->lease->store_url, "postgres://")) {
+        return DR_OK;
+    }
+    dr_copy_text(schema, sizeof schema, dot != NULL ? renamed : own->shape.schema);
+    if (dot != NULL) {
+        schema[strcspn(schema, ".")] = '\0';
+    }
+    return dr_identity_kin(k->lease->store_url, &k->db, schema, dot != NULL ? dot + 1 : table,
+                           &k->kin, err);
+}
+
+/* Whether `text` is "schema.name", for the name that `own` had or that it gets by an option, or for
+ * its kin. With a `schema`, the text may also be a name in that schema. Redis has only one table.
+ */
 static bool is_name_of(struct look *k, const struct dr_archived_table *own, const char *schema,
                        const char *text)
 {
@@ -158,7 +186,11 @@ static bool is_name_of(struct look *k, const struct dr_archived_table *own, cons
     const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_POINT ||
                                             strcasecmp(schema, own->shape.schema) == 0);
     const char *dot = strchr(text, '.');
-    bool is_so = own->kind == DR_ARCHIVED_KEY || k->is_same_collection;
+    dr_str_clear(&k->text);
+    dr_str_addf(&k->text, "%s.%s", schema != NULL ? schema : "", text);
+    bool is_so = own->kind == DR_ARCHIVED_KEY || k->is_same_collection ||
+                 json_object_get(k->kin, text) != NULL ||
+                 json_object_get(k->kin, dr_str_text(&k->text)) != NULL;
     for (size_t i = 0; i < 2 && names[i] != NULL && !is_so; i++) {
         dr_str_clear(&k->text);
         dr_str_addf(&k->text, "%s.%s", own->shape.schema, names[i]);
@@ -204,24 +236,24 @@ static enum dr_code is_in_plan(struct look *k, const struct dr_archived_table *o
     return rc;
 }
 
-/* A job on points may name an alias. Its key "resolved" has the collection. */
-static json_t *read_resolved(const struct look *k, int64_t op_id)
+static json_t *read_job_member(const struct look *k, int64_t op_id, const char *key)
 {
     char *text = NULL;
     struct dr_err ignored = {0};
     json_t *job = dr_secrecy_request(k->env->queue, op_id, &text, &ignored) == DR_OK
                       ? json_loads(text, 0, NULL)
                       : NULL;
-    json_t *name = json_incref(json_object_get(job, "resolved"));
+    json_t *member = json_incref(json_object_get(job, key));
     json_decref(job);
     dr_free(text);
-    return name;
+    return member;
 }
 
+/* A job on points may name an alias. Its key "resolved" has the collection. */
 static bool is_same_collection(const struct look *k)
 {
-    json_t *own = read_resolved(k, k->lease->op_id);
-    json_t *other = read_resolved(k, k->other.id);
+    json_t *own = read_job_member(k, k->lease->op_id, "resolved");
+    json_t *other = read_job_member(k, k->other.id, "resolved");
     const bool is_same = json_equal(own, other);
     json_decref(own);
     json_decref(other);
@@ -243,29 +275,71 @@ static uint32_t column_at(const struct dr_archived_table *t, uint32_t n)
     return t->shape.key.count > 0 ? t->shape.key.at[n] : n;
 }
 
+static bool is_column(const struct look *k, const struct dr_archived_table *own, uint32_t i,
+                      const char *name)
+{
+    const struct dr_fit_place place = place_of(k, own);
+    const char *renamed = dr_fit_column_name(&place, own->shape.column[i].name);
+    return strcasecmp(name, own->shape.column[i].name) == 0 ||
+           (renamed != NULL && strcasecmp(name, renamed) == 0);
+}
+
+/* Whether `name` may be one of the reset columns of `own`, which has only those and its key. */
+static bool is_reset_column(const struct look *k, const struct dr_archived_table *own,
+                            const char *name)
+{
+    bool is_so = false;
+    for (uint32_t i = 0; i < own->shape.column_count; i++) {
+        is_so = is_so || is_column(k, own, i, name);
+    }
+    for (uint32_t n = 0; n < own->shape.key.count; n++) {
+        is_so = is_so && !is_column(k, own, column_at(own, n), name);
+    }
+    return is_so;
+}
+
+static bool masks_other_columns(const struct look *k, const struct dr_archived_table *own)
+{
+    const char *name;
+    json_t *rule;
+    json_t *mask = read_job_member(k, k->other.id, "mask");
+    bool is_so = json_object_size(mask) > 0;
+    json_object_foreach(mask, name, rule)
+    {
+        is_so = is_so && !is_reset_column(k, own, name);
+    }
+    json_decref(mask);
+    return is_so;
+}
+
+/* The table as if it had no key, so that all its columns are compared. */
+static struct dr_archived_table without_key(const struct dr_archived_table *t)
+{
+    struct dr_archived_table whole = *t;
+    whole.shape.key.count = 0;
+    return whole;
+}
+
 /* Finds those columns in another archive's table. Format 1 names no key, although there may be one,
  * so its rows cannot be recognised after an update. */
 static bool find_columns(const struct look *k, const struct dr_archived_table *own,
                          const struct dr_archived_table *other, uint32_t *column_out)
 {
-    const struct dr_fit_place place = place_of(k, own);
     bool is_found = true;
     for (uint32_t n = 0; is_found && n < count_columns(own); n++) {
         const struct dr_sql_column *wanted = &own->shape.column[column_at(own, n)];
-        const char *renamed = dr_fit_column_name(&place, wanted->name);
         is_found = false;
         for (uint32_t i = 0; !is_found && i < other->shape.column_count; i++) {
-            const char *name = other->shape.column[i].name;
             column_out[n] = i;
-            is_found = strcasecmp(name, wanted->name) == 0 ||
-                       (renamed != NULL && strcasecmp(name, renamed) == 0);
+            is_found = is_column(k, own, column_at(own, n), other->shape.column[i].name) &&
+                       dr_identity_keeps_text(wanted, &other->shape.column[i]);
         }
         is_found = is_found && (wanted->type != NULL || own->shape.key.count > 0);
     }
     return is_found;
 }
 
-/* Values are compared as text, which outlasts a change of type. `column` NULL: the row's own. */
+/* Values are compared as text, which find_columns has allowed. `column` NULL: the row's own. */
 static uint64_t hash_row(struct look *k, const struct dr_archived_row *row, const uint32_t *column,
                          uint32_t count)
 {
@@ -311,30 +385,88 @@ static enum dr_code add_keys(struct look *k, const struct dr_archived_table *own
     return rc;
 }
 
+/* A table that is gone may have been a partition. Its rows count if all values are equal. */
+static enum dr_code add_whole_rows(struct look *k, const struct dr_archived_table *own,
+                                   struct dr_rows *rows, const struct dr_archived_table *other,
+                                   struct taken *t, struct dr_err *err)
+{
+    const struct dr_archived_table whole = without_key(own);
+    const size_t before = t->count;
+    const enum dr_code rc = add_keys(k, &whole, rows, other, t, err);
+    t->has_whole_rows = t->has_whole_rows || t->count > before;
+    return rc == DR_UNSUPPORTED && t->count == before ? DR_OK : rc;
+}
+
+static enum dr_code read_table(struct look *k, const struct dr_archived_table *own,
+                               struct dr_rows *rows, const struct dr_archived_table *other,
+                               struct taken *t, struct dr_err *err)
+{
+    struct dr_str name = {0};
+    dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
+    const bool is_named = other->kind == own->kind && is_name_of(k, own, NULL, dr_str_text(&name));
+    bool is_same =
+        is_named || (k->kin != NULL && !k->is_reference &&
+                     other->shape.column_count == own->shape.column_count &&
+                     dr_identity_may_be_gone(k->lease->store_url, &k->db, &other->shape));
+    enum dr_code rc = name.is_short ? dr_fail_nomem(err) : DR_OK;
+    dr_str_fini(&name);
+    if (rc == DR_OK && is_same && !is_sharded(k)) {
+        rc = may_be_same_store(k, &is_same, err);
+    }
+    if (rc != DR_OK || !is_same) {
+        return rc;
+    }
+    return (is_named ? add_keys : add_whole_rows)(k, own, rows, other, t, err);
+}
+
+struct reference_search {
+    struct look *look;
+    const struct dr_archived_table *own;
+    struct taken *taken;
+};
+
+static enum dr_code read_section(void *arg, struct dr_rows *rows, struct dr_archived_position first,
+                                 struct dr_err *err)
+{
+    const struct reference_search *s = arg;
+    const struct dr_archived_table *other = dr_rows_table_at(rows, 0);
+    (void)first;
+    for (uint32_t i = 0; i < other->shape.column_count; i++) {
+        if (is_reset_column(s->look, s->own, other->shape.column[i].name)) {
+            return read_table(s->look, s->own, rows, other, s->taken, err);
+        }
+    }
+    return DR_OK;
+}
+
+/* Adds the rows in which the other operation has reset the same reference. */
+static enum dr_code read_references(struct reference_search *s, struct dr_err *err)
+{
+    struct dr_inventory v;
+    enum dr_code rc = dr_inventory_take(s->look->env->queue, &s->look->other, &v, err);
+    for (size_t i = 0; rc == DR_OK && i < v.expected.count; i++) {
+        rc = dr_references_each(&v.place, &v.expected.at[i],
+                                (struct dr_references_visitor){read_section, s}, err);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}
+
 /* *is_whole_out: the archive has shown all that its operation took from the table. */
 static enum dr_code read_archive(struct look *k, const struct dr_archived_table *own,
                                  struct taken *t, bool *is_whole_out, struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
-    struct dr_str name = {0};
     enum dr_code rc = dr_look_open_whole(k->env->queue, &k->other, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
-        const struct dr_archived_table *other = dr_rows_table_at(rows, i);
-        bool is_same = other->kind == own->kind;
-        dr_str_clear(&name);
-        dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
-        is_same = is_same && is_name_of(k, own, NULL, dr_str_text(&name));
-        if (is_same && !is_sharded(k)) {
-            rc = may_be_same_store(k, &is_same, err);
-        }
-        if (rc == DR_OK && is_same) {
-            rc = add_keys(k, own, rows, other, t, err);
-        }
+        rc = read_table(k, own, rows, dr_rows_table_at(rows, i), t, err);
     }
-    *is_whole_out = rc == DR_OK && !name.is_short &&
-                    dr_rows_gaps(rows).damaged_frames + dr_rows_gaps(rows).damaged_items == 0;
+    if (rc == DR_OK && k->is_reference) {
+        rc = read_references(&(struct reference_search){k, own, t}, err);
+    }
+    *is_whole_out =
+        rc == DR_OK && dr_rows_gaps(rows).damaged_frames + dr_rows_gaps(rows).damaged_items == 0;
     dr_rows_close(rows);
-    dr_str_fini(&name);
     if (rc == DR_NOMEM || rc == DR_STOPPED) {
         return rc;
     }
@@ -349,14 +481,16 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
 {
     bool is_whole = false;
     *is_unknown_out = false;
-    if (k->other.has_children ||
+    if (k->other.has_children || (k->is_reference && masks_other_columns(k, own)) ||
         !(is_sharded(k) ? own->kind == DR_ARCHIVED_SQL_ROW
                         : dr_url_is_same_engine(k->lease->store_url, k->other.store_url))) {
         return DR_OK;
     }
     k->is_same_collection = own->kind == DR_ARCHIVED_POINT && is_same_collection(k);
-    enum dr_code rc =
-        k->other.count[DR_S_LEASED] > 0 ? DR_OK : read_archive(k, own, t, &is_whole, err);
+    enum dr_code rc = find_kin(k, own, err);
+    if (rc == DR_OK && k->other.count[DR_S_LEASED] == 0) {
+        rc = read_archive(k, own, t, &is_whole, err);
+    }
     if (rc == DR_OK && !is_whole && k->other.parent_id == 0) {
         rc = is_in_plan(k, own, is_unknown_out, err);
     }
@@ -366,13 +500,19 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
     return rc;
 }
 
-static struct taken *find_taken(struct dr_later *later, const struct dr_archived_table *own)
+static struct taken *find_taken(const struct look *k, const struct dr_archived_table *own)
 {
+    struct dr_later *later = k->later;
     uint64_t name = dr_fnv1a(DR_FNV_START, own->shape.schema, strlen(own->shape.schema) + 1);
     name = dr_fnv1a(name, own->shape.table, strlen(own->shape.table) + 1);
-    for (uint32_t n = 0; n < count_columns(own); n++) {
-        const char *column = own->shape.column[column_at(own, n)].name;
-        name = dr_fnv1a(name, column, strlen(column) + 1);
+    name = dr_fnv1a(name, &k->is_reference, sizeof k->is_reference);
+    for (uint32_t n = 0; n < own->shape.key.count; n++) {
+        name = dr_fnv1a(name, &own->shape.key.at[n], sizeof *own->shape.key.at);
+    }
+    for (uint32_t i = 0; own->kind == DR_ARCHIVED_SQL_ROW && i < own->shape.column_count; i++) {
+        const struct dr_sql_column *c = &own->shape.column[i];
+        name = dr_fnv1a(name, c->name, strlen(c->name) + 1);
+        name = c->type == NULL ? name : dr_fnv1a(name, c->type, strlen(c->type) + 1);
     }
     for (size_t i = later->table_count; i-- > 0;) {
         if (later->table[i].name == name) {
@@ -422,8 +562,10 @@ static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own
                 (void)json_object_set_new(t->seen, name, json_pack("[O, b]", progress, is_unknown));
             }
         }
-        t->unknown_op = is_unknown ? id : t->unknown_op;
+        t->unknown_op = is_unknown && json_is_true(json_array_get(entry, 2)) ? id : t->unknown_op;
     }
+    json_decref(k->kin);
+    k->kin = NULL;
     if (t->count > sorted) {
         sort_keys(t);
     }
@@ -446,7 +588,14 @@ static void set_unknown_reject(const struct look *k, int64_t unknown_op)
         .reason = later->unknown_reason};
 }
 
-static enum dr_code mark_items(struct look *k, struct dr_rows *rows, struct dr_err *err)
+static bool is_taken(struct look *k, const struct taken *t, const struct dr_archived_row *row)
+{
+    const uint64_t key = hash_row(k, row, NULL, count_columns(row->table));
+    return t->count > 0 && bsearch(&key, t->key, t->count, sizeof key, compare_keys) != NULL;
+}
+
+static enum dr_code mark_items(struct look *k, struct dr_rows *rows,
+                               struct dr_archived_position first, struct dr_err *err)
 {
     struct dr_later *later = k->later;
     const struct dr_archived_table *table = NULL;
@@ -455,33 +604,34 @@ static enum dr_code mark_items(struct look *k, struct dr_rows *rows, struct dr_e
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         const struct dr_archived_position *at = &row->position;
-        t = row->table == table ? t : find_taken(later, table = row->table);
+        t = row->table == table ? t : find_taken(k, table = row->table);
         if (t == NULL) {
             return dr_fail_nomem(err);
         }
-        const uint64_t key = hash_row(k, row, NULL, count_columns(table));
+        const struct dr_archived_table whole = without_key(table);
         const bool is_known =
-            t->count > 0 && bsearch(&key, t->key, t->count, sizeof key, compare_keys) != NULL;
-        later->known_count += is_known && at->part <= 1;
+            is_taken(k, t, row) ||
+            (t->has_whole_rows &&
+             is_taken(k, t, &(struct dr_archived_row){.table = &whole, .value = row->value}));
+        later->known_count += is_known && at->part <= 1 && !k->is_reference;
         if ((is_known || t->unknown_op != 0) &&
             !dr_choice_add_item(is_known ? &later->known : &later->unknown, later->step_id,
-                                at->frame, at->item)) {
+                                first.frame + at->frame, first.item + at->item)) {
             rc = dr_fail_nomem(err);
         }
     }
     return rc;
 }
 
-static enum dr_code compare_step(struct look *k, struct dr_err *err)
+/* The positions of `rows` count from `first`. */
+static enum dr_code compare_rows(void *look, struct dr_rows *rows,
+                                 struct dr_archived_position first, struct dr_err *err)
 {
-    const struct dr_lease *l = k->lease;
-    const struct dr_archive_object segment = {
-        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
-    struct dr_rows *rows = NULL;
+    struct look *k = look;
     bool is_any = false;
-    enum dr_code rc = dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err);
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
-        struct taken *t = find_taken(k->later, dr_rows_table_at(rows, i));
+        struct taken *t = find_taken(k, dr_rows_table_at(rows, i));
         if (t == NULL) {
             rc = dr_fail_nomem(err);
             break;
@@ -492,10 +642,28 @@ static enum dr_code compare_step(struct look *k, struct dr_err *err)
             set_unknown_reject(k, t->unknown_op);
         }
     }
-    if (rc == DR_OK && is_any) {
-        rc = mark_items(k, rows, err);
+    return rc == DR_OK && is_any ? mark_items(k, rows, first, err) : rc;
+}
+
+static enum dr_code compare_step(struct look *k, struct dr_err *err)
+{
+    const struct dr_lease *l = k->lease;
+    const struct dr_archive_object segment = {
+        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
+    struct dr_rows *rows = NULL;
+    enum dr_code rc = dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err);
+    if (rc == DR_OK) {
+        rc = compare_rows(k, rows, (struct dr_archived_position){0}, err);
+    }
+    k->is_reference = true;
+    if (rc == DR_OK &&
+        (dr_rows_table_count(rows) == 0 ? segment.frames > 0
+                                        : dr_rows_table_at(rows, 0)->kind == DR_ARCHIVED_SQL_ROW)) {
+        rc = dr_references_each(&k->env->archive, &segment,
+                                (struct dr_references_visitor){compare_rows, k}, err);
     }
     dr_rows_close(rows);
+    dr_sqldb_close(k->db);
     return rc == DR_OK && k->text.is_short ? dr_fail_nomem(err) : rc;
 }
 

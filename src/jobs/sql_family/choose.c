@@ -117,7 +117,7 @@ static void mark_later(struct family_run *r, const struct family_entry *e,
                        const struct family_section *s)
 {
     const bool has_table = family_place(&r->restorer, &s->shape).table != NULL;
-    for (size_t i = 0; s->reset == NULL && i < s->count; i++) {
+    for (size_t i = 0; i < s->count; i++) {
         const struct dr_reject *later = dr_later_reject(r->env->undo, e->number, s->first_item + i);
         if (later != NULL && s->row[i].outcome == DR_ROW_PENDING) {
             s->row[i].reject = *later;

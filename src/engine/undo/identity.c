@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares column types, and asks the catalog for related tables. Runs on the caller's thread. */
+#include "engine/undo/identity.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include <text/engine/undo/kin.sql.h>
+
+/* Text that is stored as it is given: not padded, and not citext. */
+static bool is_plain_text(const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_TEXT && strcasestr(c->type, "citext") == NULL &&
+           (strcasestr(c->type, "text") != NULL || strcasestr(c->type, "var") != NULL);
+}
+
+bool dr_identity_keeps_text(const struct dr_sql_column *from, const struct dr_sql_column *to)
+{
+    if (from->type == NULL || to->type == NULL || strcasecmp(from->type, to->type) == 0) {
+        return true;
+    }
+    if (from->logical == DR_LOGICAL_INTEGER) {
+        return to->logical == DR_LOGICAL_INTEGER ||
+               (is_plain_text(to) && strstr(from->type, "zerofill") == NULL);
+    }
+    return is_plain_text(from) && is_plain_text(to);
+}
+
+static enum dr_code take_kin(void *kin, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
+{
+    return count == 1 && json_object_setn_nocheck(kin, value->data, value->len, json_true()) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}
+
+enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, const char *schema,
+                             const char *table, json_t **kin_out, struct dr_err *err)
+{
+    const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
+                                     {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
+    const enum dr_code rc = *db != NULL ? DR_OK : dr_sqldb_open(url, db, err);
+    *kin_out = json_object();
+    return rc == DR_OK ? dr_sqldb_query(*db, kin_sql, param, 2, take_kin, *kin_out, err) : rc;
+}
+
+bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
+                             const struct dr_sql_shape *shape)
+{
+    struct dr_err ignored = {0};
+    json_t *kin = NULL;
+    const enum dr_code rc = dr_identity_kin(url, db, shape->schema, shape->table, &kin, &ignored);
+    const bool may = rc != DR_OK || json_object_size(kin) == 0;
+    json_decref(kin);
+    return may;
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether two archives may hold the same rows under other table names or column types. */
+#ifndef DR_ENGINE_UNDO_IDENTITY_H
+#define DR_ENGINE_UNDO_IDENTITY_H
+
+#include "store/connection/sqldb.h"
+#include "store/sql_rows.h"
+
+/* Whether a value is certain to keep its text when its column changes from one type to the other.
+ * Pure. */
+bool dr_identity_keeps_text(const struct dr_sql_column *from, const struct dr_sql_column *to);
+/* PostgreSQL: sets *kin_out to {"schema.name": true} for the table and those that share rows with
+ * it. That is empty if there is no such table today. Release it with json_decref, also after a
+ * failure. Connects to `url` if *db is NULL; the caller closes *db. Blocks. */
+DR_MUST enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, const char *schema,
+                                     const char *table, json_t **kin_out, struct dr_err *err);
+/* Likewise: whether the table has been dropped or renamed. Also true after a failure. */
+bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
+                             const struct dr_sql_shape *shape);
+
+#endif
