@@ -74,7 +74,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     (void)dr_human_count((uint64_t)number_of(run, "items"), items, sizeof items);
     (void)dr_human_count((uint64_t)number_of(run, "held"), held, sizeof held);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
-        dr_cli_say(c, "policy %s: nothing is due (%s held)", name, held);
+        dr_cli_say(c, "policy %s: nothing is due (%s held)%s%s", name, held,
+                   reason[0] != '\0' ? "; " : "", reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
         dr_cli_say(c, "policy %s: %s items in operation %lld (%s held)%s", name, items, op_id, held,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
