@@ -224,6 +224,18 @@ static void finish_call(struct slot *s)
     }
 }
 
+/* Another thread may get the batch's event at once. It has the slot when this one unlocks it. */
+static grpc_call_error start_batch(struct slot *s, enum stage stage, const grpc_op *op,
+                                   size_t count)
+{
+    (void)pthread_mutex_lock(&s->mutex);
+    s->stage = stage;
+    s->read_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
+    const grpc_call_error rc = grpc_call_start_batch(s->call, op, count, s, NULL);
+    (void)pthread_mutex_unlock(&s->mutex);
+    return rc;
+}
+
 static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
 {
     grpc_op op[4];
@@ -244,8 +256,7 @@ static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
     op[count].op = GRPC_OP_RECV_CLOSE_ON_SERVER;
     op[count++].data.recv_close_on_server.cancelled = &s->is_cancelled;
     s->status = out->status;
-    set_stage(s, STAGE_ANSWER);
-    grpc_call_error rc = grpc_call_start_batch(s->call, op, count, s, NULL);
+    grpc_call_error rc = start_batch(s, STAGE_ANSWER, op, count);
     grpc_slice_unref(details);
     dr_free(out->data);
     out->data = NULL;
@@ -262,11 +273,7 @@ static void read_message(struct slot *s)
     memset(&op, 0, sizeof op);
     op.op = GRPC_OP_RECV_MESSAGE;
     op.data.recv_message.recv_message = &s->message;
-    (void)pthread_mutex_lock(&s->mutex);
-    s->read_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
-    s->stage = STAGE_READ;
-    (void)pthread_mutex_unlock(&s->mutex);
-    if (grpc_call_start_batch(s->call, &op, 1, s, NULL) != GRPC_CALL_OK) {
+    if (start_batch(s, STAGE_READ, &op, 1) != GRPC_CALL_OK) {
         struct dr_grpc_outcome out = {.status = GRPC_STATUS_INTERNAL};
         send_outcome(s, &out);
     }

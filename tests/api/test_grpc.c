@@ -19,6 +19,13 @@
 #include "api/grpc_private.h"
 #include "support/names.h"
 
+/* TSan cannot see that a call orders this thread and the server's. */
+static void meet_fake(void)
+{
+    (void)pthread_mutex_lock(&fake.mutex);
+    (void)pthread_mutex_unlock(&fake.mutex);
+}
+
 static struct bench *start(bool with_tokens)
 {
     struct bench *b = make_bench(NULL);
@@ -126,8 +133,10 @@ static struct result send_bytes(const struct bench *b, const char *path, const c
     op[count].data.recv_status_on_client.trailing_metadata = &tail;
     op[count].data.recv_status_on_client.status = &status;
     op[count++].data.recv_status_on_client.status_details = &details;
+    meet_fake();
     assert_int_equal(grpc_call_start_batch(call, op, count, &r, NULL), GRPC_CALL_OK);
     grpc_event e = grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL);
+    meet_fake();
     assert_true(e.tag == &r);
     take_answer(answer, &r);
     r.status = (int)status;
