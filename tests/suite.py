@@ -76,7 +76,7 @@ UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3
 # test_queue_trouble show.
 ONLY_IN_SOAK = {"crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("clean root|crash|fuzz|e2e test_(daemons|table|sql|tokenserver|mongodb|"
+SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|legal_holds_sql|daemons|table|sql|tokenserver|mongodb|"
                   "points|page|docs|released|cluster|nights)|"
                   "test_(rollback_model|conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
@@ -137,6 +137,7 @@ def set_environment(templates):
         GCOV_ERROR_FILE=os.devnull,  # programs that run as another user cannot write their counts
         MONGOC_DISABLE_SHM="1",  # killed programs would leave libmongoc's segments in /dev/shm
         PATH=f"{os.path.abspath('build/python')}:{os.environ['PATH']}",
+        SQL_SERVER_QUICK_LOGIN="1",
         SQL_SERVER_TEMPLATES=os.path.abspath(templates))
     if shutil.which("ccache"):
         os.environ.update(CMAKE_C_COMPILER_LAUNCHER="ccache", CCACHE_BASEDIR=os.getcwd(), CCACHE_NOHASHDIR="1",

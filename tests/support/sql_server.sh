@@ -18,6 +18,7 @@
 #   sql_server.sh stop DIR      stop it and remove DIR (harmless when there is none)
 #
 # SQL_SERVER_TEMPLATES names a folder where an empty data directory of each kind is kept and copied from.
+# SQL_SERVER_QUICK_LOGIN=1 makes a login to PostgreSQL cheaper than in production, so benchmarks do not set it.
 # Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody"). MySQL stays root, because
 # its programs are in root's home.
 set -euo pipefail
@@ -26,6 +27,8 @@ self=$(readlink -f "$0")
 . "$(dirname "$self")/process.sh"
 password='dr@ver:1/2%'
 password_url='dr%40ver%3A1%2F2%25'
+# The same password as PostgreSQL stores it, but hashed once instead of 4,096 times.
+quick_password='SCRAM-SHA-256$1:ZHJvdmVyLXRlc3Qtc2FsdA==$N4RV9TyhAIsFU/jRSDOdhKfu+3Xoik84/BL9tckrlU4=:mOOFTtWQ2xAc/ajGOSjlx/SdS26fbp732Ld9EjH6J+Y='
 wait_tenths_max=3000
 
 say() { echo "sql_server.sh: $*" >&2; }
@@ -245,9 +248,12 @@ command_postgres() { # dir port, server options
 }
 
 fill_postgres() { # dir
+    local stored=$password
+    [ -z "${SQL_SERVER_QUICK_LOGIN:-}" ] || stored=$quick_password
     PGPASSWORD=$password "$(pg_program psql)" -X -q -v ON_ERROR_STOP=1 -h "$1" \
         -p "$(cat "$1/port")" -U postgres -d postgres <<SQL
-CREATE ROLE drover LOGIN PASSWORD '$password' IN ROLE pg_monitor;
+ALTER ROLE postgres PASSWORD '$stored';
+CREATE ROLE drover LOGIN PASSWORD '$stored' IN ROLE pg_monitor;
 CREATE DATABASE drover OWNER drover;
 SQL
 }
