@@ -76,11 +76,10 @@ UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3
 # test_queue_trouble show.
 ONLY_IN_SOAK = {"crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|legal_holds_sql|daemons|table|sql|tokenserver|mongodb|"
-                  "points|page|docs|released|cluster|nights)|"
-                  "test_(rollback_model|conform|shard_ops|fleet|"
-                  "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
-                  "sql_plan|mongodb_)")
+SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|legal_holds_sql|daemons|table|sql|"
+                  "tokenserver|mongodb|points|page|docs|released|cluster|nights)|"
+                  "test_(rollback_model|conform|shard_ops|fleet|manticore_store|redis_trouble|redis_cluster|"
+                  "purge_trouble|cluster|raft|files|queue_io|sql_walk|sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting",
