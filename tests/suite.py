@@ -111,7 +111,8 @@ CRASH = {
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # Scripts run the installed program, which loads only the libraries that it needs and starts ten times as fast.
 # These run the one that `make` builds, or need other files of its folder.
-NOT_ON_INSTALLED = {"test_catalog", "test_guards", "test_install", "test_kinds", "test_serve", "test_shared_state"}
+NOT_ON_INSTALLED = {"test_catalog", "test_docs", "test_guards", "test_install", "test_kinds", "test_serve",
+                    "test_shared_state"}
 
 
 def link(name, target):
