@@ -126,8 +126,10 @@ static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
             memcpy(m.part, x, keys * sizeof x[0]);
             memcpy(n.part, y, keys * sizeof y[0]);
             int c = dr_bound_compare(&m, &n);
-            assert_true(c < 0 || (c == 0 && memcmp(b->item[k - 1].key, b->item[k].key,
-                                                   b->item[k].key_len) != 0));
+            const bool is_same_key =
+                b->item[k - 1].key_len == b->item[k].key_len &&
+                memcmp(b->item[k - 1].key, b->item[k].key, b->item[k].key_len) == 0;
+            assert_true(c < 0 || (c == 0 && !is_same_key));
         }
         /* By keys only, and after a change of the file, the row itself must say where it is. */
         struct dr_tally t = {0};
