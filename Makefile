@@ -57,7 +57,7 @@ fuzz:
 	@tools/deps.sh build test check
 	@tests/fuzz/run.sh 600
 
-# SLICE=NAME runs one slice, and SLICE=list names them. All of them together take about a day.
+# SLICE=NAME runs one slice, and SLICE=list names them.
 soak:
 ifneq ($(SLICE),list)
 	@tools/deps.sh build test demo check package
