@@ -28,18 +28,33 @@ cat >"$top/faulty.c" <<'C'
 #include <assert.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 static volatile int shared = INT_MAX;
-static void *clear(void *arg) { shared = 0; return arg; }
+/* TSan can miss two accesses at the same instant. This flag parts them in time, and orders nothing. */
+static atomic_int is_cleared;
+static void *clear(void *arg)
+{
+    shared = 0;
+    atomic_store_explicit(&is_cleared, 1, memory_order_relaxed);
+    return arg;
+}
+static void race(void)
+{
+    pthread_t thread;
+    pthread_create(&thread, NULL, clear, NULL);
+    while (!atomic_load_explicit(&is_cleared, memory_order_relaxed)) {}
+    shared = 1;
+    pthread_join(thread, NULL);
+}
 int main(int count, char **words)
 {
     char *volatile block = malloc(1);
-    pthread_t thread;
     if (words[1][0] == 'l') { block = NULL; exit(1); }
     free(block);
     if (words[1][0] == 'f') return block[0];
     if (words[1][0] == 'o') return shared + count;
-    if (words[1][0] == 'r') { pthread_create(&thread, NULL, clear, NULL); while (shared) {} pthread_join(thread, NULL); }
+    if (words[1][0] == 'r') race();
     assert(words[1][0] != 'a');
     return 1;
 }
