@@ -11,10 +11,11 @@ MAKEFLAGS += --no-print-directory
 all: deps
 	@cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
 	@cmake --build $(B) -j $(JOBS) --target drover
+	@cat $(B)/left-out.txt >&2
 
 # Installs what is missing, and nothing when all is there.
 deps:
-	@tools/deps.sh build
+	@DEPS_FOLDER=$(B) tools/deps.sh build
 
 installed: all
 	@cmake --build $(B) -j $(JOBS) --target installed

@@ -23,7 +23,7 @@ macro(module switch name package pattern)
         set_target_properties(module_${name} PROPERTIES PREFIX "" OUTPUT_NAME ${name}-${PROJECT_VERSION}
             LINKER_LANGUAGE C LIBRARY_OUTPUT_DIRECTORY ${STAGE}/lib/drover)
         target_link_options(module_${name} PRIVATE LINKER:--as-needed,-Bsymbolic)
-        target_link_libraries(module_${name} PRIVATE PkgConfig::LIBRARIES m)
+        target_link_libraries(module_${name} PRIVATE libraries m)
         add_dependencies(installed module_${name})
         install(TARGETS module_${name} DESTINATION lib/drover COMPONENT ${package})
     endif()

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/build.h"
+
 #ifdef DROVER_RAFT
 
 /* --- a running peer --- */
@@ -262,8 +264,7 @@ enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_
     (void)data_dir;
     (void)log;
     *out = NULL;
-    return dr_fail(err, DR_UNSUPPORTED,
-                   "this build has no catalog; configure it with -DDROVER_RAFT=ON");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("raft"));
 }
 
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
+#include "base/build.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #ifdef DROVER_HTTP
@@ -59,7 +60,7 @@ enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
 {
     (void)url;
     (void)text;
-    return dr_fail(err, DR_UNSUPPORTED, "this drover was built without HTTP requests");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
 #endif
 
@@ -192,9 +193,7 @@ enum dr_code dr_hook_check(const char *section, const char *webhook, const char 
     }
     return DR_OK;
 #else
-    return dr_fail(
-        err, DR_INPUT,
-        "%s.webhook: this drover was built without HTTP requests; use %s.command with curl",
-        section, section);
+    return dr_fail(err, DR_INPUT, "%s.webhook: %s, or use %s.command with curl", section,
+                   dr_build_advice("http"), section);
 #endif
 }

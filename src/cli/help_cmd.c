@@ -3,11 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "base/version.h"
 #include "cli/cli_private.h"
 #include "cli/help.h"
 
-/* The optional parts of a build, named like their CMake options. */
+/* Scripts read the field "parts", so it keeps to these four. "built_in" names every part. */
 static const char built_parts[] = ""
 #ifdef DROVER_API
                                   " api"
@@ -25,15 +26,20 @@ static const char built_parts[] = ""
 
 enum dr_code dr_cli_version(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
+    const char *included = dr_build_included();
+    const char *left_out = dr_build_left_out();
     (void)exit_out;
     if (c->is_json) {
-        return dr_cli_put_json(json_pack("{s:s, s:s, s:s}", "version", DROVER_VERSION, "stores",
-                                         dr_store_schemes(), "parts",
-                                         built_parts[0] == '\0' ? "" : built_parts + 1),
+        return dr_cli_put_json(json_pack("{s:s, s:s, s:s, s:s, s:s}", "version", DROVER_VERSION,
+                                         "stores", dr_store_schemes(), "parts",
+                                         built_parts[0] == '\0' ? "" : built_parts + 1, "built_in",
+                                         included, "left_out", left_out),
                                err);
     }
     (void)printf("drover %s\nstores: %s\nparts:%s\n", DROVER_VERSION, dr_store_schemes(),
                  built_parts[0] == '\0' ? " none" : built_parts);
+    (void)printf("built in: %s\nleft out: %s\n", included[0] == '\0' ? "none" : included,
+                 left_out[0] == '\0' ? "none" : left_out);
     return DR_OK;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
+#include "base/build.h"
 #include "base/text.h"
 #include "care/command_call.h"
 #ifdef DROVER_HTTP
@@ -60,8 +61,7 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
     (void)c;
     (void)request;
     *answer_out = NULL;
-    return dr_fail(err, DR_UNSUPPORTED,
-                   "this build cannot send HTTP requests; configure it with -DDROVER_RAFT=ON");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
 #else
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/build.h"
 #include "base/file.h"
 #include "care/catalog.h"
 #include "cli/remote_private.h"
@@ -207,9 +208,8 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
     size_t count = sizeof catalog_options / sizeof catalog_options[0];
     const char *given = given_of(a, catalog_options, count);
     if (given != NULL) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "--%s: this build has no catalog; configure it with -DDROVER_RAFT=ON",
-                       given);
+        return dr_fail(err, DR_UNSUPPORTED, "--%s: %s", given,
+                       dr_build_advice(strcmp(given, "grpc-listen") == 0 ? "grpc" : "raft"));
     }
     return DR_OK;
 }
@@ -236,9 +236,8 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
     size_t count = sizeof catalog_options / sizeof catalog_options[0];
     const char *given = given_of(c->args, catalog_options, count);
     if (c->serve == NULL) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "this build has no API; build it with -DDROVER_API=ON (drover work "
-                       "--forever works on the data folder without one)");
+        return dr_fail(err, DR_UNSUPPORTED, "%s (drover work --forever needs no API)",
+                       dr_build_advice("api"));
     }
     if (threads > SERVE_THREADS_MAX) {
         return dr_fail(err, DR_USAGE, "--threads must be at most %d", SERVE_THREADS_MAX);

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/build.h"
 #include "base/text.h"
 #include "cli/cli_private.h"
 #ifdef DROVER_TOKENSERVER
@@ -20,9 +21,7 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 {
     (void)c;
     (void)exit_out;
-    return dr_fail(
-        err, DR_UNSUPPORTED,
-        "this build has no token server purge; configure it with -DDROVER_TOKENSERVER=ON");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("tokenserver"));
 }
 #else
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "base/named.h"
 #include "base/str.h"
 #include "base/text.h"
@@ -102,6 +103,18 @@ static const struct dr_store_ops *find_ops(const char *scheme)
     return strcmp(scheme, DR_SHARDED_SCHEME) == 0 ? dr_store_sharded_ops() : NULL;
 }
 
+static enum dr_code refuse_scheme(const char *url, const char *scheme, struct dr_err *err)
+{
+    const char *engine = dr_url_engine(url);
+    const char *advice =
+        engine == NULL ? NULL : dr_build_advice(strcmp(engine, "mysql") == 0 ? "mariadb" : engine);
+    if (advice != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", scheme, advice);
+    }
+    return dr_fail(err, DR_INPUT, "unknown store \"%s\"; this build supports: %s", scheme,
+                   dr_store_schemes());
+}
+
 static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_err *err)
 {
     char scheme[SCHEME_BYTES_MAX];
@@ -117,9 +130,7 @@ static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_e
     scheme[length] = '\0';
     const struct dr_store_ops *ops = find_ops(scheme);
     if (ops == NULL) {
-        return dr_fail(err, DR_INPUT,
-                       "this build does not support the store \"%s\"; it supports: %s", scheme,
-                       dr_store_schemes());
+        return refuse_scheme(url, scheme, err);
     }
     struct dr_store *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
@@ -164,7 +175,7 @@ const struct dr_document_ops *dr_document_ops(struct dr_err *err)
 #ifdef DROVER_STORE_MONGODB
     return dr_store_mongodb_documents(err);
 #else
-    (void)dr_fail(err, DR_UNSUPPORTED, "this build was made without DROVER_STORE_MONGODB");
+    (void)dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("mongodb"));
     return NULL;
 #endif
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The S3 client of the installed program: calls go to a module (base/module.h). A build without S3
  * has this file too, and never gets past dr_s3_create(). Any thread. */
+#include "base/build.h"
 #include "base/module.h"
 #include "store/s3.h"
 
@@ -15,7 +16,7 @@ enum dr_code dr_s3_create(DR_UNUSED const char *url, struct dr_s3 **out, struct 
     enum dr_code rc = dr_module_load(&module, err);
     return rc == DR_OK ? CALL(dr_s3_create)(url, out, err) : rc;
 #else
-    return dr_fail(err, DR_UNSUPPORTED, "this drover was built without S3 (DROVER_S3)");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("s3"));
 #endif
 }
 

@@ -383,8 +383,8 @@ struct dr_store_ops {
     const struct dr_legal_ops *legal;         /* NULL: it refuses to work under a legal hold */
 };
 
-/* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL or an unknown scheme
- * (the message lists what this build knows), DR_UNREACHABLE when the store does not answer. */
+/* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL, an unknown scheme or an
+ * adapter that this build left out. DR_UNREACHABLE when the store does not answer. */
 DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err);
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);

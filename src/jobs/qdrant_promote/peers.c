@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/build.h"
 #include "store/http.h"
 
 enum { CONNECT_MS = 400, PROBE_MS = 600, PEERS_SHOWN = 12 };
@@ -147,7 +148,8 @@ enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
     return json_object_size(peers) == 0
                ? DR_OK
                : dr_fail(err, DR_UNSUPPORTED,
-                         "this build has no HTTP client to see whether the other peers are "
-                         "stopped; make sure of that, and pass --no-peer-check");
+                         "cannot check that the other peers are stopped: %s, or check that "
+                         "yourself and pass --no-peer-check",
+                         dr_build_advice("http"));
 }
 #endif

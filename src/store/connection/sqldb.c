@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "base/named.h"
 #include "base/text.h"
 #include "store/connection/sqldb_enclose.h"
@@ -33,10 +34,9 @@ struct dr_sqldb {
     enum dr_code gone_code;
 };
 
-static enum dr_code fail_missing(struct dr_err *err, const char *what, const char *option)
+static enum dr_code fail_missing(struct dr_err *err, const char *part)
 {
-    return dr_fail(err, DR_UNSUPPORTED, "this drover was built without %s; build it with -D%s=ON",
-                   what, option);
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice(part));
 }
 
 static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_driver **out,
@@ -48,18 +48,17 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
 #ifdef DROVER_STORE_MARIADB
         *out = dr_sqldb_mariadb();
 #endif
-        return *out != NULL ? DR_OK
-                            : fail_missing(err, "MariaDB and MySQL", "DROVER_STORE_MARIADB");
+        return *out != NULL ? DR_OK : fail_missing(err, "mariadb");
     case DR_SQL_POSTGRES:
 #ifdef DROVER_STORE_POSTGRES
         *out = dr_sqldb_postgres();
 #endif
-        return *out != NULL ? DR_OK : fail_missing(err, "PostgreSQL", "DROVER_STORE_POSTGRES");
+        return *out != NULL ? DR_OK : fail_missing(err, "postgres");
     case DR_SQL_SQLITE:
 #ifdef DROVER_STORE_SQLITE
         *out = dr_sqldb_sqlite();
 #endif
-        return *out != NULL ? DR_OK : fail_missing(err, "SQLite", "DROVER_STORE_SQLITE");
+        return *out != NULL ? DR_OK : fail_missing(err, "sqlite");
     }
     return dr_fail(err, DR_INTERNAL, "no such SQL dialect");
 }

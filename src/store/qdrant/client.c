@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "base/mem.h"
 #include "base/named.h"
 #include "base/text.h"
@@ -140,7 +141,7 @@ static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *
 static enum dr_code create_http(struct dr_qdrant *q, struct dr_err *err)
 {
     (void)q;
-    return dr_fail(err, DR_UNSUPPORTED, "this build was made without DROVER_STORE_QDRANT");
+    return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("qdrant"));
 }
 
 static void destroy_http(struct dr_qdrant *q)

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+# Finds the libraries and checks that they work. A success is remembered until a file that it read changes.
+# This calls pkg-config and the compiler directly: pkg_check_modules and try_compile take several times as long.
+set(PROBES ${CMAKE_BINARY_DIR}/probes)
+file(MAKE_DIRECTORY ${PROBES})
+separate_arguments(PROBE_OPTIONS UNIX_COMMAND "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} ${CMAKE_EXE_LINKER_FLAGS}")
+if(CMAKE_SYSROOT)
+    list(APPEND PROBE_OPTIONS --sysroot=${CMAKE_SYSROOT})
+endif()
+
+# Sets `answer` to a list of words, and `failed`.
+function(ask_pkg_config question name)
+    execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} ${PKG_CONFIG_ARGN} ${question} ${name}
+        OUTPUT_VARIABLE answer RESULT_VARIABLE failed ERROR_QUIET)
+    separate_arguments(answer UNIX_COMMAND "${answer}")
+    return(PROPAGATE answer failed)
+endfunction()
+
+set(answer "$ENV{PKG_CONFIG_LIBDIR}")
+if(NOT DEFINED ENV{PKG_CONFIG_LIBDIR})
+    ask_pkg_config(--variable=pc_path pkg-config)
+endif()
+string(REPLACE ":" ";" PC_FOLDERS "$ENV{PKG_CONFIG_PATH}:${answer}")
+
+# Sets `key` to a hash of all that a library's check depends on.
+function(make_key name files)
+    set(text "${CMAKE_C_COMPILER} ${PROBE_OPTIONS}")
+    foreach(folder IN LISTS PC_FOLDERS)
+        if(EXISTS ${folder}/${name}.pc)
+            file(READ ${folder}/${name}.pc content)
+            string(APPEND text "${content}")
+        endif()
+    endforeach()
+    foreach(path IN LISTS files CMAKE_CURRENT_FUNCTION_LIST_FILE)
+        file(TIMESTAMP ${path} time)
+        string(APPEND text " ${time}")
+    endforeach()
+    string(SHA1 key "${text}")
+    return(PROPAGATE key)
+endfunction()
+
+# Compiles and links a program that includes the headers and uses the names.
+# Sets `failed`, and `files` to the headers and libraries that were read.
+function(probe name headers names)
+    list(TRANSFORM headers REPLACE ".+" "#include <\\0>\n")
+    list(TRANSFORM names REPLACE ".+" " ^ (uintptr_t)\\0")
+    string(JOIN "" text "#include <stdint.h>\n" ${headers} "int main(void) { return (int)(0" ${names} ")")
+    file(WRITE ${PROBES}/${name}.c "${text}; }\n")
+    execute_process(COMMAND ${CMAKE_C_COMPILER} ${PROBE_OPTIONS} -std=c17 -D_GNU_SOURCE -w -MD -MF - -Wl,--trace
+                            ${name}.c -o ${name} ${ARGN}
+        WORKING_DIRECTORY ${PROBES} RESULT_VARIABLE failed OUTPUT_VARIABLE files ERROR_FILE ${PROBES}/${name}.log)
+    string(REGEX MATCHALL "/[^ \n()]+" files "${files}")
+    list(REMOVE_DUPLICATES files)
+    return(PROPAGATE failed files)
+endfunction()
+
+# library(NAME DEBIAN_PACKAGE [FROM version] [UPTO version] HEADERS... NAMES... [USES library] [FALLBACK option])
+# NAME is the pkg-config name. UPTO is the first version that is too new. NAMES are the functions and constants
+# that some releases or builds lack. USES names a library that the headers include. FALLBACK links the library
+# where it has no pkg-config file.
+# Sets NAME_LACK to a text that says what to install, or else NAME_CFLAGS and NAME_LIBS.
+function(library name package)
+    cmake_parse_arguments(PARSE_ARGV 2 arg "" "FROM;UPTO;USES;FALLBACK" "HEADERS;NAMES")
+    make_key(${name} "${${name}_FILES}")
+    if(key STREQUAL "${${name}_KEY}")
+        return()
+    endif()
+    set(wanted ${name})
+    if(arg_FROM)
+        string(APPEND wanted " >= ${arg_FROM}")
+    endif()
+    if(arg_UPTO)
+        string(APPEND wanted " and < ${arg_UPTO}")
+    endif()
+    set(${name}_LACK "${wanted} (Debian: ${package})")
+    ask_pkg_config(--modversion ${name})
+    set(version "${answer}")
+    if(NOT failed)
+        if((arg_FROM AND version VERSION_LESS arg_FROM) OR (arg_UPTO AND NOT version VERSION_LESS arg_UPTO))
+            set(${name}_LACK "${wanted} (Debian: ${package}, found ${version})" PARENT_SCOPE)
+            return()
+        endif()
+        ask_pkg_config("--cflags;--libs" ${name})
+    endif()
+    if(failed AND NOT arg_FALLBACK)
+        return(PROPAGATE ${name}_LACK)
+    elseif(failed)
+        set(answer ${arg_FALLBACK})
+    endif()
+
+    set(cflags "")
+    set(libs "")
+    foreach(word IN LISTS answer)
+        if(word MATCHES "^-I(.*[^/])")
+            if(NOT CMAKE_MATCH_1 IN_LIST CMAKE_C_IMPLICIT_INCLUDE_DIRECTORIES)
+                list(APPEND cflags -isystem${CMAKE_MATCH_1}) # our warnings do not apply to their headers
+            endif()
+        elseif(word MATCHES "^-[DU]")
+            list(APPEND cflags ${word})
+        else()
+            list(APPEND libs ${word})
+        endif()
+    endforeach()
+    if(NOT DEFINED ${arg_USES}_LACK)
+        probe(${name} "${arg_HEADERS}" "${arg_NAMES}" ${cflags} ${${arg_USES}_CFLAGS} ${libs} ${${arg_USES}_LIBS})
+        if(failed AND version)
+            set(${name}_LACK "${wanted} (Debian: ${package}, found ${version} unusable: ${PROBES}/${name}.log)")
+        endif()
+        if(failed)
+            return(PROPAGATE ${name}_LACK)
+        endif()
+        make_key(${name} "${files}")
+        set(${name}_KEY ${key} CACHE INTERNAL "")
+        set(${name}_FILES "${files}" CACHE INTERNAL "")
+        set(${name}_CFLAGS "${cflags}" CACHE INTERNAL "")
+        set(${name}_LIBS "${libs}" CACHE INTERNAL "")
+    endif()
+endfunction()
+
+set(REQUIRED_LIBRARIES jansson yaml-0.1 sqlite3 libzstd libxxhash libsodium libunistring)
+library(jansson libjansson-dev FROM 2.14 HEADERS jansson.h NAMES json_object_getn)
+library(yaml-0.1 libyaml-dev HEADERS yaml.h NAMES yaml_parser_parse)
+library(sqlite3 libsqlite3-dev FROM 3.37 HEADERS sqlite3.h NAMES sqlite3_changes64)
+library(libzstd libzstd-dev FROM 1.4 HEADERS zstd.h NAMES ZSTD_compressStream2)
+library(libxxhash libxxhash-dev FROM 0.8 HEADERS xxhash.h NAMES XXH3_128bits)
+library(libsodium libsodium-dev HEADERS sodium.h NAMES sodium_init)
+library(libunistring libunistring-dev HEADERS uninorm.h NAMES u8_normalize FALLBACK -lunistring)
+
+library(hiredis libhiredis-dev HEADERS hiredis/hiredis.h NAMES redisGetReplyFromReader redisEnableKeepAlive)
+library(libcrypto libssl-dev FROM 3.0 HEADERS openssl/evp.h openssl/hmac.h NAMES EVP_Q_digest HMAC)
+library(libssl libssl-dev FROM 3.0 HEADERS openssl/ssl.h NAMES SSL_CTX_load_verify_file SSL_set_psk_server_callback)
+library(libmongoc-1.0 libmongoc-dev FROM 1.23 HEADERS mongoc/mongoc.h NAMES mongoc_client_new_from_uri_with_error)
+library(libmariadb libmariadb-dev HEADERS mysql.h errmsg.h mysqld_error.h
+    NAMES mariadb_get_infov MARIADB_CONNECTION_SERVER_CAPABILITIES MARIADB_PACKAGE_VERSION_ID)
+library(libpq libpq-dev FROM 14 HEADERS libpq-fe.h NAMES PQenterPipelineMode)
+library(libcurl libcurl4-openssl-dev FROM 7.87 HEADERS curl/curl.h NAMES curl_easy_nextheader CURLOPT_QUICK_EXIT)
+library(expat libexpat1-dev HEADERS expat.h NAMES XML_StopParser)
+library(libmicrohttpd libmicrohttpd-dev FROM 0.9.74 HEADERS microhttpd.h
+    NAMES MHD_create_response_from_buffer_with_free_callback MHD_HTTP_CONTENT_TOO_LARGE MHD_OPTION_STRICT_FOR_CLIENT)
+library(libuv libuv1-dev HEADERS uv.h NAMES uv_loop_init)
+library(raft libraft-dev FROM 0.15 UPTO 0.23 HEADERS raft.h raft/uv.h NAMES raft_start raft_uv_init USES libuv)
+library(grpc libgrpc-dev FROM 18 HEADERS grpc/grpc.h grpc/grpc_security.h grpc/byte_buffer_reader.h grpc/support/log.h
+    NAMES grpc_server_add_http2_port grpc_insecure_server_credentials_create grpc_ssl_server_credentials_create
+          gpr_set_log_verbosity)
+library(libprotobuf-c libprotobuf-c-dev FROM 1.3 HEADERS protobuf-c/protobuf-c.h NAMES protobuf_c_message_unpack)
+
+# The program protoc-c must run, and its output must suit the installed libprotobuf-c.
+find_program(PROTOC_C protoc-c NO_CACHE)
+execute_process(COMMAND ${PROTOC_C} --c_out=${PROBES} json_with_int.proto
+    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/api/proto RESULT_VARIABLE failed OUTPUT_QUIET ERROR_FILE ${PROBES}/protoc-c.log)
+if(NOT failed AND NOT DEFINED libprotobuf-c_LACK)
+    probe(protoc-c json_with_int.pb-c.h "" -I. ${libprotobuf-c_CFLAGS})
+endif()
+if(NOT PROTOC_C)
+    set(protoc-c_LACK "the program protoc-c (Debian: protobuf-c-compiler)")
+elseif(failed)
+    set(protoc-c_LACK "the program protoc-c (Debian: protobuf-c-compiler, found one unusable: ${PROBES}/protoc-c.log)")
+endif()
