@@ -119,7 +119,7 @@ test_unsuitable_libraries() {
 test_library_installed_later() {
     hide
     set_field raft Version 0.22.1
-    set_field expat Cflags "-I$work/include"
+    set_field expat Cflags "-isystem $work/include"
     echo '#include_next <expat.h>' >"$work/include/expat.h"
     check "configure succeeds" ends 0 configure -DDROVER_REQUIRE_PARTS=ON
     check "all parts are back" leaves_out ""
