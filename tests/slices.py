@@ -46,7 +46,7 @@ SLICES = {
     "peers": ("long e2e test_(cluster|peers|catalog|points)", "long forms: collections and their peers"),
     "daemons": ("long e2e test_(daemons|shared_state|kubernetes|remote|serve)", "long forms: several daemons"),
     "rest": ("long e2e ", "long forms: released data, the token server, the command line and the manual"),
-    "install": ("clean root|parts left out", "a build in a fresh Debian, and one without optional parts"),
+    "install": ("clean root|parts left out|other libraft", "a build in a fresh Debian, and one without optional parts"),
     **parts("lint", LINT_PARTS, "deep lint", "clang-tidy's full search for paths"),
     "tools": ("stand-in|proxy", "the tests' own tools"),
 }

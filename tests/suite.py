@@ -81,7 +81,7 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|lega
                   "test_(rollback_model|conform|shard_ops|fleet|manticore_store|redis_trouble|redis_cluster|"
                   "purge_trouble|cluster|raft|files|queue_io|sql_walk|sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
-IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
+IDLE = re.compile("other libraft|(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting",
                   "test_daemons", "test_drafts", "test_encryption", "test_erasure_final", "test_export",
                   "test_export_readers", "test_import", "test_legal_holds_daemons", "test_legal_holds_redis",
@@ -229,7 +229,8 @@ def choose_tasks(mode, is_wanted):
     for variant in MODES[mode]:
         queues = ON_POSTGRES[:None if (mode, variant) == ("soak", "plain") else 3] * (variant != "tsan")
         builds.append(build(f"{variant} drover", variant,
-                            ["drover", "drover-sample", *["installed"] * (variant != "coverage"), *queues]))
+                            ["drover", "drover-sample", *["installed"] * (variant != "coverage"), *queues,
+                             *["test_raft"] * (variant == "plain")]))
         tests += [Task(name, one + command.split(), [builds[-1], *[npm] * (name.split()[-1] in WITH_NPM)])
                   for name, command in scripts(mode, variant)]
     builds.insert(1, npm)
@@ -238,6 +239,7 @@ def choose_tasks(mode, is_wanted):
         # Not isolated, because it downloads Debian's base system.
         cached = [] if mode == "soak" else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
         tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], builds[:1]))
+        tests.append(Task("other libraft", ["timeout", one[1], "tests/e2e/other_libraft.sh", "build/test"], builds[:1]))
     tests = [test for test in tests if is_wanted(test.name) and (mode != "test" or test.name not in ONLY_IN_SOAK)]
     for variant in MODES[mode]:
         runs = [(variant, name, []) for name in sorted(programs(mode, variant))]

@@ -179,19 +179,15 @@ enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_m
 
 void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
 {
-    raft_id id = 0;
     const char *address = NULL;
-    if (n->raft.state != RAFT_UNAVAILABLE) {
-        raft_leader(&n->raft, &id, &address);
-    }
+    uint64_t id = dr_loop_leader(n, &address);
     (void)pthread_mutex_lock(&n->lock);
     assert(!r->is_done);
     r->is_done = true;
     r->code = code;
     r->answer.index = r->index;
     r->answer.leader_id = id;
-    dr_copy_text(r->answer.leader_address, sizeof r->answer.leader_address,
-                 address == NULL ? "" : address);
+    dr_copy_text(r->answer.leader_address, sizeof r->answer.leader_address, address);
     if (code == DR_OK && r->ask == ASK_PROPOSE && r->index > n->status.applied_index) {
         n->status.applied_index = r->index; /* the caller may ask for the status next */
     }
@@ -353,7 +349,8 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
 static void on_barrier(struct raft_barrier *req, int status)
 {
     struct node_request *r = req->data;
-    finish_with(r->node, r, status, "barrier");
+    bool is_failed = r->node->status.state == DR_NODE_FAILED; /* earlier entries were skipped */
+    finish_with(r->node, r, is_failed ? RAFT_SHUTDOWN : status, "barrier");
 }
 
 static void on_change(struct raft_change *req, int status)
@@ -366,38 +363,25 @@ static void on_transfer(struct raft_transfer *req)
 {
     struct node_request *r = req->data;
     struct dr_node *n = r->node;
-    raft_id id = 0;
     const char *address = NULL;
-    if (n->raft.state != RAFT_UNAVAILABLE) {
-        raft_leader(&n->raft, &id, &address);
-    }
+    uint64_t id = dr_loop_leader(n, &address);
     enum dr_code code = DR_OK;
-    if (n->raft.state == RAFT_LEADER || id == 0 || (r->id != 0 && id != r->id)) {
+    if (raft_state(&n->raft) == RAFT_LEADER || id == 0 || (r->id != 0 && id != r->id)) {
         code = dr_fail(&r->err, DR_BUSY, "leadership was not taken over within the election time");
     }
     dr_ask_finish(n, r, code);
 }
 
-static const struct raft_server *find_member(const struct dr_node *n, uint64_t id)
-{
-    for (unsigned i = 0; i < n->raft.configuration.n; i++) {
-        if (n->raft.configuration.servers[i].id == id) {
-            return &n->raft.configuration.servers[i];
-        }
-    }
-    return NULL;
-}
-
 static unsigned count_voters(const struct dr_node *n)
 {
     unsigned count = 0;
-    for (unsigned i = 0; i < n->raft.configuration.n; i++) {
-        count += n->raft.configuration.servers[i].role == RAFT_VOTER;
+    for (unsigned i = 0; i < libraft_members(&n->raft)->n; i++) {
+        count += libraft_members(&n->raft)->servers[i].role == RAFT_VOTER;
     }
     return count;
 }
 
-static int raft_role(enum dr_node_role role)
+static int role_code(enum dr_node_role role)
 {
     switch (role) {
     case DR_NODE_STANDBY:
@@ -413,12 +397,12 @@ static int raft_role(enum dr_node_role role)
 /* Finishes the request and returns true if the change is already made or is impossible. */
 static bool is_change_needless(struct dr_node *n, struct node_request *r)
 {
-    const struct raft_server *member = find_member(n, r->id);
+    const struct raft_server *member = dr_contact_find_member(n, r->id);
     enum dr_code code = DR_OK;
-    bool is_settled = n->raft.configuration_uncommitted_index == 0;
+    bool is_settled = !libraft_is_changing_members(&n->raft);
     bool is_sole = member != NULL && member->role == RAFT_VOTER && count_voters(n) == 1;
     if (r->ask == ASK_ADD) {
-        if (member == NULL && n->raft.configuration.n >= DR_NODE_MEMBERS_MAX) {
+        if (member == NULL && libraft_members(&n->raft)->n >= DR_NODE_MEMBERS_MAX) {
             code = dr_fail(&r->err, DR_REFUSED, "a cluster has at most %d members",
                            DR_NODE_MEMBERS_MAX);
         } else if (member == NULL || !is_settled) {
@@ -436,7 +420,7 @@ static bool is_change_needless(struct dr_node *n, struct node_request *r)
         }
     } else if (member == NULL) {
         code = dr_fail(&r->err, DR_NOT_FOUND, "no member has id %llu", (unsigned long long)r->id);
-    } else if (member->role != raft_role(r->role)) {
+    } else if (member->role != role_code(r->role)) {
         if (!is_sole) {
             return false;
         }
@@ -458,7 +442,7 @@ static void start_change(struct dr_node *n, struct node_request *r)
     if (r->ask == ASK_ADD) {
         failure = raft_add(&n->raft, &r->raft.change, r->id, r->address, on_change);
     } else if (r->ask == ASK_ASSIGN) {
-        failure = raft_assign(&n->raft, &r->raft.change, r->id, raft_role(r->role), on_change);
+        failure = raft_assign(&n->raft, &r->raft.change, r->id, role_code(r->role), on_change);
     } else {
         failure = raft_remove(&n->raft, &r->raft.change, r->id, on_change);
     }
@@ -501,10 +485,9 @@ static void start_other(struct dr_node *n, struct node_request *r)
 static bool is_refused(struct dr_node *n, struct node_request *r)
 {
     enum dr_code code = DR_OK;
-    if (n->raft.state != RAFT_LEADER || n->raft.transfer != NULL) {
-        raft_id id = 0;
+    if (raft_state(&n->raft) != RAFT_LEADER || libraft_is_handing_over(&n->raft)) {
         const char *address = NULL;
-        raft_leader(&n->raft, &id, &address);
+        uint64_t id = dr_loop_leader(n, &address);
         code = id == 0 || id == n->config.id
                    ? dr_fail(&r->err, DR_BUSY, "there is no leader at the moment")
                    : dr_fail(&r->err, DR_BUSY, "peer %llu at %s is the leader",
@@ -528,8 +511,9 @@ void dr_ask_serve(struct dr_node *n)
     while (r != NULL) {
         struct node_request *next = r->next;
         bool is_proposal = r->ask == ASK_PROPOSE;
-        if (count > 0 && (!is_proposal || count == DR_NODE_BATCH_MAX ||
-                          bytes + r->buf.len > DR_NODE_BATCH_BYTES_MAX)) {
+        if (count > 0 &&
+            (!is_proposal || count == DR_NODE_BATCH_MAX || count == LIBRAFT_APPLY_MAX ||
+             bytes + r->buf.len > DR_NODE_BATCH_BYTES_MAX)) {
             propose_batch(n, batch, count);
             count = 0;
             bytes = 0;

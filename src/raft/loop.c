@@ -8,14 +8,12 @@
  * appended. */
 #include <assert.h>
 #include <signal.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "base/str.h"
 #include "raft/raft_private.h"
 
 enum {
-    ELECTION_MS = 1000,
     SNAPSHOT_THRESHOLD = 1024,
     SNAPSHOT_TRAILING = 128,
     CONNECT_RETRY_MS = 250,
@@ -59,9 +57,9 @@ enum dr_code dr_loop_code(int raft_code)
 
 /* --- publishing --- */
 
-static enum dr_node_state find_state(const struct dr_node *n)
+static enum dr_node_state find_state(struct dr_node *n)
 {
-    switch (n->raft.state) {
+    switch (raft_state(&n->raft)) {
     case RAFT_FOLLOWER:
         return DR_NODE_FOLLOWER;
     case RAFT_CANDIDATE:
@@ -81,71 +79,55 @@ static enum dr_node_role find_role(int role)
     return role == RAFT_STANDBY ? DR_NODE_STANDBY : DR_NODE_SPARE;
 }
 
-/* Remember when each member last answered: libraft's own mark is cleared once per election time. */
-static void note_heard(struct dr_node *n, unsigned place, dr_mono_ms now)
+static void publish_members(struct dr_node *n, struct dr_node_status *s)
 {
-    const struct raft_progress *p = &n->raft.leader_state.progress[place];
-    if (p->recent_recv || p->match_index != n->heard_match[place]) {
-        n->heard_at[place] = now;
-        n->heard_match[place] = p->match_index;
+    const struct raft_server *servers = libraft_members(&n->raft)->servers;
+    dr_mono_ms now = dr_mono_now();
+    dr_contact_update(n);
+    s->is_voter = false;
+    s->member_count = n->contacts.count;
+    for (unsigned i = 0; i < s->member_count; i++) {
+        struct dr_node_member *m = &s->member[i];
+        m->id = servers[i].id;
+        dr_copy_text(m->address, sizeof m->address, servers[i].address);
+        m->role = find_role(servers[i].role);
+        s->is_voter = s->is_voter || (m->id == n->config.id && m->role == DR_NODE_VOTER);
+        dr_mono_ms heard_at = m->id == n->config.id ? now : n->contacts.of[i].heard_at;
+        m->heard_ms_ago = s->state == DR_NODE_LEADER && heard_at != 0 ? now - heard_at : -1;
     }
 }
 
-static void publish_members(struct dr_node *n, struct dr_node_status *s)
+uint64_t dr_loop_leader(struct dr_node *n, const char **address_out)
 {
-    const struct raft_configuration *c = &n->raft.configuration;
-    bool is_leader = n->raft.state == RAFT_LEADER && n->raft.leader_state.progress != NULL;
-    dr_mono_ms now = dr_mono_now();
-    if (n->heard_term != n->raft.current_term || n->heard_members != c->n) {
-        n->heard_term = n->raft.current_term;
-        n->heard_members = c->n;
-        memset(n->heard_at, 0, sizeof n->heard_at);
-        memset(n->heard_match, 0, sizeof n->heard_match);
+    raft_id id = 0;
+    const char *address = NULL;
+    if (!n->is_closing && raft_state(&n->raft) != RAFT_UNAVAILABLE) {
+        raft_leader(&n->raft, &id, &address);
     }
-    s->is_voter = false;
-    s->member_count = c->n < DR_NODE_MEMBERS_MAX ? c->n : DR_NODE_MEMBERS_MAX;
-    for (unsigned i = 0; i < s->member_count; i++) {
-        struct dr_node_member *m = &s->member[i];
-        m->id = c->servers[i].id;
-        dr_copy_text(m->address, sizeof m->address, c->servers[i].address);
-        m->role = find_role(c->servers[i].role);
-        m->match_index = 0;
-        m->heard_ms_ago = -1;
-        s->is_voter = s->is_voter || (m->id == n->config.id && m->role == DR_NODE_VOTER);
-        if (is_leader && m->id == n->config.id) {
-            m->match_index = n->raft.last_stored;
-            m->heard_ms_ago = 0;
-        } else if (is_leader) {
-            note_heard(n, i, now);
-            m->match_index = n->heard_match[i];
-            m->heard_ms_ago = n->heard_at[i] == 0 ? -1 : now - n->heard_at[i];
-        }
-    }
+    *address_out = address == NULL ? "" : address;
+    return id;
 }
 
 void dr_loop_publish(struct dr_node *n)
 {
-    raft_id leader = 0;
     const char *address = NULL;
-    if (n->raft.state != RAFT_UNAVAILABLE) {
-        raft_leader(&n->raft, &leader, &address);
-    }
+    uint64_t leader = dr_loop_leader(n, &address);
     bool is_abstaining = dr_rejoin_is_abstaining(n);
     (void)pthread_mutex_lock(&n->lock);
     struct dr_node_status *s = &n->status;
     enum dr_node_state state = s->state == DR_NODE_FAILED ? DR_NODE_FAILED : find_state(n);
     enum dr_node_state before = s->state;
-    bool is_news =
-        s->state != state || s->leader_id != leader || s->applied_index != n->raft.last_applied;
+    uint64_t applied = state == DR_NODE_FAILED ? s->applied_index : raft_last_applied(&n->raft);
+    bool is_news = s->state != state || s->leader_id != leader || s->applied_index != applied;
     s->state = state;
     s->is_abstaining = is_abstaining;
-    s->term = n->raft.current_term;
-    s->commit_index = n->raft.commit_index;
+    s->term = raft_current_term(&n->raft);
+    s->commit_index = raft_commit_index(&n->raft);
     s->last_index = raft_last_index(&n->raft);
-    s->applied_index = n->raft.last_applied;
-    s->snapshot_index = n->raft.log.snapshot.last_index;
+    s->applied_index = applied;
+    s->snapshot_index = n->snapshot_index;
     s->leader_id = leader;
-    dr_copy_text(s->leader_address, sizeof s->leader_address, address == NULL ? "" : address);
+    dr_copy_text(s->leader_address, sizeof s->leader_address, address);
     s->waiting = n->waiting_count;
     publish_members(n, s);
     if (is_news) {
@@ -155,7 +137,7 @@ void dr_loop_publish(struct dr_node *n)
     if (before != state) {
         dr_log(n->config.log, DR_LOG_INFO, "raft state", "id=%llu from=%s to=%s term=%llu",
                (unsigned long long)n->config.id, dr_node_state_name(before),
-               dr_node_state_name(state), n->raft.current_term);
+               dr_node_state_name(state), raft_current_term(&n->raft));
     }
 }
 
@@ -179,6 +161,7 @@ static enum dr_code open_transport(struct dr_node *n, struct dr_err *err)
     if (n->secret != NULL) {
         return dr_transport_open(&n->transport, &n->loop, &config, err);
     }
+    libraft_set_transport_version(&n->transport);
     int failure = raft_uv_tcp_init(&n->transport, &n->loop);
     if (failure != 0) {
         return fail_raft(err, failure, "raft listener", n->transport.errmsg);
@@ -205,7 +188,7 @@ static void close_transport(struct dr_node *n)
 
 static void on_raft_closed(struct raft *r)
 {
-    struct dr_node *n = r->data;
+    struct dr_node *n = libraft_data(r);
     raft_uv_close(&n->io);
     close_transport(n);
     uv_close((uv_handle_t *)&n->wake, NULL);
@@ -230,31 +213,18 @@ static void on_farewell(struct raft_transfer *req)
     close_raft(req->data);
 }
 
-static bool has_other_voter(const struct dr_node *n)
-{
-    for (unsigned i = 0; i < n->raft.configuration.n; i++) {
-        const struct raft_server *s = &n->raft.configuration.servers[i];
-        if (s->role == RAFT_VOTER && s->id != n->config.id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Hands leadership over before stopping, so that the others need not wait for an election. */
 static void leave(struct dr_node *n)
 {
-    if (n->is_leaving) {
+    if (n->leave_by != 0) {
         return;
     }
-    n->is_leaving = true;
-    if (n->raft.state == RAFT_LEADER && n->raft.transfer == NULL && has_other_voter(n)) {
-        n->farewell.data = n;
-        if (raft_transfer(&n->raft, &n->farewell, 0, on_farewell) == 0) {
-            return;
-        }
+    n->leave_by = dr_mono_now() + n->config.election_ms;
+    n->farewell.data = n;
+    if (raft_state(&n->raft) != RAFT_LEADER || libraft_is_handing_over(&n->raft) ||
+        raft_transfer(&n->raft, &n->farewell, 0, on_farewell) != 0) {
+        close_raft(n);
     }
-    close_raft(n);
 }
 
 /* --- the loop's callbacks --- */
@@ -283,9 +253,13 @@ static void on_wake(uv_async_t *handle)
     }
 }
 
+/* Also wakes the loop for on_prepare. */
 static void on_tick(uv_timer_t *handle)
 {
-    (void)handle; /* wakes the loop; on_prepare does the rest */
+    struct dr_node *n = handle->data;
+    if (n->leave_by != 0 && dr_mono_now() >= n->leave_by) {
+        close_raft(n); /* 0.22 would wait for the next leader without a limit */
+    }
 }
 
 static void on_prepare(uv_prepare_t *handle)
@@ -328,18 +302,16 @@ static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
         (void)fail_raft(err, failure, n->raft_dir, n->io.errmsg);
         goto out;
     }
-    assert(n->io.async_work != NULL);
-    n->io.version = 2; /* raft_uv_init fills in async_work, although it reports version 1 */
+    n->io.version = 2; /* 0.15 can encode snapshots in a thread, although it reports version 1 */
     raft_uv_set_connect_retry_delay(&n->io, CONNECT_RETRY_MS);
     dr_machine_init(n);
     failure = raft_init(&n->raft, &n->io, &n->raft_fsm, n->config.id, n->address);
     if (failure != 0) {
-        (void)fail_raft(err, failure, n->raft_dir, n->raft.errmsg);
+        (void)fail_raft(err, failure, n->raft_dir, raft_errmsg(&n->raft));
         raft_uv_close(&n->io);
         goto out;
     }
-    n->raft.data = n;
-    dr_candidacy_guard(n);
+    dr_filter_install(n);
     return DR_OK;
 out:
     close_transport(n);
@@ -349,7 +321,7 @@ out:
 static void configure_raft(struct dr_node *n)
 {
     const struct dr_node_config *c = &n->config;
-    uint32_t election_ms = c->election_ms == 0 ? ELECTION_MS : c->election_ms;
+    uint32_t election_ms = c->election_ms;
     uint32_t beat_ms = c->heartbeat_ms == 0 ? (election_ms + 9) / 10 : c->heartbeat_ms;
     raft_set_election_timeout(&n->raft, election_ms);
     raft_set_heartbeat_timeout(&n->raft, beat_ms);
@@ -357,6 +329,7 @@ static void configure_raft(struct dr_node *n)
      * longer than any caller waits. */
     raft_set_install_snapshot_timeout(&n->raft, SNAPSHOT_RESEND_ELECTIONS * election_ms);
     raft_set_pre_vote(&n->raft, true);
+    libraft_lift_limits(&n->raft);
     raft_set_snapshot_threshold(&n->raft, c->snapshot_threshold == 0 ? SNAPSHOT_THRESHOLD
                                                                      : c->snapshot_threshold);
     raft_set_snapshot_trailing(&n->raft, c->snapshot_trailing == 0 ? SNAPSHOT_TRAILING
@@ -457,7 +430,7 @@ static enum dr_code find_alone(struct dr_node *n, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    const struct raft_configuration *c = &n->raft.configuration;
+    const struct raft_configuration *c = libraft_members(&n->raft);
     if (c->n != 1 || c->servers[0].id != n->config.id) {
         rc = dr_fail(err, DR_CONFLICT,
                      "the other members know this peer by another address than %s; start it there, "

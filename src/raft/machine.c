@@ -15,6 +15,7 @@ void dr_node_fail(struct dr_node *n, const struct dr_err *why)
     if (is_first) {
         n->status.state = DR_NODE_FAILED;
         n->status.failure = *why;
+        n->status.applied_index = raft_last_applied(&n->raft);
         (void)pthread_cond_broadcast(&n->changed);
     }
     (void)pthread_mutex_unlock(&n->lock);
@@ -31,21 +32,19 @@ static bool is_failed(const struct dr_node *n)
 }
 
 /* libraft advances its index after each entry that was applied, so the one at hand is the next.
- * A code other than 0 leaves it where it is: the entry is not applied until the next start. */
+ * libraft is not told of a failure, because 0.22 would abort. Its index lives only in memory, so
+ * the next start applies the entry again. */
 static int apply_entry(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result_out)
 {
     struct dr_node *n = fsm->data;
-    uint64_t index = n->raft.last_applied + 1;
+    uint64_t index = raft_last_applied(&n->raft) + 1;
     struct entry_header h;
     struct dr_err err = {0};
     struct dr_apply_result result = {.code = DR_OK};
     const char *entry = NULL;
     *result_out = NULL;
-    if (n->is_peeking) {
+    if (n->is_peeking || is_failed(n)) {
         return 0;
-    }
-    if (is_failed(n)) {
-        return RAFT_IOERR;
     }
     enum dr_code rc = dr_wire_get_entry(buf, &h, &entry, &err);
     if (rc == DR_UNSUPPORTED) {
@@ -61,7 +60,7 @@ static int apply_entry(struct raft_fsm *fsm, const struct raft_buffer *buf, void
         json_decref(result.value);
         dr_wrap(&err, "apply log entry %llu", (unsigned long long)index);
         dr_node_fail(n, &err);
-        return RAFT_IOERR;
+        return 0;
     }
     dr_ask_applied(n, index, &h, &result);
     return 0;
@@ -71,8 +70,9 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
 {
     struct dr_node *n = fsm->data;
     struct dr_err err = {0};
-    if (n->is_peeking || is_failed(n)) {
-        return RAFT_IOERR;
+    /* During a change, both versions of libraft may store members that do not match the index. */
+    if (n->is_peeking || is_failed(n) || libraft_is_changing_members(&n->raft)) {
+        return RAFT_BUSY;
     }
     assert(n->held == NULL); /* libraft makes one snapshot at a time */
     *n_bufs = 1;
@@ -87,36 +87,8 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
         n->held = NULL;
         return RAFT_NOMEM;
     }
-    n->held_index = n->raft.last_applied;
+    n->held_index = raft_last_applied(&n->raft);
     return 0;
-}
-
-/* On a worker thread: touches the held state only. After a failure here, libraft
- * tries again after the next entry. */
-static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
-{
-    struct dr_node *n = fsm->data;
-    struct dr_err err = {0};
-    char *text = NULL;
-    size_t bytes = 0;
-    (void)n_bufs;
-    enum dr_code rc = n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, &err);
-    if (rc == DR_OK && bytes > DR_SNAPSHOT_BYTES_MAX) {
-        rc = dr_fail(&err, DR_REFUSED, "a snapshot of %zu bytes is larger than the %d allowed",
-                     bytes, DR_SNAPSHOT_BYTES_MAX);
-    }
-    if (rc == DR_OK) {
-        (*bufs)->len = dr_wire_snapshot_bytes(bytes);
-        (*bufs)->base = raft_malloc((*bufs)->len);
-        rc = (*bufs)->base == NULL ? dr_fail_nomem(&err) : DR_OK;
-    }
-    if (rc == DR_OK) {
-        dr_wire_put_snapshot((*bufs)->base, n->held_index, text, bytes);
-    } else {
-        dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
-    }
-    dr_free(text);
-    return rc == DR_OK ? 0 : RAFT_NOMEM;
 }
 
 static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
@@ -135,21 +107,42 @@ static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     return 0;
 }
 
-/* On success the buffer is ours to free, otherwise libraft frees it. */
-static int restore_snapshot(struct raft_fsm *fsm, struct raft_buffer *buf)
+/* With 0.15 on a worker thread, so it touches only the held state. After a failure, libraft tries
+ * again later. */
+static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
+    struct dr_err err = {0};
+    char *text = NULL;
+    size_t bytes = 0;
+    enum dr_code rc = n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, &err);
+    if (rc == DR_OK && bytes > DR_SNAPSHOT_BYTES_MAX) {
+        rc = dr_fail(&err, DR_REFUSED, "a snapshot of %zu bytes is larger than the %d allowed",
+                     bytes, DR_SNAPSHOT_BYTES_MAX);
+    }
+    if (rc == DR_OK) {
+        (*bufs)->len = dr_wire_snapshot_bytes(bytes);
+        (*bufs)->base = raft_malloc((*bufs)->len);
+        rc = (*bufs)->base == NULL ? dr_fail_nomem(&err) : DR_OK;
+    }
+    if (rc == DR_OK) {
+        dr_wire_put_snapshot((*bufs)->base, n->held_index, text, bytes);
+    } else {
+        dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
+    }
+    dr_free(text);
+    if (rc != DR_OK && !LIBRAFT_ENDS_FAILED_WORK) {
+        (void)end_snapshot(fsm, bufs, n_bufs);
+    }
+    return rc == DR_OK ? 0 : RAFT_NOMEM;
+}
+
+static void restore(struct dr_node *n, const struct raft_buffer *buf)
+{
     struct dr_err err = {0};
     uint64_t index = 0;
     const char *text = NULL;
     size_t bytes = 0;
-    if (n->is_peeking) {
-        raft_free(buf->base);
-        return 0;
-    }
-    if (is_failed(n)) {
-        return RAFT_IOERR;
-    }
     enum dr_code rc = dr_wire_get_snapshot(buf, &index, &text, &bytes, &err);
     if (rc == DR_OK) {
         rc = n->fsm.restore(n->fsm.arg, index, text, bytes, &err);
@@ -157,11 +150,20 @@ static int restore_snapshot(struct raft_fsm *fsm, struct raft_buffer *buf)
     if (rc != DR_OK) {
         dr_wrap(&err, "restore snapshot of entry %llu", (unsigned long long)index);
         dr_node_fail(n, &err);
-        return RAFT_IOERR;
+        return;
     }
     dr_log(n->config.log, DR_LOG_INFO, "raft snapshot restored", "id=%llu index=%llu bytes=%zu",
            (unsigned long long)n->config.id, (unsigned long long)index, bytes);
+    n->snapshot_index = index;
     dr_ask_skipped(n, index);
+}
+
+static int restore_snapshot(struct raft_fsm *fsm, struct raft_buffer *buf)
+{
+    struct dr_node *n = fsm->data;
+    if (!n->is_peeking && !is_failed(n)) {
+        restore(n, buf);
+    }
     raft_free(buf->base);
     return 0;
 }

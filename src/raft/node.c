@@ -18,7 +18,7 @@
 #include "base/str.h"
 #include "raft/raft_private.h"
 
-enum { PEER_FORMAT = 1 };
+enum { PEER_FORMAT = 1, ELECTION_MS = 1000 };
 #define ID_MAX ((uint64_t)1 << 53) /* the largest integer that every JSON client can hold */
 
 const char *dr_node_state_name(enum dr_node_state s)
@@ -221,6 +221,7 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
     (void)pthread_mutex_init(&n->lock, NULL);
     n->config = *config;
     n->config.fsm = NULL;
+    n->config.election_ms = config->election_ms == 0 ? ELECTION_MS : config->election_ms;
     n->lock_fd = -1;
     n->is_over = true;
     n->nonce = dr_random();

@@ -96,9 +96,7 @@ struct dr_node_member {
     uint64_t id;
     char address[DR_NODE_ADDRESS_BYTES_MAX];
     enum dr_node_role role;
-    /* The rest only on the leader; elsewhere 0 and -1. */
-    uint64_t match_index;
-    int64_t heard_ms_ago; /* since its last answer; -1: never in this term */
+    int64_t heard_ms_ago; /* since its last answer; -1: never in this term, or not the leader */
 };
 struct dr_node_status {
     enum dr_node_state state;

@@ -42,4 +42,5 @@ void dr_quiet_transport(struct raft_uv_transport *t)
         .connect = quiet_connect,
         .close = quiet_close,
     };
+    libraft_set_transport_version(t);
 }

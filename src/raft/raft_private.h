@@ -7,11 +7,10 @@
 #define DR_RAFT_RAFT_PRIVATE_H
 
 #include <pthread.h>
-#include <raft.h>
-#include <raft/uv.h>
 #include <uv.h>
 
 #include "base/clock.h"
+#include "raft/libraft.h"
 #include "raft/node.h"
 
 enum node_ask { ASK_PROPOSE, ASK_BARRIER, ASK_ADD, ASK_ASSIGN, ASK_REMOVE, ASK_TRANSFER };
@@ -46,20 +45,36 @@ struct node_batch {
     struct dr_node *node;
 };
 
-/* libraft's own functions, which candidacy.c wraps, and a handover that waits for the disk. */
-struct candidacy {
-    int (*start)(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb tick,
-                 raft_io_recv_cb receive);
+struct filter {
+    struct raft_io inner; /* the functions that filter.c wraps */
     raft_io_tick_cb tick;
     raft_io_recv_cb receive;
-    struct raft_message handover;
+    struct raft_message handover; /* waits for the disk */
     bool has_handover;
+    struct raft_io_snapshot_put put, *asked_put; /* asked_put: libraft's request, while it runs */
+    uint64_t put_index, put_term;                /* of the newest snapshot */
+};
+
+struct contact {
+    uint64_t id;
+    dr_mono_ms heard_at, accepted_at; /* its last answer, and the last that was not a rejection */
+    uint64_t accepted_index;
+    struct raft_request_vote_result vote; /* the answer that the last request for its vote wants */
+    bool is_vote_awaited;
+};
+struct contacts {
+    uint64_t term;
+    unsigned count;
+    struct contact of[DR_NODE_MEMBERS_MAX]; /* by place in the configuration */
 };
 
 /* A node that lost entries abstains until it has stored what the leader of `term` had. */
 struct rejoin {
     bool is_abstaining;
     uint64_t term, index;
+    /* As the leader of such a node. */
+    struct raft_transfer handover;
+    uint64_t handover_term;
 };
 
 struct dr_node {
@@ -82,19 +97,17 @@ struct dr_node {
     struct raft_io io;
     struct raft_fsm raft_fsm;
     struct raft raft;
-    struct candidacy candidacy;
+    struct filter filter;
+    struct contacts contacts;
     struct rejoin rejoin;
     struct raft_transfer farewell; /* of a graceful stop */
     uint64_t nonce;                /* set once: tells our tokens from those of an earlier run */
     struct node_request *first_waiting, *last_waiting; /* proposals by index */
     uint32_t waiting_count;
     void *held; /* state of the snapshot being written */
-    uint64_t held_index;
-    bool is_leaving, is_closing;
-    dr_mono_ms heard_at[DR_NODE_MEMBERS_MAX]; /* by place in the configuration */
-    uint64_t heard_match[DR_NODE_MEMBERS_MAX];
-    uint64_t heard_term;
-    unsigned heard_members;
+    uint64_t held_index, snapshot_index;
+    dr_mono_ms leave_by; /* 0: not leaving */
+    bool is_closing;
 
     pthread_mutex_t lock;
     pthread_cond_t changed; /* status, or start and end of the thread */
@@ -150,6 +163,8 @@ enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err);
 /* --- loop.c: the thread --- */
 void *dr_loop_main(void *arg);
 void dr_loop_publish(struct dr_node *n);
+/* The leader, or 0 and "". The address is valid until libraft's next event. */
+uint64_t dr_loop_leader(struct dr_node *n, const char **address_out);
 enum dr_code dr_loop_code(int raft_code);
 
 /* --- transport.c: libuv TCP between peers that prove to know one secret --- */
@@ -181,10 +196,18 @@ enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err);
 bool dr_rejoin_is_abstaining(struct dr_node *n);
 /* True: *out is a waived vote that this candidate may count now. */
 bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out);
-/* False: libraft must not see the message, and it has been released. */
+/* False: libraft must not see the message. */
 bool dr_rejoin_admit(struct dr_node *n, struct raft_message *message);
 
-/* candidacy.c: call between raft_init and raft_start. */
-void dr_candidacy_guard(struct dr_node *n);
+/* --- contact.c --- */
+const struct raft_server *dr_contact_find_member(const struct dr_node *n, uint64_t id);
+/* Brings n->contacts in line with libraft's term and members. */
+void dr_contact_update(struct dr_node *n);
+struct contact *dr_contact_find(struct dr_node *n, uint64_t id); /* NULL: not a member */
+void dr_contact_note_sent(struct dr_node *n, const struct raft_message *message);
+void dr_contact_note_received(struct dr_node *n, const struct raft_message *message);
+
+/* --- filter.c: call between raft_init and raft_start --- */
+void dr_filter_install(struct dr_node *n);
 
 #endif

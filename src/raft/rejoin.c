@@ -99,8 +99,8 @@ enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err)
 bool dr_rejoin_is_abstaining(struct dr_node *n)
 {
     struct rejoin *r = &n->rejoin;
-    if (r->is_abstaining &&
-        (n->raft.state == RAFT_LEADER || (r->term != 0 && n->raft.last_stored >= r->index))) {
+    if (r->is_abstaining && (raft_state(&n->raft) == RAFT_LEADER ||
+                             (r->term != 0 && libraft_stored_index(&n->raft) >= r->index))) {
         r->is_abstaining = false;
         if (unlink(n->abstain_path) != 0 || dr_dir_sync(n->dir, NULL) != DR_OK) {
             dr_log(n->config.log, DR_LOG_WARN,
@@ -134,29 +134,26 @@ static bool is_waived(struct dr_node *n, uint64_t id)
 /* Every other vote is required. So a term still has one leader, and it has the newest log left. */
 bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out)
 {
-    const struct raft *r = &n->raft;
-    const struct raft_server *missing = NULL;
-    unsigned voter = 0;
-    for (unsigned i = 0; r->state == RAFT_CANDIDATE && i < r->configuration.n; i++) {
-        const struct raft_server *s = &r->configuration.servers[i];
-        if (s->role != RAFT_VOTER || r->candidate_state.votes[voter++]) {
+    const struct contact *missing = NULL;
+    if (raft_state(&n->raft) != RAFT_CANDIDATE) {
+        return false;
+    }
+    dr_contact_update(n);
+    for (unsigned i = 0; i < n->contacts.count; i++) {
+        const struct contact *c = &n->contacts.of[i];
+        if (!c->is_vote_awaited || libraft_members(&n->raft)->servers[i].role != RAFT_VOTER) {
             continue;
         }
-        if (!is_waived(n, s->id)) {
+        if (!is_waived(n, c->id)) {
             return false;
         }
-        missing = s;
+        missing = c;
     }
     if (missing != NULL) {
-        *out =
-            (struct raft_message){.type = RAFT_IO_REQUEST_VOTE_RESULT,
-                                  .server_id = missing->id,
-                                  .server_address = missing->address,
-                                  .request_vote_result = {.term = r->current_term,
-                                                          .vote_granted = true,
-                                                          .pre_vote = r->candidate_state.in_pre_vote
-                                                                          ? raft_tribool_true
-                                                                          : raft_tribool_false}};
+        *out = (struct raft_message){.type = RAFT_REQUEST_VOTE_RESULT,
+                                     .server_id = missing->id,
+                                     .server_address = "",
+                                     .request_vote_result = missing->vote};
     }
     return missing != NULL;
 }
@@ -170,47 +167,68 @@ static void note_leader(struct dr_node *n, const struct raft_append_entries *sen
     }
 }
 
-/* libraft ignores the rejection of an entry that the follower has acknowledged before. */
-static void rewind_follower(struct dr_node *n, const struct raft_message *message)
+/* The voter that has accepted entries most recently, or 0 if none has within an election time. */
+static uint64_t choose_heir(const struct dr_node *n)
 {
-    const struct raft_append_entries_result *result = &message->append_entries_result;
-    if (n->raft.state != RAFT_LEADER || result->rejected == 0 ||
-        result->term != n->raft.current_term) {
-        return;
-    }
-    for (unsigned i = 0; i < n->raft.configuration.n; i++) {
-        struct raft_progress *p = &n->raft.leader_state.progress[i];
-        if (n->raft.configuration.servers[i].id == message->server_id &&
-            result->last_log_index < p->match_index) {
-            p->match_index = result->last_log_index;
+    dr_mono_ms newest = dr_mono_now() - n->config.election_ms;
+    uint64_t heir = 0;
+    for (unsigned i = 0; i < n->contacts.count; i++) {
+        const struct contact *c = &n->contacts.of[i];
+        if (libraft_members(&n->raft)->servers[i].role == RAFT_VOTER && c->accepted_at != 0 &&
+            c->accepted_at > newest) {
+            newest = c->accepted_at;
+            heir = c->id;
         }
     }
+    return heir;
 }
 
-static void release(struct raft_message *message)
+/* A leader never resends what a member has accepted in its term, so the term has to end. A handover
+ * does that at once. If it is impossible or has failed, a higher term makes the leader step down.
+ */
+static bool end_term(struct dr_node *n, struct raft_message *message)
 {
-    if (message->type == RAFT_IO_APPEND_ENTRIES && message->append_entries.n_entries > 0) {
-        raft_free(message->append_entries.entries[0].batch);
-        raft_free(message->append_entries.entries);
-    } else if (message->type == RAFT_IO_INSTALL_SNAPSHOT) {
-        raft_configuration_close(&message->install_snapshot.conf);
-        raft_free(message->install_snapshot.data.base);
+    struct rejoin *r = &n->rejoin;
+    if (libraft_is_handing_over(&n->raft)) {
+        return false;
     }
+    uint64_t heir = r->handover_term == n->contacts.term ? 0 : choose_heir(n);
+    r->handover_term = n->contacts.term;
+    dr_log(n->config.log, DR_LOG_WARN,
+           "a member has lost entries: electing a leader to resend them", "member=%llu heir=%llu",
+           message->server_id, (unsigned long long)heir);
+    if (heir != 0 && raft_transfer(&n->raft, &r->handover, heir, NULL) == 0) {
+        return false;
+    }
+    message->append_entries_result.term++;
+    return true;
+}
+
+/* A rejection of what the member has accepted before is either late, or shows a loss. */
+static bool admit_result(struct dr_node *n, struct raft_message *message)
+{
+    const struct raft_append_entries_result *result = &message->append_entries_result;
+    const struct contact *c = dr_contact_find(n, message->server_id);
+    if (c == NULL || raft_state(&n->raft) != RAFT_LEADER || result->term != n->contacts.term ||
+        result->rejected == 0 ||
+        (result->rejected > c->accepted_index && result->last_log_index >= c->accepted_index)) {
+        return true;
+    }
+    return dr_mono_now() - c->accepted_at > n->config.election_ms && end_term(n, message);
 }
 
 bool dr_rejoin_admit(struct dr_node *n, struct raft_message *message)
 {
-    const struct raft_configuration *members = &n->raft.configuration;
-    if (n->raft.state == RAFT_LEADER && members->n == 1 && members->servers[0].id == n->config.id) {
-        release(message); /* from another cluster, whose log must not mix with this one */
-        return false;
+    const struct raft_configuration *members = libraft_members(&n->raft);
+    if (raft_state(&n->raft) == RAFT_LEADER && members->n == 1 &&
+        members->servers[0].id == n->config.id) {
+        return false; /* from another cluster, whose log must not mix with this one */
     }
-    if (message->type == RAFT_IO_APPEND_ENTRIES) {
+    if (message->type == RAFT_APPEND_ENTRIES) {
         note_leader(n, &message->append_entries);
-    } else if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT) {
-        rewind_follower(n, message);
+    } else if (message->type == RAFT_APPEND_ENTRIES_RESULT) {
+        return admit_result(n, message);
     }
-    bool is_election =
-        message->type == RAFT_IO_REQUEST_VOTE || message->type == RAFT_IO_TIMEOUT_NOW;
+    bool is_election = message->type == RAFT_REQUEST_VOTE || message->type == RAFT_TIMEOUT_NOW;
     return !is_election || !dr_rejoin_is_abstaining(n);
 }

@@ -562,6 +562,7 @@ enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
                                        .listen = listen_for_peers,
                                        .connect = connect_peer,
                                        .close = close_transport};
+    libraft_set_transport_version(base);
     if (t == NULL) {
         return dr_fail_nomem(err);
     }

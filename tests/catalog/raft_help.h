@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clusters of raft_peer processes on loopback, for tests that kill and stop them. */
+/* Clusters of raft_peer processes on loopback, for tests that kill and stop them.
+ *
+ * $RAFT_OTHER_PEER names a second program. Every other peer runs it, and each restart changes
+ * sides.
+ */
 #ifndef DR_TESTS_CATALOG_RAFT_HELP_H
 #define DR_TESTS_CATALOG_RAFT_HELP_H
 
@@ -30,6 +34,7 @@ enum { PEERS_MAX = 6, LINE_BYTES = 4096, ANSWER_MS = 90000, TRIES_MAX = 200 };
 struct peer {
     pid_t pid; /* 0: not running */
     int in, out;
+    unsigned start_count;
     char address[32];
     char dir[128];
     const char *options;  /* NULL: the cluster's */
@@ -90,7 +95,8 @@ static inline void exec_peer(struct cluster *c, unsigned id, bool is_first, cons
     (void)snprintf(number, sizeof number, "%u", id);
     const struct peer *p = &c->peer[id];
     (void)snprintf(options, sizeof options, "%s", p->options == NULL ? c->options : p->options);
-    argv[argc++] = self;
+    char *other = getenv("RAFT_OTHER_PEER");
+    argv[argc++] = other != NULL && (id + p->start_count) % 2 == 0 ? other : self;
     argv[argc++] = number;
     argv[argc++] = c->peer[id].address;
     argv[argc++] = c->peer[id].dir;
@@ -109,7 +115,7 @@ static inline void exec_peer(struct cluster *c, unsigned id, bool is_first, cons
     if (p->log_path != NULL && freopen(p->log_path, "a", stderr) == NULL) {
         _exit(127);
     }
-    (void)execv(self, argv);
+    (void)execv(argv[0], argv);
     _exit(127);
 }
 
@@ -137,6 +143,7 @@ static inline void start_peer(struct cluster *c, unsigned id, const char *fault)
     (void)close(in[0]);
     (void)close(out[1]);
     p->pid = pid;
+    p->start_count++;
     p->in = in[1];
     p->out = out[0];
 }

@@ -271,6 +271,45 @@ static void a_joiner_gets_a_log_that_is_gone_already(void **state)
     end_cluster(&c);
 }
 
+static void empty_folder_of(struct cluster *c, unsigned id)
+{
+    char command[160];
+    kill_peer(c, id);
+    (void)snprintf(command, sizeof command, "rm -r '%s'", c->peer[id].dir);
+    assert_int_equal(system(command), 0);
+    start_ready(c, id);
+}
+
+/* First from the log, then from a snapshot. A standby's only voter has nobody to hand over to. */
+static void a_member_that_lost_its_folder_gets_everything_again(void **state)
+{
+    (void)state;
+    struct cluster c;
+    start_cluster(&c, "toy election=1000 threshold=20 trailing=5");
+    grow(&c, 1);
+    start_ready(&c, 2);
+    (void)ask(&c, 1, "add 10000 2 %s", c.peer[2].address);
+    (void)ask(&c, 1, "assign 10000 2 standby");
+    uint64_t index = propose(&c, 0, "for the standby");
+    uint64_t hash = assert_equal_states(&c, index);
+    (void)poll(NULL, 0, 300); /* time for its answer: a loss matters only after that */
+    empty_folder_of(&c, 2);
+    assert_int_equal(assert_equal_states(&c, index), hash);
+
+    (void)ask(&c, find_leader(&c, 0), "assign 20000 2 voter");
+    assert_true(is_answer(&c, "OK"));
+    join(&c, 3);
+    for (int i = 0; i < 40; i++) {
+        index = propose(&c, 0, "more than the log keeps");
+    }
+    hash = assert_equal_states(&c, index);
+    unsigned lost = find_leader(&c, 0) == 3 ? 2 : 3;
+    empty_folder_of(&c, lost);
+    assert_int_equal(assert_equal_states(&c, index), hash);
+    (void)assert_equal_states(&c, propose(&c, 0, "whole again"));
+    end_cluster(&c);
+}
+
 static void a_peer_on_its_own_may_get_an_address_and_company(void **state)
 {
     (void)state;
@@ -509,6 +548,7 @@ int main(void)
         cmocka_unit_test(a_leader_cut_off_answers_truthfully),
         cmocka_unit_test(peers_join_leave_and_hand_over),
         cmocka_unit_test(a_joiner_gets_a_log_that_is_gone_already),
+        cmocka_unit_test(a_member_that_lost_its_folder_gets_everything_again),
         cmocka_unit_test(a_peer_on_its_own_may_get_an_address_and_company),
         cmocka_unit_test(a_peer_whose_disk_fails_stops_and_repeats_the_entry_later),
     };
