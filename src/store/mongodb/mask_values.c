@@ -192,7 +192,7 @@ static struct place enter(const struct place *p)
     return inner;
 }
 
-static void visit_field(struct visit *v, struct place start, const char *rest);
+static void visit_field(struct visit *v, struct place *start, const char *rest);
 
 static void visit_elements(struct visit *v, const struct place *array, const char *rest)
 {
@@ -212,28 +212,29 @@ static void visit_elements(struct visit *v, const struct place *array, const cha
                                (inner.is_there && !has_kept_others(&v->masker->masks, v->mask->name,
                                                                    (size_t)(rest - v->mask->name),
                                                                    &inner.value, &inner.now));
-            visit_field(v, inner, rest);
+            visit_field(v, &inner, rest);
         }
     }
 }
 
-/* It recurses once for each part of the mask's name. */
-static void visit_field(struct visit *v, struct place start, const char *rest)
+/* Moves `start` to the field. It recurses once for each part of the mask's name. */
+static void visit_field(struct visit *v, struct place *start, const char *rest)
 {
     struct dr_str *path = &v->masker->path;
     const int bytes = (int)strcspn(rest, ".");
-    if (!bson_iter_find_w_len(&start.value, rest, bytes)) {
+    if (!bson_iter_find_w_len(&start->value, rest, bytes)) {
         return;
     }
-    start.is_there = start.is_there && bson_iter_find_w_len(&start.now, rest, bytes);
+    start->is_there = start->is_there && bson_iter_find_w_len(&start->now, rest, bytes);
     dr_str_addf(path, "%s%.*s", path->len > 0 ? "." : "", bytes, rest);
     rest += bytes + (rest[bytes] == '.');
-    if (BSON_ITER_HOLDS_ARRAY(&start.value) && (*rest != '\0' || v->mask->kind != DR_MASK_NULL)) {
-        visit_elements(v, &start, rest);
+    if (BSON_ITER_HOLDS_ARRAY(&start->value) && (*rest != '\0' || v->mask->kind != DR_MASK_NULL)) {
+        visit_elements(v, start, rest);
     } else if (*rest == '\0') {
-        visit_value(v, &start);
-    } else if (BSON_ITER_HOLDS_DOCUMENT(&start.value)) {
-        visit_field(v, enter(&start), rest);
+        visit_value(v, start);
+    } else if (BSON_ITER_HOLDS_DOCUMENT(&start->value)) {
+        struct place inner = enter(start);
+        visit_field(v, &inner, rest);
     }
 }
 
@@ -248,7 +249,8 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
     start.is_there = now != NULL && bson_iter_init(&start.now, now);
     for (v.mask = m->masks.mask; v.mask < m->masks.mask + m->masks.count; v.mask++) {
         m->path.len = 0;
-        visit_field(&v, start, v.mask->name);
+        struct place at = start;
+        visit_field(&v, &at, v.mask->name);
     }
     v.state.is_same_document = v.state.is_same_document || v.state.overwritten == NULL ||
                                has_kept_others(&m->masks, "", 0, &start.value, &start.now);

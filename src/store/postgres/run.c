@@ -335,7 +335,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
             return rc;
         }
         break;
-    case PGRES_PIPELINE_SYNC:
+    default: /* later versions of libpq have more */
         break;
     }
     c->is_lost = true;

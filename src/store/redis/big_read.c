@@ -142,8 +142,8 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
     enum dr_code rc = c.argv == NULL || c.bytes == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < FIXED_WORDS + fields; i++) {
         const redisReply *field = i < FIXED_WORDS ? NULL : list->element[2 * (i - FIXED_WORDS)];
-        c.argv[i] = field != NULL ? field->str : fixed[i];
-        c.bytes[i] = field != NULL ? field->len : i == 1 ? r->key->key_len : strlen(fixed[i]);
+        c.argv[i] = i < FIXED_WORDS ? fixed[i] : field->str;
+        c.bytes[i] = i >= FIXED_WORDS ? field->len : i == 1 ? r->key->key_len : strlen(fixed[i]);
     }
     if (rc == DR_OK) {
         rc = exchange(r, &c, err);

@@ -12,10 +12,10 @@
 
 #include "tables/catalog/table.h"
 
+#define NOWHERE UINT32_MAX
 enum {
     IS_ON = 1,  /* the new layout has a copy here */
     WAS_ON = 2, /* the current layout has one */
-    NOWHERE = UINT32_MAX,
     COST_MAX = INT32_MAX / 2,
     /* Up to this product of copies and nodes, loads are levelled along paths of any length. Above
        it single steps are used, which need the same number of moves unless a constraint interferes.
