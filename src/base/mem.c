@@ -11,13 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/sanitizer.h"
+
 /* ASan sees an arena's block as one allocation, so it is told which bytes were handed out. */
-#if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
-#if __has_feature(address_sanitizer)
-#define HAS_ASAN
-#endif
-#endif
-#if defined(HAS_ASAN) || defined(__SANITIZE_ADDRESS__)
+#ifdef DR_HAS_ASAN
 #include <sanitizer/asan_interface.h>
 enum { ARENA_GAP_BYTES = 1 };
 #else

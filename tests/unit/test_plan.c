@@ -4,6 +4,7 @@
  * whole process. */
 #include <sys/resource.h>
 
+#include "base/sanitizer.h"
 #include "support/asserts.h"
 #include "unit/plan_world.h"
 
@@ -464,15 +465,7 @@ static void same_facts_give_the_same_plan_and_other_facts_another(void **state)
     free_world(w);
 }
 
-#if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define IS_SANITIZED
-#endif
-#elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define IS_SANITIZED
-#endif
-
-#if defined(IS_SANITIZED)
+#if defined(DR_IS_SANITIZED)
 /* Fewer, for the time it takes; freed memory stays in quarantine, 256 MB of it. */
 enum { MANY_CHUNKS = 25 * 1000, PEAK_KB_MAX = 400 * 1024 };
 #else

@@ -2,17 +2,10 @@
 /* The promises of queue/ about putting, leasing and finishing. */
 #include <sys/resource.h>
 
+#include "base/sanitizer.h"
 #include "engine/queue/archives.h"
 #include "support/asserts.h"
 #include "unit/queue_help.h"
-
-#if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define IS_SANITIZED
-#endif
-#elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define IS_SANITIZED
-#endif
 
 /* --- putting ---------------------------------------------------------------------------------- */
 
@@ -210,7 +203,7 @@ static void a_hundred_thousand_steps_are_put_in_flat_memory(void **state)
     long before = peak_kb();
     int64_t id = put_long(r, steps);
     long grown = peak_kb() - before;
-#if !defined(IS_SANITIZED) /* sanitizers keep what was freed */
+#if !defined(DR_IS_SANITIZED) /* sanitizers keep what was freed */
     if (grown > 8 * 1024) {
         print_error("grew by %ld KB\n", grown);
     }

@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "base/sanitizer.h"
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "jobs/redis_stats/keyseq.h"
@@ -476,15 +477,7 @@ static void print_reads_well(void **state)
     dr_str_fini(&text);
 }
 
-#if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define IS_SANITIZED
-#endif
-#elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define IS_SANITIZED
-#endif
-
-#if defined(IS_SANITIZED)
+#if defined(DR_IS_SANITIZED)
 enum { PEAK_KB_MAX = 400 * 1024 }; /* freed memory stays in quarantine, 256 MB of it */
 #else
 enum { PEAK_KB_MAX = 2 * 1024 };
