@@ -223,6 +223,7 @@ if(DROVER_BENCH)
         # What drover is compared with: nothing of drover in it.
         add_executable(mongo_loop bench/mongo_loop.c)
         target_link_libraries(mongo_loop PRIVATE libraries)
+        target_compile_definitions(mongo_loop PRIVATE _GNU_SOURCE)
     endif()
 endif()
 
