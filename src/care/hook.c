@@ -127,6 +127,19 @@ static int make_input(const char *text)
     return fd;
 }
 
+/* The environment without the variables that the portable archive's launcher added for drover's
+ * own libraries. They are the last ones, from DROVER_PORTABLE on. Free the list, not its texts. */
+static char **copy_user_environment(void)
+{
+    static const char mark[] = "DROVER_PORTABLE=";
+    size_t count = 0;
+    while (environ[count] != NULL && strncmp(environ[count], mark, sizeof mark - 1) != 0) {
+        count++;
+    }
+    char **list = dr_calloc(count + 1, sizeof *list);
+    return list == NULL ? NULL : memcpy(list, environ, count * sizeof *list);
+}
+
 static int start_program(char *const *word, int input, pid_t *pid_out)
 {
     posix_spawn_file_actions_t files;
@@ -151,7 +164,10 @@ static int start_program(char *const *word, int input, pid_t *pid_out)
     bad |= posix_spawnattr_setpgroup(&how, 0);
     bad |= posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
                                               POSIX_SPAWN_SETPGROUP);
-    int failed = bad != 0 ? ENOMEM : posix_spawnp(pid_out, word[0], &files, &how, word, environ);
+    char **variables = copy_user_environment();
+    bad |= variables == NULL;
+    int failed = bad != 0 ? ENOMEM : posix_spawnp(pid_out, word[0], &files, &how, word, variables);
+    dr_free(variables);
     (void)posix_spawnattr_destroy(&how);
     (void)posix_spawn_file_actions_destroy(&files);
     return failed;

@@ -267,7 +267,11 @@ static bool set_body(struct open_request *r, const struct dr_http_request *reque
 static bool set_authorities(const struct dr_http *h, CURL *easy)
 {
     if (h->ca_path == NULL) {
-        return true;
+        /* OpenSSL reads this variable for the other stores, but libcurl does not. */
+        const char *named = getenv("SSL_CERT_FILE");
+        return named == NULL || named[0] == '\0' ||
+               (curl_easy_setopt(easy, CURLOPT_CAINFO, named) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, named) == CURLE_OK);
     }
     const char *file = h->is_ca_folder ? NULL : h->ca_path;
     const char *folder = h->is_ca_folder ? h->ca_path : NULL;
