@@ -6,7 +6,7 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo quick test coverage check format bench fuzz soak clean installed install package
+.PHONY: all deps demo quick test coverage check format bench fuzz soak clean installed install package portable
 
 all: deps
 	@cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
@@ -25,6 +25,10 @@ install: installed
 package: installed
 	@tools/deps.sh package
 	@packaging/deb.sh $(B) $(B)/packages
+
+portable: installed
+	@tools/deps.sh package
+	@packaging/portable.sh $(B) $(B)/packages
 
 demo: all
 	@tools/deps.sh demo
