@@ -54,13 +54,13 @@ function(probe name headers names)
     return(PROPAGATE failed files)
 endfunction()
 
-# library(NAME DEBIAN_PACKAGE [FROM version] [UPTO version] HEADERS... NAMES... [USES library] [FALLBACK option])
-# NAME is the pkg-config name. UPTO is the first version that is too new. NAMES are the functions and constants
+# library(NAME DEBIAN_PACKAGE [FROM version] [RELEASES list] HEADERS... NAMES... [USES library] [FALLBACK option])
+# NAME is the pkg-config name. RELEASES are the only series that suit. NAMES are the functions and constants
 # that some releases or builds lack. USES names a library that the headers include. FALLBACK links the library
 # where it has no pkg-config file.
 # Sets NAME_LACK to a text that says what to install, or else NAME_CFLAGS and NAME_LIBS.
 function(library name package)
-    cmake_parse_arguments(PARSE_ARGV 2 arg "" "FROM;UPTO;USES;FALLBACK" "HEADERS;NAMES")
+    cmake_parse_arguments(PARSE_ARGV 2 arg "" "FROM;USES;FALLBACK" "RELEASES;HEADERS;NAMES")
     make_key(${name} "${${name}_FILES}")
     if(key STREQUAL "${${name}_KEY}")
         return()
@@ -69,14 +69,16 @@ function(library name package)
     if(arg_FROM)
         string(APPEND wanted " >= ${arg_FROM}")
     endif()
-    if(arg_UPTO)
-        string(APPEND wanted " and < ${arg_UPTO}")
+    if(arg_RELEASES)
+        list(JOIN arg_RELEASES " or " releases)
+        string(APPEND wanted " ${releases}")
     endif()
     set(${name}_LACK "${wanted} (Debian: ${package})")
     ask_pkg_config(--modversion ${name})
     set(version "${answer}")
+    string(REGEX MATCH "^[0-9]+[.][0-9]+" series "${version}")
     if(NOT failed)
-        if((arg_FROM AND version VERSION_LESS arg_FROM) OR (arg_UPTO AND NOT version VERSION_LESS arg_UPTO))
+        if((arg_FROM AND version VERSION_LESS arg_FROM) OR (arg_RELEASES AND NOT series IN_LIST arg_RELEASES))
             set(${name}_LACK "${wanted} (Debian: ${package}, found ${version})" PARENT_SCOPE)
             return()
         endif()
@@ -135,7 +137,7 @@ library(expat libexpat1-dev HEADERS expat.h NAMES XML_StopParser)
 library(libmicrohttpd libmicrohttpd-dev FROM 0.9.74 HEADERS microhttpd.h
     NAMES MHD_create_response_from_buffer_with_free_callback MHD_HTTP_CONTENT_TOO_LARGE MHD_OPTION_STRICT_FOR_CLIENT)
 library(libuv libuv1-dev HEADERS uv.h NAMES uv_loop_init)
-library(raft libraft-dev FROM 0.15 UPTO 0.23 HEADERS raft.h raft/uv.h NAMES raft_start raft_uv_init USES libuv)
+library(raft libraft-dev RELEASES 0.15 0.22 HEADERS raft.h raft/uv.h NAMES raft_start raft_uv_init USES libuv)
 library(grpc libgrpc-dev FROM 18 HEADERS grpc/grpc.h grpc/grpc_security.h grpc/byte_buffer_reader.h grpc/support/log.h
     NAMES grpc_server_add_http2_port grpc_insecure_server_credentials_create grpc_ssl_server_credentials_create
           gpr_set_log_verbosity)

@@ -110,10 +110,10 @@ test_unsuitable_libraries() {
     set_field expat Cflags "-I$work/include"
     set_field libpq Version 13.9
     set_field hiredis Libs -lm
-    set_field raft Version 0.23.0
+    set_field raft Version 0.18.1
     check "configure succeeds" ends 0 configure
-    check "too old, too new, bad header, bad link" leaves_out "redis postgres s3 raft grpc"
-    check "the reasons" names 13.9 0.23.0 expat.log hiredis.log
+    check "too old, another series, bad header, bad link" leaves_out "redis postgres s3 raft grpc"
+    check "the reasons" names 13.9 0.18.1 expat.log hiredis.log
 }
 
 test_library_installed_later() {
