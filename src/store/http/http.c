@@ -267,8 +267,9 @@ static bool set_body(struct open_request *r, const struct dr_http_request *reque
 static bool set_authorities(const struct dr_http *h, CURL *easy)
 {
     if (h->ca_path == NULL) {
-        /* OpenSSL reads this variable for the other stores, but libcurl does not. */
-        const char *named = getenv("SSL_CERT_FILE");
+        /* The portable archive's libcurl knows only Debian's place, so its launcher names the file.
+         */
+        const char *named = getenv("DROVER_PORTABLE") == NULL ? NULL : getenv("SSL_CERT_FILE");
         return named == NULL || named[0] == '\0' ||
                (curl_easy_setopt(easy, CURLOPT_CAINFO, named) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, named) == CURLE_OK);
