@@ -13,7 +13,7 @@ for task in "$@"; do
     build) want="$want gcc libc6-dev make cmake pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want git ccache debootstrap zsh fish ninja-build mold libfaketime libcmocka-dev clang libclang-rt-dev sqlite3 jq python3 redis-server redis-tools curl mariadb-server mariadb-plugin-spider mariadb-client postgresql postgresql-client nodejs npm openssl iproute2 nutcracker pgbouncer sysbench python3-yaml python3-jsonschema python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
     check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
-    package) want="$want dpkg-dev" ;;
+    package) want="$want dpkg-dev patchelf" ;;
     demo) want="$want sqlite3" ;;
     bench) want="$want hyperfine percona-toolkit python3-pymysql etcd-server etcd-client" ;;
     *) echo "deps.sh: unknown task '$task'" >&2; exit 2 ;;
