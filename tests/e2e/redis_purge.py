@@ -155,7 +155,7 @@ def conditions_choose_and_looking_leaves_idle_times(site):
     for mode in [], ["--irreversible"]:
         server("FLUSHALL")
         server.many(of_every_type(b"k:", 70))
-        server("SET", "k:large", "x" * 50000)
+        server.many([("SET", "k:large", "x" * 50000), *(("SET", f"k:{i}", "text") for i in range(0, 70, 7))])
         old, recent = ([b"k:%d" % i for i in range(start, start + 7)] for start in (0, 7))
         age(server, old, 40 * DAY_S)
         age(server, recent, 20 * DAY_S)
@@ -168,6 +168,24 @@ def conditions_choose_and_looking_leaves_idle_times(site):
         assert purge(site, server.url, "--match", "k:*", "--type", "list", *mode) == 9
         assert purge(site, server.url, "--match", "k:*", "--no-ttl", *mode) == 28
         assert names(server) == {b"k:%d" % i for i in range(15, 70, 7)}
+
+
+@case(*BOTH)
+def a_counter_that_was_just_written_is_not_idle(site):
+    server = site.server()
+    server("ACL", "SETUSER", "limited", "on", ">pw", "~*", "+@all", "-object|refcount")
+    for mode in [], ["--irreversible"]:
+        server.many([("SET", "k:twin", 5), ("SET", "k:old", "text"), ("SET", "k:changed", "text"), ("SET", "text", "x")])
+        age(server, ["k:twin", "k:old", "k:changed", "text"], 40 * DAY_S)
+        server("SET", "k:fresh", 5)
+        run = site.start("redis", "purge", "--url", server.url, "--yes", "--match", "k:*", "--idle", "30d", *mode,
+                         DROVER_FAULT="erase.before=stop")
+        wait_until(lambda: Path(f"/proc/{run.pid}/stat").read_text().split(") ")[1].startswith("T"))
+        server("SET", "k:changed", 5)
+        run.send_signal(signal.SIGCONT)
+        site.finish(run)
+        assert names(server) - {b"k:twin"} == {b"k:fresh", b"k:changed", b"text"}
+        assert purge(site, server.url.replace("//", "//limited:pw@"), "--match", "text", "--idle", "30d", *mode) == 1
 
 
 @case(*BOTH)

@@ -10,6 +10,9 @@
 
 /* Idle times are in whole seconds, on a clock that the server updates now and then. */
 enum { IDLE_SLACK_S = 2 };
+/* Keys with the same small number share one value and its idle time, which a write does not reset.
+ * Such a value has more references than this, and its keys never count as idle. */
+enum { OWN_REFERENCES_MAX = 65535 };
 
 bool redis_has_conditions(const struct redis_spec *p)
 {
@@ -52,6 +55,7 @@ struct test {
     bool is_wanted;
     const char *const *words;
     int64_t from, upto, other;
+    bool is_optional; /* a user may lack the right to ask */
 };
 
 static enum dr_code run_test(struct redis_store *s, const char *node, const struct test *t,
@@ -62,6 +66,9 @@ static enum dr_code run_test(struct redis_store *s, const char *node, const stru
     enum dr_code rc = redis_ask_each(s, node, t->words, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
+        if (t->is_optional && r->type == REDIS_REPLY_ERROR && strncmp(r->str, "NOPERM", 6) == 0) {
+            continue;
+        }
         if (r->type != REDIS_REPLY_INTEGER && r->type != REDIS_REPLY_NIL) {
             rc = redis_fail_reply(call[i].to, r, t->words[0], err);
         }
@@ -79,13 +86,15 @@ enum dr_code redis_check_conditions(struct redis_store *s, const char *node, uin
     const struct redis_spec *p = s->spec;
     const int64_t last_ms = p->expiry_from_ms + (int64_t)p->expiry_spread_ms;
     const struct test tests[] = {
-        {p->no_ttl, REDIS_WORDS("PTTL", REDIS_THE_KEY), -1, -1, -1},
+        {p->no_ttl, REDIS_WORDS("PTTL", REDIS_THE_KEY), -1, -1, -1, false},
         {p->expiry_from_ms > 0 && !p->no_ttl, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY),
-         last_ms + 1, INT64_MAX, -1},
+         last_ms + 1, INT64_MAX, -1, false},
         {p->larger_than > 0, REDIS_WORDS("MEMORY", "USAGE", REDIS_THE_KEY, "SAMPLES", "64"),
-         (int64_t)p->larger_than + 1, INT64_MAX, INT64_MIN},
+         (int64_t)p->larger_than + 1, INT64_MAX, INT64_MIN, false},
         {idle_s > 0, REDIS_WORDS("OBJECT", "IDLETIME", REDIS_THE_KEY), (int64_t)idle_s, INT64_MAX,
-         INT64_MIN},
+         INT64_MIN, false},
+        {idle_s > 0, REDIS_WORDS("OBJECT", "REFCOUNT", REDIS_THE_KEY), 1, OWN_REFERENCES_MAX, 1,
+         true},
     };
     enum dr_code rc = DR_OK;
     memset(fits_out, true, count * sizeof *fits_out);

@@ -69,7 +69,8 @@ enum {
     "local function fits(k)\n"                                                                     \
     " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n"             \
     "  and (no_ttl == '0' or call('PTTL', k) == -1)\n"                                             \
-    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n"                   \
+    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0\n"                    \
+    "   and (tonumber(redis.pcall('OBJECT', 'REFCOUNT', k)) or 1) <= 65535)\n"                     \
     "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n"         \
     "  and (forms == '-' or old(k))\n"                                                             \
     "end\n"
