@@ -12,7 +12,7 @@ from shard_nodes import Server
 sys.path.append(str(HERE.parents[1] / "clients"))
 import drover_table  # noqa: E402
 
-SPIDER = ("--plugin-load-add=ha_spider", "--spider-conn-recycle-mode=1")
+SPIDER = ("--plugin-load-add=ha_spider", "--spider-conn-recycle-mode=1", "--thread-cache-size=0")
 
 
 class Connection:

@@ -388,11 +388,15 @@ void sql_store_add_from_key(struct sql_store_query *q, const struct sql_store_ta
 void sql_store_add_delete_order(struct sql_store_query *q, const struct sql_store_table *t,
                                 uint64_t rows)
 {
-    if (!q->is_pg) {
+    if (q->is_pg) {
+        return;
+    }
+    /* Spider, which counts as not transactional, would apply the limit before the condition. */
+    if (t->is_transactional) {
         dr_str_add(&q->text, " ORDER BY ");
         sql_store_add_key_columns(q, t);
-        dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
     }
+    dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
 }
 
 /* ---- count ---- */
