@@ -89,13 +89,14 @@ class Bench:
 
     def sums(self, cluster):
         """The tables' sums, shard by shard: the tenant's and its neighbour's."""
-        ask = "".join(f".open {os.path.join(cluster, shard + '.db')}\n.print shard|{shard}\n"
-                      ".sha3sum --sha3-256 acme.%\n.sha3sum --sha3-256 globex.%\n" for shard in SHARDS)
+        ask = "".join(f".open {os.path.join(cluster, shard + '.db')}\n.print shard|{shard}\n.sha3sum --sha3-256 %\n"
+                      for shard in SHARDS)
         run = subprocess.run(["sqlite3", "-batch"], input=ask, check=True, capture_output=True, text=True)
         if run.stderr or run.stdout.count("shard|") != len(SHARDS):
             raise Failed(f"no sums: {run.stdout}{run.stderr}")
         lines = run.stdout.split()
-        return [[line for line in lines if not line.split("|")[1].startswith(other)] for other in ("globex.", "acme.")]
+        return [[line for line in lines if line.startswith("shard|") or tenant in line]
+                for tenant in ("|acme.", "|globex.")]
 
 
 class Trial:

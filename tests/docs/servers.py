@@ -33,6 +33,7 @@ def name_mariadb(host, name, db, database):
     db.sql(f"CREATE DATABASE {database}; CREATE USER app; GRANT ALL ON {database}.* TO app;"
            "GRANT PROCESS, BINLOG MONITOR, SLAVE MONITOR ON *.* TO app;")
     db.shell[-1] = database
+    host.write(".my.cnf", "[mysql]\nskip-ssl\n")  # without a password, the client of 11.8 trusts no server
     host.publish(name, 3306, db.port)
     return db
 

@@ -39,9 +39,13 @@ class Client(Site):
         subprocess.run(CERTIFICATES, shell=True, cwd=folder, check=True, capture_output=True)
         options = tuple(f"--ssl-{option}={folder}/{file}" for option, file in (
             ("ca", "ca.pem"), ("cert", "server.pem"), ("key", "server.key"))) if kind in INNODB else ()
+        options += ("--bind-address=127.0.0.1,127.0.0.2",) * (kind in INNODB)
         super().__init__(kind, os.path.join(folder, kind), options)
         if kind != "sqlite":
             self.address, self.login = f"127.0.0.1:{self.port}", f"drover:{self.password_url}"
+        if kind in INNODB:  # libmariadb 3.4 trusts 127.0.0.1, and a server that knows the password
+            self.admin("CREATE USER far; GRANT ALL ON drover.* TO far;")
+            self.far_url = f"mysql://far@127.0.0.2:{self.port}/drover"
 
     def reset(self):
         shutil.rmtree(self.home, ignore_errors=True)
@@ -225,8 +229,9 @@ def a_daemon_lends_its_files_only_to_an_admin(db):
 def certificates_of_mysql(db):
     db.reaches(f"{db.url}?ssl-mode=VERIFY_CA&ssl-ca=ca.pem")
     db.reaches(f"{db.url}?ssl-mode=VERIFY_CA&ssl-ca=other.pem", code=STORE)
-    db.reaches(f"{db.url}?ssl-mode=VERIFY_CA", code=STORE)
-    db.reaches(f"{db.url}?ssl-mode=VERIFY_IDENTITY&ssl-ca=ca.pem", code=STORE)
+    db.reaches(f"{db.far_url}?ssl-mode=REQUIRED")
+    db.reaches(f"{db.far_url}?ssl-mode=VERIFY_CA", code=STORE)
+    db.reaches(f"{db.far_url}?ssl-mode=VERIFY_IDENTITY&ssl-ca=ca.pem", code=STORE)
     db.admin("CREATE USER certified REQUIRE X509; GRANT ALL ON drover.* TO certified;")
     url = f"mysql://certified@{db.address}/drover"
     db.reaches(url, code=STORE)
@@ -234,7 +239,7 @@ def certificates_of_mysql(db):
     db.write(".my.cnf", "[client]\nssl-cert=client.pem\nssl_key=client.key\nssl-ca=ca.pem\nssl-mode=VERIFY_CA\n")
     db.reaches(url)
     db.write(".my.cnf", "[client]\nssl-ca=ca.pem\nssl-mode=VERIFY_IDENTITY\n")
-    db.reaches(f"{db.url}?useSSL=true", code=STORE)
+    db.reaches(f"{db.far_url}?useSSL=true", code=STORE)
 
 
 @case("mariadb")
@@ -244,7 +249,7 @@ def flags_for_other_clients_do_not_require_tls(db):
         return db.reaches(url, code=code)
 
     verify = "ssl-verify-server-cert"
-    plain = Site(db.kind, db.folder + "-plain")
+    plain = Site(db.kind, db.folder + "-plain", ("--skip-ssl",))
     plain.fill("t", "id int PRIMARY KEY", "n", 20)
     for lines in f"ssl {verify} skip-ssl disable-{verify}", f"ssl-mode=DISABLED {verify}", "ssl-mode=", verify:
         reaches(plain.url, lines)
@@ -259,7 +264,7 @@ def flags_for_other_clients_do_not_require_tls(db):
     reaches(plain.url, "ssl-mode=REQUIRD", INPUT)
     reaches(f"{plain.url}?ssl-mode=PREFERRED", "ssl-mode=REQUIRD")
     plain.close()
-    reaches(db.url, verify, STORE)  # it offers TLS, with a certificate that does not pass
+    reaches(db.far_url, verify, STORE)  # it offers TLS, with a certificate that does not pass
     reaches(db.url, "ssl-ca=other.pem", STORE)
     reaches(db.url, "ssl-ca=other.pem skip-ssl")
     reaches(db.url, "ssl-cert=none.pem ssl-key=none.key")

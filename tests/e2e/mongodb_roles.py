@@ -82,7 +82,7 @@ def rejected_by_the_shards(cluster, drover):
     before_run = failed_logins(cluster.a)
     drover.run(*drover.live(uri))
     same(cluster.left(), 0)
-    assert 0 < failed_logins(cluster.a) - before_run <= 2  # the driver tries two ways in one login
+    assert 0 < failed_logins(cluster.a) - before_run <= 4  # the driver tries two ways, and may do so twice
 
 
 # defect: infinite retry also for errors that cannot heal; marks a shard completed although chunks failed

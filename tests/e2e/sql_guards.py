@@ -27,7 +27,8 @@ class Asker(Site):
 
     def reset(self):
         if self.kind == "sqlite":
-            self.sql("PRAGMA writable_schema = 1; DELETE FROM sqlite_schema; PRAGMA writable_schema = 0; VACUUM;")
+            self.sql(".dbconfig defensive off\n"
+                     "PRAGMA writable_schema = 1; DELETE FROM sqlite_schema; PRAGMA writable_schema = 0; VACUUM;")
         elif self.kind == "postgres":
             self.admin("SET client_min_messages = error; DROP SCHEMA public CASCADE;"
                        "CREATE SCHEMA public AUTHORIZATION drover; GRANT USAGE ON SCHEMA public TO PUBLIC;")

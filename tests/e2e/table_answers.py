@@ -101,7 +101,8 @@ def the_key_keeps_its_hash(f):
                         "mariadb": "ALTER TABLE {shard} MODIFY name VARCHAR(400)"}[f.kind])
     if f.kind == "mariadb":
         block = "BEGIN NOT ATOMIC ALTER TABLE {shard} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_%s; END"
-        f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % "general_ci", "--on-fronts", "last",
+        default = f.value("SELECT @@collation_database").removeprefix("utf8mb4_")
+        f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % default, "--on-fronts", "last",
                *YES, wanted=ROLLED_BACK)
     f.change("logins", "ALTER TABLE {shard} ADD twice INT GENERATED ALWAYS AS (LENGTH(name) * 2) STORED")
     f.ask("INSERT INTO logins (name) VALUES ('new')")

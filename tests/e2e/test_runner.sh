@@ -69,7 +69,7 @@ done <<LIST
 asan freed-memory heap-use-after-free
 asan leak LeakSanitizer
 asan overflow __ubsan_handle_add_overflow
-asan assertion __assert_fail
+asan assertion ABRT
 tsan race data.race
 LIST
 expect 0 "a process may fail without a report" '^1 passed, 0 failed' -- hidden asan clean

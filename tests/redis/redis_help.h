@@ -278,7 +278,8 @@ static DR_UNUSED int stop_servers(void **state)
 
 static DR_UNUSED bool is_replica_online(void *arg)
 {
-    return strstr(text_of(arg, "INFO replication"), "state=online") != NULL;
+    const char *info = text_of(arg, "INFO");
+    return strstr(info, "state=online") != NULL && strstr(info, "rdb_bgsave_in_progress:0") != NULL;
 }
 
 static DR_UNUSED struct server *start_replica_of(struct server *primary)

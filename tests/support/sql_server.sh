@@ -122,7 +122,7 @@ launch() { # dir
 }
 
 mariadb_answers() { # dir
-    "$(find_program mariadb /usr/bin)" --no-defaults -S "$1/sql.sock" -u root \
+    "$(find_program mariadb /usr/bin)" --no-defaults --skip-ssl -S "$1/sql.sock" -u root \
         ${2:+-p"$2"} -e 'SELECT 1' >/dev/null 2>&1
 }
 
@@ -180,7 +180,7 @@ command_mariadb() { # dir port, server options
 }
 
 fill_mariadb() { # dir
-    "$(find_program mariadb /usr/bin)" --no-defaults -S "$1/sql.sock" -u root <<SQL
+    "$(find_program mariadb /usr/bin)" --no-defaults --skip-ssl -S "$1/sql.sock" -u root <<SQL
 CREATE DATABASE drover;
 CREATE USER drover@'%' IDENTIFIED BY '$password';
 GRANT ALL ON drover.* TO drover@'%';

@@ -14,7 +14,7 @@ What happens to the n-th request (counted over all connections) in which the pat
     late         the client's connection breaks, and the request arrives late
 
 A "request" is what one read from the client brings; the pattern is a regular expression, without
-regard to case.
+regard to case. A MariaDB or MySQL server's offer of TLS is withheld, so that the requests can be read.
 """
 import argparse
 import json
@@ -26,6 +26,12 @@ import time
 
 BYTES = 65536
 DOINGS = ("cut_before", "cut_after", "hang", "delay", "late")
+
+
+def without_tls(first):
+    """Clears CLIENT_SSL if the server's first bytes are a greeting of MySQL's protocol."""
+    found = re.match(rb".\0\0\0\x0a[0-9][ -~]+\0.{12}\0.(.)", first, re.DOTALL)
+    return first[:found.start(1)] + bytes([found[1][0] & ~0x08]) + first[found.end(1):] if found else first
 
 
 class Rule:
@@ -128,7 +134,9 @@ class Link:
         self.struck = None  # nobody listens any more
 
     def back(self):
+        is_first = True
         while data := self.server.recv(BYTES):
+            data, is_first = without_tls(data) if is_first else data, False
             rule = self.struck
             if rule is not None and rule.do == "cut_after":
                 return
