@@ -42,10 +42,11 @@ quick:
 	@tools/check.sh --changed $(BASE)
 	@tests/run.sh quick
 
+# ONLY=PATTERN chooses tests.
 test:
 	@tools/deps.sh build test package
 	@tests/support/conda.sh install
-	@tests/run.sh
+	@tests/run.sh $(if $(ONLY),'$(ONLY)')
 
 check:
 	@tools/deps.sh build test check

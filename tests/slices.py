@@ -46,7 +46,10 @@ SLICES = {
     "peers": ("long e2e test_(cluster|peers|catalog|points)", "long forms: collections and their peers"),
     "daemons": ("long e2e test_(daemons|shared_state|kubernetes|remote|serve)", "long forms: several daemons"),
     "rest": ("long e2e ", "long forms: released data, the token server, the command line and the manual"),
-    "install": ("clean root|parts left out|other libraft", "a build in a fresh Debian, and one without optional parts"),
+    "install": ("clean root|container", "builds and packages in a new Debian 12 and 13, and the Containerfile"),
+    "libraries": ("portable|parts left out|other libraft", "the portable archive, and builds with other libraries"),
+    "debian-13-scripts": ("debian 13 scripts", "`make demo` and the scripts of `make test` in a new Debian 13"),
+    "debian-13-rest": ("debian 13 rest", "the rest of `make test` there"),
     **parts("lint", LINT_PARTS, "deep lint", "clang-tidy's full search for paths"),
     "tools": ("stand-in|proxy", "the tests' own tools"),
 }

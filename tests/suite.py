@@ -212,9 +212,24 @@ def other_tests(mode):
         yield "fuzz", "tests/fuzz/run.sh 1380"
         for n, part in enumerate(parts(slices.LINT_PARTS), 1):
             yield f"deep lint {n}", f"tools/check.sh --deep {part}"
-    yield "parts left out", "tests/e2e/options.sh"
+    yield "parts left out", "tests/e2e/options.sh" + " --long" * (mode == "soak")
     yield "stand-in of a Manticore node", "python3 tests/support/test_manticore_standin.py"
     yield "proxy that loses things", "python3 tests/support/test_tcp_proxy.py"
+
+
+def downloading_tests(mode):
+    """Name, whether it needs the plain build, and command. These fetch Debian's packages, so they are not isolated."""
+    yield "other libraft", True, ["tests/e2e/other_libraft.sh", "build/test"]
+    if mode == "test":
+        yield "clean root", True, ["tests/e2e/clean_root.sh", "B=build/test",
+                                   f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
+        return
+    for release in "bookworm", "trixie":
+        yield f"clean root {release}", False, ["env", f"DEBIAN_RELEASE={release}", "tests/e2e/clean_root.sh"]
+    yield "portable archive", True, ["tests/e2e/portable.sh", "build/test"]
+    yield "container", False, ["tests/e2e/container.sh"]
+    yield "debian 13 scripts", False, ["tests/e2e/debian13.sh", "^e2e"]
+    yield "debian 13 rest", False, ["tests/e2e/debian13.sh", "^(?!e2e)"]
 
 
 def choose_tasks(mode, is_wanted):
@@ -236,10 +251,8 @@ def choose_tasks(mode, is_wanted):
     builds.insert(1, npm)
     if mode in ("test", "soak"):
         tests += [Task(name, one + command.split()) for name, command in other_tests(mode)]
-        # Not isolated, because it downloads Debian's base system.
-        cached = [] if mode == "soak" else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
-        tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], builds[:1]))
-        tests.append(Task("other libraft", ["timeout", one[1], "tests/e2e/other_libraft.sh", "build/test"], builds[:1]))
+        tests += [Task(name, ["timeout", one[1], *command], builds[:needs_build])
+                  for name, needs_build, command in downloading_tests(mode)]
     tests = [test for test in tests if is_wanted(test.name) and (mode != "test" or test.name not in ONLY_IN_SOAK)]
     for variant in MODES[mode]:
         runs = [(variant, name, []) for name in sorted(programs(mode, variant))]

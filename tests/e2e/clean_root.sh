@@ -24,11 +24,7 @@ make_root "$release" "$root"
 mount -t proc proc "$root/proc"
 print_first_use >"$root/srv/first-use.sh"
 
-# A repository of the working tree, so that uncommitted changes are tested too.
-git init -q --bare "$root/srv/drover.git"
-in_repository() { git -C "$project" --git-dir "$root/srv/drover.git" --work-tree . -c user.name=test -c user.email=test "$@"; }
-in_repository add --all
-in_repository commit -qm "The working tree"
+commit_working_tree "$root/srv/drover.git"
 if [ $# = 0 ]; then
     inside 'apt-get install -qy --no-install-recommends git make
         git clone -q file:///srv/drover.git /srv/drover

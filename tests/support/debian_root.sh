@@ -39,6 +39,14 @@ in_root() { # in_root FOLDER COMMANDS
         chroot "$1" sh -exc "$2"
 }
 
+# commit_working_tree REPOSITORY: makes a new one, so that uncommitted changes are tested too.
+commit_working_tree() {
+    git init -q --bare "$1"
+    set -- git -C "$project" --git-dir "$1" --work-tree . -c user.name=test -c user.email=test
+    "$@" add --all
+    "$@" commit -qm "The working tree"
+}
+
 print_first_use() { sed -n '/^```sh$/,/^```$/p' "$project/README.md" | sed '/^```/d'; }
 
 # lend_sqlite FOLDER: adds /usr/local/bin/sqlite3, which the first use needs. Its package would install one of
