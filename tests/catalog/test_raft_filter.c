@@ -169,7 +169,7 @@ static void let_pass(raft_time ms)
 static void receive(raft_id from, struct raft_message message)
 {
     message.server_id = from;
-    message.server_address = dr_contact_find_member(&node, from)->address;
+    message.server_address = from == 2 ? "2" : "3";
     played.receive(&node.io, &message);
 }
 
