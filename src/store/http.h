@@ -28,14 +28,6 @@ struct dr_http_header {
     char value[256]; /* "" if the answer lacks it */
 };
 
-/* AWS Signature Version 4. libcurl 7.88 signs the URL as it stands, so sort the query, give every
- * parameter a "=", encode in upper case, and send x-amz-content-sha256. The parts "." and
- * ".." of a signed path are resolved. */
-struct dr_http_signer {
-    const char *scope; /* "aws:amz:REGION:SERVICE" */
-    const char *key_id, *secret;
-};
-
 struct dr_http_request {
     const char *method;          /* "DELETE" */
     const char *url;             /* copied */
@@ -49,7 +41,6 @@ struct dr_http_request {
     size_t answer_bytes_max;    /* keep the answer's body up to so much; 0: only its first bytes */
     bool is_once;               /* never over a kept connection, which libcurl may try twice */
     const char *const *headers; /* more "Name: value" lines, up to a NULL; copied */
-    const struct dr_http_signer *signer;   /* or NULL; copied */
     struct dr_http_header *answer_headers; /* up to a NULL name; kept, and filled by the answer */
     struct dr_str *answer_lines; /* or NULL; kept, and gets every header as "Name:value\n" */
     /* Gets `tag` and the body of an answer with status 200 as it comes, without a limit, instead of

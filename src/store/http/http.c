@@ -237,20 +237,11 @@ static bool set_headers(struct open_request *r, const struct dr_http_request *re
         !add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type)) {
         return false;
     }
-    /* No "Expect: 100-continue": waiting for permission costs more than sending. But libcurl 7.88
-     * would sign the removed header. */
-    if (request->body != NULL && request->signer == NULL && !add_header(r, "Expect", "")) {
+    /* No "Expect: 100-continue": waiting for permission costs more than sending. */
+    if (request->body != NULL && !add_header(r, "Expect", "")) {
         return false;
     }
     return curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
-}
-
-static bool set_signer(CURL *easy, const struct dr_http_signer *signer)
-{
-    return signer == NULL ||
-           (curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, signer->scope) == CURLE_OK &&
-            curl_easy_setopt(easy, CURLOPT_USERNAME, signer->key_id) == CURLE_OK &&
-            curl_easy_setopt(easy, CURLOPT_PASSWORD, signer->secret) == CURLE_OK);
 }
 
 static bool set_body(struct open_request *r, const struct dr_http_request *request)
@@ -319,16 +310,14 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_WRITEDATA, r),
         curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, timeout_ms),
         curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS, (long)h->connect_timeout_ms),
-        curl_easy_setopt(e, CURLOPT_EXPECT_100_TIMEOUT_MS, 1L),
         /* A name server that does not answer must not hold a request past its time limit. */
         curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L),
         curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L),
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L),
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1),
         curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https"),
-        /* The path is signed as it stands: no "..", no squashing. Newer versions of libcurl
-         * refuse this option together with their own signer. */
-        curl_easy_setopt(e, CURLOPT_PATH_AS_IS, request->signer == NULL ? 1L : 0L),
+        /* The path is signed as it stands: no "..", no squashing. */
+        curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L),
         curl_easy_setopt(e, CURLOPT_PROXY, choose_proxy(h, request->url)),
         curl_easy_setopt(e, CURLOPT_TCP_KEEPALIVE, 1L),
         curl_easy_setopt(e, CURLOPT_USERAGENT, "drover/" DROVER_VERSION),
@@ -338,8 +327,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
             return false;
         }
     }
-    return set_authorities(h, e) && set_headers(r, request) && set_body(r, request) &&
-           set_signer(e, request->signer);
+    return set_authorities(h, e) && set_headers(r, request) && set_body(r, request);
 }
 
 enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, struct dr_err *err)

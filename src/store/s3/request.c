@@ -102,9 +102,7 @@ static enum dr_code hash_body(struct call *c, struct dr_err *err)
 static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct dr_err *err)
 {
     const struct s3_request *r = c->request;
-    char scope[S3_REGION_BYTES + 16];
     char token[S3_TOKEN_BYTES + 32];
-    (void)snprintf(scope, sizeof scope, "aws:amz:%s:s3", c->region);
     (void)snprintf(token, sizeof token, "x-amz-security-token: %s", c->credentials.token);
     const char *headers[S3_LINES_MAX + S3_OWN_LINES_MAX] = {c->sha256};
     size_t count = 1;
@@ -118,7 +116,10 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
         headers[count++] = r->lines->line[i];
     }
     headers[count] = r->header;
-    const char *type = r->lines != NULL ? r->lines->content_type : NULL;
+    const char *type = r->root != NULL && r->body_bytes > 0 ? "application/xml"
+                       : r->lines != NULL                   ? r->lines->content_type
+                                                            : NULL;
+    type = r->body == NULL ? NULL : type == NULL ? "application/octet-stream" : type;
     if (r->answer_lines != NULL) {
         dr_str_clear(r->answer_lines);
     }
@@ -130,33 +131,31 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     }
     int64_t left_ms = c->deadline - dr_mono_now();
     left_ms = left_ms > c->attempt_ms ? c->attempt_ms : left_ms;
-    const struct dr_http_signer signer = {scope, c->credentials.key_id, c->credentials.secret};
-    const bool is_ours = r->lines != NULL && r->lines->arena != NULL && !url.is_short;
-    struct s3_signing signing = {is_ours ? r->lines->arena : NULL,
-                                 &c->credentials,
-                                 c->region,
-                                 r->method,
-                                 url.data,
-                                 strchr(c->sha256, ' ') + 1,
-                                 headers,
-                                 count + (r->header != NULL)};
-    const char *authorization = is_ours ? s3_sign(&signing) : NULL;
-    url.is_short = url.is_short || (is_ours && authorization == NULL);
-    const struct dr_http_request request = {
-        .authorization = authorization,
-        .method = r->method,
-        .url = url.data,
-        .timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms,
-        .body = r->body,
-        .body_bytes = r->body_bytes,
-        .content_type = r->root != NULL && r->body_bytes > 0 ? "application/xml" : type,
-        .answer_bytes_max = r->answer_bytes + XML_BYTES_MAX,
-        .headers = headers,
-        .signer = is_ours ? NULL : &signer,
-        .answer_headers = reply->headers,
-        .answer_lines = r->answer_lines};
-    const enum dr_code rc =
-        url.is_short ? dr_fail_nomem(err) : exchange_on_kept(c->s3, &request, &reply->http, err);
+    struct s3_signing signing = {.arena = url.is_short ? NULL : dr_arena_create(1024),
+                                 .credentials = &c->credentials,
+                                 .region = c->region,
+                                 .method = r->method,
+                                 .url = url.data,
+                                 .body_sha256 = strchr(c->sha256, ' ') + 1,
+                                 .content_type = type,
+                                 .lines = headers,
+                                 .count = count + (r->header != NULL)};
+    const char *authorization = signing.arena == NULL ? NULL : s3_sign(&signing);
+    const struct dr_http_request request = {.authorization = authorization,
+                                            .method = r->method,
+                                            .url = url.data,
+                                            .timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms,
+                                            .body = r->body,
+                                            .body_bytes = r->body_bytes,
+                                            .content_type = type,
+                                            .answer_bytes_max = r->answer_bytes + XML_BYTES_MAX,
+                                            .headers = headers,
+                                            .answer_headers = reply->headers,
+                                            .answer_lines = r->answer_lines};
+    const enum dr_code rc = authorization == NULL
+                                ? dr_fail_nomem(err)
+                                : exchange_on_kept(c->s3, &request, &reply->http, err);
+    dr_arena_destroy(signing.arena);
     dr_str_fini(&url);
     explicit_bzero(token, sizeof token);
     return rc;
@@ -239,7 +238,7 @@ static enum dr_code check_request(const struct dr_s3 *s3, const struct s3_reques
     if (key_bytes == 0 || key_bytes > DR_S3_KEY_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "a key must have 1 to %d bytes", DR_S3_KEY_BYTES_MAX);
     }
-    /* libcurl would resolve these, and so address another object. */
+    /* A server or proxy may resolve these, and so address another object. */
     if (r->name != NULL && s3_has_dot_part(r->name)) {
         return dr_fail(err, DR_INPUT, "a key cannot have \".\" or \"..\" between slashes");
     }

@@ -172,10 +172,12 @@ struct s3_signing {
     struct dr_arena *arena;
     const struct s3_credentials *credentials;
     const char *region, *method, *url, *body_sha256;
-    const char **lines; /* gets two more, from the arena */
+    const char *content_type; /* or NULL */
+    const char **lines;       /* gets two more, from the arena */
     size_t count;
 };
-/* Returns the value of Authorization, in the arena, or NULL. */
+/* The URL is signed as it stands: sort its query, give every parameter a "=", and encode in upper
+ * case. Returns the value of Authorization, in the arena, or NULL. */
 const char *s3_sign(struct s3_signing *signing);
 
 /* facts.c */

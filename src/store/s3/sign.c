@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Signature Version 4 for a write with an application's own headers. libcurl 7.88 signs wrongly
- * when a value is empty, or when one name continues another ("user" and "user-id"). Any thread. */
+/* Signature Version 4. libcurl's own is not used: 7.88 signs wrongly when a header is empty or its
+ * name continues another, and 8.14 when a query has unusual characters. Any thread. */
 #include <ctype.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -67,10 +67,17 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
             return false;
         }
     }
-    qsort(lines, s->count, sizeof *lines, compare_names);
+    size_t count = s->count;
+    if (s->content_type != NULL && s->content_type[0] != '\0') { /* an empty one is not sent */
+        const char *line = dr_arena_printf(s->arena, "Content-Type: %s", s->content_type);
+        if (line == NULL || (lines[count++] = make_canonical(s->arena, line)) == NULL) {
+            return false;
+        }
+    }
+    qsort(lines, count, sizeof *lines, compare_names);
     dr_str_addf(&text, "%s\n%.*s\n%s\n", s->method, path_bytes, path,
                 path + path_bytes + (path[path_bytes] == '?'));
-    for (size_t i = 0; i < s->count; i++) {
+    for (size_t i = 0; i < count; i++) {
         dr_str_addf(&text, "%s\n", lines[i]);
         dr_str_addf(names, "%s%.*s", i == 0 ? "" : ";", (int)strcspn(lines[i], ":"), lines[i]);
     }
