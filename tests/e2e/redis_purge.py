@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`drover redis purge` on Redis and Valkey; see support/redis_cases.py."""
+import itertools
 import json
 import random
 import signal
@@ -174,18 +175,18 @@ def conditions_choose_and_looking_leaves_idle_times(site):
 def a_counter_that_was_just_written_is_not_idle(site):
     server = site.server()
     server("ACL", "SETUSER", "limited", "on", ">pw", "~*", "+@all", "-object|refcount")
-    for mode in [], ["--irreversible"]:
-        server.many([("SET", "k:twin", 5), ("SET", "k:old", "text"), ("SET", "k:changed", "text"), ("SET", "text", "x")])
-        age(server, ["k:twin", "k:old", "k:changed", "text"], 40 * DAY_S)
+    limited = server.url.replace("//", "//limited:pw@")
+    for url, mode in itertools.product((server.url, limited), ([], ["--irreversible"])):
+        server.many([("SET", "k:twin", 5), ("SET", "k:old", "text"), ("SET", "k:changed", "text")])
+        age(server, ["k:twin", "k:old", "k:changed"], 40 * DAY_S)
         server("SET", "k:fresh", 5)
-        run = site.start("redis", "purge", "--url", server.url, "--yes", "--match", "k:*", "--idle", "30d", *mode,
+        run = site.start("redis", "purge", "--url", url, "--yes", "--match", "k:*", "--idle", "30d", *mode,
                          DROVER_FAULT="erase.before=stop")
         wait_until(lambda: Path(f"/proc/{run.pid}/stat").read_text().split(") ")[1].startswith("T"))
         server("SET", "k:changed", 5)
         run.send_signal(signal.SIGCONT)
         site.finish(run)
-        assert names(server) - {b"k:twin"} == {b"k:fresh", b"k:changed", b"text"}
-        assert purge(site, server.url.replace("//", "//limited:pw@"), "--match", "text", "--idle", "30d", *mode) == 1
+        assert names(server) - {b"k:twin"} == {b"k:fresh", b"k:changed"}, (url, mode)
 
 
 @case(*BOTH)

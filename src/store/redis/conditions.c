@@ -55,7 +55,7 @@ struct test {
     bool is_wanted;
     const char *const *words;
     int64_t from, upto, other;
-    bool is_optional; /* a user may lack the right to ask */
+    bool is_optional; /* without the right to ask, the script that erases decides */
 };
 
 static enum dr_code run_test(struct redis_store *s, const char *node, const struct test *t,

@@ -61,16 +61,22 @@ enum {
     "  or 0) + 0\n"                                                                                \
     "end\n"
 /* Starts a script: defines fits(key) by the argument number `n`, a text of redis_conditions_text.
+ * conditions.c explains shared values. Without the right to ask, every small number counts as one.
  */
 #define REDIS_LUA_FITS(n)                                                                          \
     "local call, K, A = redis.call, KEYS, ARGV\n"                                                  \
     "local no_ttl, idle, size, types, forms, first, cutoff, clock, field =\n"                      \
     " A[" n "]:match('(%d) (%d+) (%d+) (%S*) (%S+) (%d+) (%d+) (%S+) (.*)')\n" REDIS_LUA_OLD       \
+    "local function shared(k)\n"                                                                   \
+    " local n = tonumber(redis.pcall('OBJECT', 'REFCOUNT', k))\n"                                  \
+    " if n then return n > 65535 end\n"                                                            \
+    " return (call('MGET', k)[1] or ''):find('^%d%d?%d?%d?$')\n"                                   \
+    "end\n"                                                                                        \
     "local function fits(k)\n"                                                                     \
     " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n"             \
     "  and (no_ttl == '0' or call('PTTL', k) == -1)\n"                                             \
     "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0\n"                    \
-    "   and (tonumber(redis.pcall('OBJECT', 'REFCOUNT', k)) or 1) <= 65535)\n"                     \
+    "   and not shared(k))\n"                                                                      \
     "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n"         \
     "  and (forms == '-' or old(k))\n"                                                             \
     "end\n"
