@@ -13,10 +13,10 @@ skip_all() { # skip_all WHY
 # enter_namespaces "$@": starts the script again with its own mounts and processes, and with an empty folder in memory,
 # $ROOTS. That folder is not below /tmp, which tests/one.sh hides.
 enter_namespaces() {
-    [ -z "${ROOTS:-}" ] || return 0
+    [ "${DROVER_TEST_ROOTS_OF:-}" != "$0" ] || return 0
     [ "$(id -u)" = 0 ] || skip_all "debootstrap needs root"
     ROOTS=$(mktemp -d -p /var/tmp)
-    export ROOTS
+    export ROOTS DROVER_TEST_ROOTS_OF="$0"
     trap 'rmdir "$ROOTS"' EXIT
     unshare --mount --pid --fork mount -t tmpfs tmpfs "$ROOTS" || skip_all "this machine permits no namespaces"
     unshare --mount --pid --fork --kill-child --mount-proc \
