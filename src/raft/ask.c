@@ -308,6 +308,9 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
     struct node_batch *batch = dr_calloc(1, sizeof *batch);
     uint64_t first = raft_last_index(&n->raft) + 1;
     int failure = batch == NULL ? RAFT_NOMEM : 0;
+    while (n->last_waiting != NULL && n->last_waiting->index >= first) {
+        end_unknown(n, pop_waiting(n), "another leader has shortened the log");
+    }
     for (unsigned i = 0; i < count; i++) {
         bufs[i] = r[i]->buf;
         r[i]->buf.base = NULL; /* libraft's, once it has accepted them */

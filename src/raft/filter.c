@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stands between libraft and its I/O (struct raft_io). It shows the messages to rejoin.c and
- * contact.c, and keeps libraft away from its own defects. Every rule applies to both versions, so
- * that the tests of either cover it. Runs on the node's thread. */
+ * contact.c, and keeps libraft away from its own defects. Runs on the node's thread. */
 #include <string.h>
 
 #include "raft/raft_private.h"
@@ -62,19 +61,33 @@ static bool split_entries(struct raft_append_entries *rest, unsigned count,
     return true;
 }
 
-/* 0.22 would move its commit index back to the end of an old message, and abort. */
+/* A message vouches for the log only up to its own end. Beyond that, 0.15 would commit the entries
+ * of an old leader, and 0.22 would move its commit index back and abort. */
 static void pass_entries(struct dr_node *n, struct raft_message *message)
 {
     struct raft_append_entries *sent = &message->append_entries;
-    if (sent->prev_log_index + sent->n_entries < raft_commit_index(&n->raft)) {
-        sent->leader_commit = 0;
-    }
+    const raft_index last = sent->prev_log_index + sent->n_entries;
+    sent->leader_commit = sent->leader_commit < last ? sent->leader_commit : last;
     n->filter.receive(&n->io, message);
+}
+
+/* The commit of one change of members must be seen before the next change takes its place. */
+static void pass_part(struct dr_node *n, struct raft_message *message)
+{
+    const struct raft_append_entries *sent = &message->append_entries;
+    if (sent->n_entries > 0 && sent->entries[0].type == RAFT_CHANGE &&
+        libraft_is_changing_members(&n->raft)) {
+        struct raft_message commit = *message;
+        commit.append_entries.entries = NULL;
+        commit.append_entries.n_entries = 0;
+        pass_entries(n, &commit);
+    }
+    pass_entries(n, message);
 }
 
 /* 0.22 files a change of members under the index of its message's first entry. It would never see
  * that change committed, and write the old members to its snapshots. So a change begins a message.
- */
+ * 0.15 must get the whole message, because it would answer a part with its whole log. */
 static void pass_in_parts(struct dr_node *n, struct raft_message *message)
 {
     struct raft_append_entries *rest = &message->append_entries;
@@ -84,14 +97,14 @@ static void pass_in_parts(struct dr_node *n, struct raft_message *message)
         if (rest->entries[count].type != RAFT_CHANGE) {
             count++;
         } else if (split_entries(rest, count, &head.append_entries)) {
-            pass_entries(n, &head);
+            pass_part(n, &head);
             count = 1;
         } else {
             release(message); /* the leader sends it again */
             return;
         }
     }
-    pass_entries(n, message);
+    pass_part(n, message);
 }
 
 static bool is_harmful(struct dr_node *n, const struct raft_message *message)
@@ -114,7 +127,7 @@ static void on_message(struct raft_io *io, struct raft_message *message)
     }
     dr_contact_note_received(n, message);
     if (message->type == RAFT_APPEND_ENTRIES) {
-        pass_in_parts(n, message);
+        (LIBRAFT_MISFILES_CHANGES ? pass_in_parts : pass_entries)(n, message);
     } else if (message->type == RAFT_TIMEOUT_NOW && is_writing(n)) {
         f->handover = *message;
         f->handover.server_address = ""; /* borrowed, and not needed: a handover gets no reply */

@@ -13,6 +13,7 @@
 enum {
     LIBRAFT_APPLY_MAX = 1,        /* entries in one raft_apply() */
     LIBRAFT_ENDS_FAILED_WORK = 0, /* snapshot_finalize follows a failed snapshot_async */
+    LIBRAFT_MISFILES_CHANGES = 1, /* see filter.c */
 };
 
 /* Turns off two limits that 0.15 does not have. With the first, a leader refuses entries until its
@@ -22,6 +23,18 @@ static inline void libraft_lift_limits(struct raft *r)
 {
     raft_set_capacity_threshold(r, 0);
     raft_set_max_inflight_entries(r, INT_MAX);
+}
+
+/* Otherwise all threads format their traces into the same buffers, even if nobody reads them. */
+static inline void libraft_stop_tracing(struct raft *r, struct raft_io *io)
+{
+    r->tracer = NULL;
+    raft_uv_set_tracer(io, NULL);
+}
+
+static inline bool libraft_is_changing_members(const struct raft *r)
+{
+    return r->configuration_uncommitted_index != 0;
 }
 
 static inline void libraft_set_transport_version(struct raft_uv_transport *t)
@@ -43,7 +56,7 @@ static inline struct raft_request_vote_result libraft_vote(raft_term term, bool 
 
 #else /* 0.15 */
 
-enum { LIBRAFT_APPLY_MAX = INT_MAX, LIBRAFT_ENDS_FAILED_WORK = 1 };
+enum { LIBRAFT_APPLY_MAX = INT_MAX, LIBRAFT_ENDS_FAILED_WORK = 1, LIBRAFT_MISFILES_CHANGES = 0 };
 
 #define RAFT_APPEND_ENTRIES RAFT_IO_APPEND_ENTRIES
 #define RAFT_APPEND_ENTRIES_RESULT RAFT_IO_APPEND_ENTRIES_RESULT
@@ -53,10 +66,17 @@ enum { LIBRAFT_APPLY_MAX = INT_MAX, LIBRAFT_ENDS_FAILED_WORK = 1 };
 #define RAFT_TIMEOUT_NOW RAFT_IO_TIMEOUT_NOW
 
 #define libraft_lift_limits(r) ((void)(r))
+#define libraft_stop_tracing(r, io) ((void)(r))
 #define libraft_set_transport_version(t) ((void)(t))
 #define libraft_clear_message_version(m) ((void)(m))
 #define raft_current_term(r) ((r)->current_term)
 #define raft_commit_index(r) ((r)->commit_index)
+
+/* The index stays set when a snapshot replaces the change. */
+static inline bool libraft_is_changing_members(const struct raft *r)
+{
+    return r->configuration_uncommitted_index > r->last_applied;
+}
 
 static inline struct raft_request_vote_result libraft_vote(raft_term term, bool is_pre_vote)
 {
@@ -86,11 +106,6 @@ static inline raft_index libraft_stored_index(const struct raft *r)
 static inline const struct raft_configuration *libraft_members(const struct raft *r)
 {
     return &r->configuration;
-}
-
-static inline bool libraft_is_changing_members(const struct raft *r)
-{
-    return r->configuration_uncommitted_index != 0;
 }
 
 static inline bool libraft_is_handing_over(const struct raft *r)

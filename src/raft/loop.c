@@ -311,6 +311,7 @@ static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
         raft_uv_close(&n->io);
         goto out;
     }
+    libraft_stop_tracing(&n->raft, &n->io);
     dr_filter_install(n);
     return DR_OK;
 out:

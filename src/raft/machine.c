@@ -8,6 +8,8 @@
 #include "base/str.h"
 #include "raft/raft_private.h"
 
+enum { SNAPSHOT_RETRY_MS = 10000 };
+
 void dr_node_fail(struct dr_node *n, const struct dr_err *why)
 {
     (void)pthread_mutex_lock(&n->lock);
@@ -71,7 +73,8 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
     struct dr_node *n = fsm->data;
     struct dr_err err = {0};
     /* During a change, both versions of libraft may store members that do not match the index. */
-    if (n->is_peeking || is_failed(n) || libraft_is_changing_members(&n->raft)) {
+    if (n->is_peeking || is_failed(n) || libraft_is_changing_members(&n->raft) ||
+        dr_mono_now() < n->no_snapshot_until) {
         return RAFT_BUSY;
     }
     assert(n->held == NULL); /* libraft makes one snapshot at a time */
@@ -133,6 +136,7 @@ static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
     dr_free(text);
     if (rc != DR_OK && !LIBRAFT_ENDS_FAILED_WORK) {
         (void)end_snapshot(fsm, bufs, n_bufs);
+        n->no_snapshot_until = dr_mono_now() + SNAPSHOT_RETRY_MS; /* not after every message */
     }
     return rc == DR_OK ? 0 : RAFT_NOMEM;
 }

@@ -106,6 +106,7 @@ struct dr_node {
     uint32_t waiting_count;
     void *held; /* state of the snapshot being written */
     uint64_t held_index, snapshot_index;
+    dr_mono_ms no_snapshot_until;
     dr_mono_ms leave_by; /* 0: not leaving */
     bool is_closing;
 

@@ -292,9 +292,15 @@ static void a_member_that_lost_its_folder_gets_everything_again(void **state)
     (void)ask(&c, 1, "assign 10000 2 standby");
     uint64_t index = propose(&c, 0, "for the standby");
     uint64_t hash = assert_equal_states(&c, index);
-    (void)poll(NULL, 0, 300); /* time for its answer: a loss matters only after that */
-    empty_folder_of(&c, 2);
-    assert_int_equal(assert_equal_states(&c, index), hash);
+    (void)ask(&c, 1, "status");
+    const uint64_t term = number_of(&c, "term");
+    for (int i = 0; number_of(&c, "term") == term; i++) { /* until it loses what it has confirmed */
+        assert_true(i < TRIES_MAX);
+        (void)poll(NULL, 0, 300);
+        empty_folder_of(&c, 2);
+        assert_int_equal(assert_equal_states(&c, index), hash);
+        (void)ask(&c, 1, "status");
+    }
 
     (void)ask(&c, find_leader(&c, 0), "assign 20000 2 voter");
     assert_true(is_answer(&c, "OK"));

@@ -37,7 +37,8 @@ static struct raft_configuration make_members(unsigned count)
     return c;
 }
 
-/* One entry for each letter: b is a barrier, and a digit a change to that many members. */
+/* One entry for each letter: a digit is a change to that many members, b a barrier, and B one of
+ * term 2. */
 static struct raft_entry *make_entries(const char *letters)
 {
     size_t count = strlen(letters);
@@ -45,8 +46,8 @@ static struct raft_entry *make_entries(const char *letters)
     char *batch = count == 0 ? NULL : raft_calloc(count, 256);
     char *at = batch;
     for (size_t i = 0; i < count; i++) {
-        entries[i] = (struct raft_entry){1, RAFT_BARRIER, {at, 8}, batch};
-        if (letters[i] != 'b') {
+        entries[i] = (struct raft_entry){letters[i] == 'B' ? 2 : 1, RAFT_BARRIER, {at, 8}, batch};
+        if (letters[i] <= '9') {
             struct raft_configuration c = make_members((unsigned)(letters[i] - '0'));
             struct raft_buffer text;
             assert_int_equal(raft_configuration_encode(&c, &text), 0);
@@ -175,13 +176,14 @@ static void receive(raft_id from, struct raft_message message)
 
 static void receive_entries(raft_index after, const char *letters, raft_index commit)
 {
-    receive(2, (struct raft_message){.type = RAFT_APPEND_ENTRIES,
-                                     .append_entries = {.term = 1,
-                                                        .prev_log_index = after,
-                                                        .prev_log_term = 1,
-                                                        .leader_commit = commit,
-                                                        .entries = make_entries(letters),
-                                                        .n_entries = (unsigned)strlen(letters)}});
+    receive(2,
+            (struct raft_message){.type = RAFT_APPEND_ENTRIES,
+                                  .append_entries = {.term = strchr(letters, 'B') == NULL ? 1 : 2,
+                                                     .prev_log_index = after,
+                                                     .prev_log_term = 1,
+                                                     .leader_commit = commit,
+                                                     .entries = make_entries(letters),
+                                                     .n_entries = (unsigned)strlen(letters)}});
 }
 
 static void receive_vote(raft_id from, bool is_pre_vote)
@@ -283,6 +285,27 @@ static void changes_in_the_middle_of_a_message_reach_the_snapshot(void **state)
     assert_int_equal(played.put_members, 5);
 }
 
+static void a_whole_log_replaces_what_an_old_leader_left(void **state)
+{
+    receive_entries(1, "b4bb", 1);
+    end_writes();
+    receive_entries(1, "b4BB", 5);
+    end_writes();
+    assert_int_equal(raft_state(&node.raft), RAFT_FOLLOWER);
+    assert_int_equal(raft_last_applied(&node.raft), 5);
+}
+
+static void a_change_that_is_taken_back_leaves_the_one_before(void **state)
+{
+    receive_entries(1, "4", 1);
+    end_writes();
+    receive_entries(2, "5", 2);
+    end_writes();
+    receive_entries(2, "B", 2);
+    end_writes();
+    assert_int_equal(libraft_members(&node.raft)->n, 4);
+}
+
 static void no_snapshot_has_members_that_are_not_committed(void **state)
 {
     raft_set_snapshot_threshold(&node.raft, 2);
@@ -382,6 +405,8 @@ int main(void)
         TEST(timer_and_handover_wait_for_the_disk),
         TEST(a_leader_that_writes_keeps_its_heartbeat),
         TEST(changes_in_the_middle_of_a_message_reach_the_snapshot),
+        TEST(a_whole_log_replaces_what_an_old_leader_left),
+        TEST(a_change_that_is_taken_back_leaves_the_one_before),
         TEST(no_snapshot_has_members_that_are_not_committed),
         TEST(an_old_message_takes_no_commit_back),
         TEST(a_snapshot_that_comes_while_one_is_written_is_dropped),
