@@ -16,7 +16,8 @@ static int start_servers(void **state)
     static const char *const kinds[] = {"mariadb", "postgres"};
     (void)state;
     for (int d = 0; d < 2; d++) {
-        sql_start(&server[d], kinds[d]);
+        sql_start_with(&server[d], kinds[d],
+                       d == DR_SQL_MARIADB && !sql_is_on_mysql() ? "--skip-ssl" : "");
         admin[d] = sql_open(server[d].admin_url);
     }
     return 0;

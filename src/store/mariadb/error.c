@@ -139,7 +139,8 @@ static enum dr_code code_by_state(const char *state)
 
 static enum dr_code code_of(unsigned number, const char *state, const char *text)
 {
-    if (number == CR_SSL_CONNECTION_ERROR && strcasestr(text, "certificate") != NULL) {
+    if (number == CR_SSL_CONNECTION_ERROR && (strcasestr(text, "certificate") != NULL ||
+                                              strstr(text, "Hostname verification") != NULL)) {
         return DR_DENIED; /* retrying does not help */
     }
     if (is_loss(number)) {
