@@ -39,7 +39,8 @@ class Database:
         self.password = urllib.parse.unquote(self.password_url)
         if self.dialect == "mariadb":
             self.shell = [env["CLIENT"], "--no-defaults", "-h127.0.0.1", f"-P{self.port}", "-udrover",
-                          "--default-character-set=utf8mb4", *["--skip-ssl"] * (kind == "mariadb"), "-N", "-B", "drover"]
+                          "--default-character-set=utf8mb4", *["--skip-ssl"] * (kind == "mariadb"),
+                          "-N", "-B", "drover"]
             self.env = dict(os.environ, MYSQL_PWD=self.password)
         else:
             self.shell = [env["CLIENT"], "-X", "-q", "-A", "-t", "-F\t", "-v", "ON_ERROR_STOP=1",

@@ -53,9 +53,9 @@ const char *redis_conditions_text(struct redis_store *s, bool was_read)
 /* A number of each key, which must be `from` to `upto`, both included, or else `other`. */
 struct test {
     bool is_wanted;
+    bool is_optional; /* without the right to ask, the script that erases decides */
     const char *const *words;
     int64_t from, upto, other;
-    bool is_optional; /* without the right to ask, the script that erases decides */
 };
 
 static enum dr_code run_test(struct redis_store *s, const char *node, const struct test *t,
@@ -86,15 +86,15 @@ enum dr_code redis_check_conditions(struct redis_store *s, const char *node, uin
     const struct redis_spec *p = s->spec;
     const int64_t last_ms = p->expiry_from_ms + (int64_t)p->expiry_spread_ms;
     const struct test tests[] = {
-        {p->no_ttl, REDIS_WORDS("PTTL", REDIS_THE_KEY), -1, -1, -1, false},
-        {p->expiry_from_ms > 0 && !p->no_ttl, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY),
-         last_ms + 1, INT64_MAX, -1, false},
-        {p->larger_than > 0, REDIS_WORDS("MEMORY", "USAGE", REDIS_THE_KEY, "SAMPLES", "64"),
-         (int64_t)p->larger_than + 1, INT64_MAX, INT64_MIN, false},
-        {idle_s > 0, REDIS_WORDS("OBJECT", "IDLETIME", REDIS_THE_KEY), (int64_t)idle_s, INT64_MAX,
-         INT64_MIN, false},
-        {idle_s > 0, REDIS_WORDS("OBJECT", "REFCOUNT", REDIS_THE_KEY), 1, OWN_REFERENCES_MAX, 1,
-         true},
+        {p->no_ttl, false, REDIS_WORDS("PTTL", REDIS_THE_KEY), -1, -1, -1},
+        {p->expiry_from_ms > 0 && !p->no_ttl, false, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY),
+         last_ms + 1, INT64_MAX, -1},
+        {p->larger_than > 0, false, REDIS_WORDS("MEMORY", "USAGE", REDIS_THE_KEY, "SAMPLES", "64"),
+         (int64_t)p->larger_than + 1, INT64_MAX, INT64_MIN},
+        {idle_s > 0, false, REDIS_WORDS("OBJECT", "IDLETIME", REDIS_THE_KEY), (int64_t)idle_s,
+         INT64_MAX, INT64_MIN},
+        {idle_s > 0, true, REDIS_WORDS("OBJECT", "REFCOUNT", REDIS_THE_KEY), 1, OWN_REFERENCES_MAX,
+         1},
     };
     enum dr_code rc = DR_OK;
     memset(fits_out, true, count * sizeof *fits_out);
