@@ -88,4 +88,12 @@ check "README's first use" in_stage sh -ec "exec >log; $(print_first_use)"
 check "rows after the purge, the restore and the rollback" \
     test "$(grep -xE '[0-9]+' "$root/tmp/log" | xargs)" = "19000 19001 20000"
 check "the queue is in the volume" test -f "$root$volume/queue.db"
+
+mv "$ROOTS/build/src/build/packages" "$ROOTS/packages"
+umount "$ROOTS/build/proc" "$ROOTS/image/proc"
+rm -rf "$ROOTS/context" "$ROOTS/build" "$ROOTS/image"
+mv "$ROOTS/packages" "$ROOTS/context"
+while read -r word line; do follow "$word" "$line"; done <"$ROOTS/instructions"
+# shellcheck disable=SC2086
+check "a folder of packages serves as the context too" in_stage $entrypoint --version
 echo "$passed passed, 0 failed, 0 skipped"
