@@ -15,7 +15,6 @@ OPTIONS = {
     # loaded before ASan and allocates memory when the allocator asks for the time.
     "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:handle_abort=1:intercept_tls_get_addr=0:"
                     "verify_asan_link_order=0:allocator_release_to_os_interval_ms=-1",
-    "LSAN_OPTIONS": f"suppressions={TESTS}/lsan.supp:print_suppressions=0",
     # Beside ASan, gcc's UBSan writes only to standard error. Its abort makes ASan write the stack to the file.
     "UBSAN_OPTIONS": "abort_on_error=1",
     "TSAN_OPTIONS": f"halt_on_error=1:handle_abort=1:suppressions={TESTS}/tsan.supp",
