@@ -87,6 +87,19 @@ def case_empty_and_older_folders_are_filled_again():
     return c
 
 
+def case_the_leader_is_removed_through_another_peer():
+    c = Cluster(3).start()
+    first, second, third = c.peers
+    c.give_leadership(first)
+    same("the removal", second.ask("DELETE", "/cluster/peer/1?timeout=60", seconds=90)[0], 200)
+    first.kill()
+    same("the last but one", third.ask("DELETE", "/cluster/peer/2?timeout=60", seconds=90)[0], 200)
+    second.kill()
+    c.create("c", shards=1, replicas=1)
+    same("no removed peer counts as a voter", upsert(third, "c", IDS)[0], 200)
+    return c
+
+
 def force_election(peer):
     return peer.ask("POST", "/cluster/recover?force=true", seconds=60)[0]
 

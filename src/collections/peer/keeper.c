@@ -92,6 +92,22 @@ static bool try_catch_up(struct dr_cluster *c)
     return true;
 }
 
+/* The others no longer know the address of a leader that the catalog has removed, so it hands over.
+ * It waits one tick, in case it is about to remove itself from Raft. */
+static void resign_if_unlisted(struct dr_cluster *c, const struct dr_catalog *now)
+{
+    struct dr_node_answer answer;
+    struct dr_err err = {0};
+    if (dr_catalog_peer(now, c->id) != NULL || dr_member_leader(c) != c->id) {
+        c->unlisted_since = 0;
+    } else if (c->unlisted_since == 0) {
+        c->unlisted_since = dr_mono_now();
+    } else if (dr_mono_now() - c->unlisted_since >= tick_ms(c) &&
+               dr_node_transfer(c->node, 0, DR_CLUSTER_TIMEOUT_MS, &answer, &err) != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN, "this removed peer still leads, trying again", &err);
+    }
+}
+
 static void do_round(struct dr_cluster *c)
 {
     try_join(c);
@@ -102,6 +118,7 @@ static void do_round(struct dr_cluster *c)
     (void)try_register(c);
     dr_journal_trim(c->shards.journal);
     struct dr_catalog *now = dr_cluster_catalog(c);
+    resign_if_unlisted(c, now);
     bool is_tidy = dr_transfer_tidy(c, c->seen, now);
     dr_transfer_step(c, now);
     if (!c->tuning.is_not_healing && dr_mono_now() >= c->heal_at) {

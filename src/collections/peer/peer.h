@@ -146,6 +146,7 @@ struct dr_cluster {
     uint32_t join_failures;
     dr_mono_ms join_at;
     dr_mono_ms heal_at;
+    dr_mono_ms unlisted_since; /* leads, although the catalog has removed it; else 0 */
     struct silent_peers silent;
     struct dr_folder folder;  /* folder.c */
     json_t *folder_file;      /* as last written */
