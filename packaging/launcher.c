@@ -69,7 +69,8 @@ static void name_certificates(void)
     static const char *const stores[] = {
         "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Alpine, Arch */
         "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* RHEL, Fedora */
-        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem", /* SUSE */
         "/etc/ssl/cert.pem",
     };
     for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
@@ -117,7 +118,7 @@ int main(int argc, char **argv)
     }
     words[0] = loader;
     words[1] = "--library-path";
-    words[2] = in_archive("glibc");
+    words[2] = "$ORIGIN/../glibc"; /* the loader would split a path at ":" and ";" */
     words[LOADER_WORDS] = program;
     for (int i = 1; i < argc; i++) {
         words[LOADER_WORDS + i] = argv[i];
