@@ -51,7 +51,6 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
 {
     const char *key;
     json_t *value;
-    *out = (struct dr_legal_count){0};
     if (s->ops->legal == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
                        s->shown_url);
@@ -64,6 +63,15 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
         }
     }
     return s->ops->legal->examine(s->impl, selection, out, err);
+}
+
+enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold, uint64_t *out,
+                                  struct dr_err *err)
+{
+    *out = 0;
+    return s->ops->legal != NULL && s->ops->legal->count != NULL
+               ? s->ops->legal->count(s->impl, hold, out, err)
+               : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
 
 enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *range, uint64_t *out,

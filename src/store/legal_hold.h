@@ -25,6 +25,7 @@ struct dr_legal_holds {
 struct dr_legal_count {
     uint64_t items;
     uint64_t undecided; /* those of them for which an SQL expression is NULL */
+    json_t *warnings;   /* an array of the caller's, to which the adapter may add texts */
 };
 
 struct dr_legal_ops {
@@ -33,6 +34,8 @@ struct dr_legal_ops {
     /* Checks a new hold's selection against the server, completes its names, and counts. */
     enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err);
+    /* The items that one hold of the list has now, wherever they have moved. */
+    enum dr_code (*count)(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err);
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
@@ -58,6 +61,9 @@ DR_MUST enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_ran
 /* See dr_legal_ops.examine. DR_INPUT for a key that is not for this kind of store. */
 DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
                                             struct dr_legal_count *out, struct dr_err *err);
+/* See dr_legal_ops.count. DR_UNSUPPORTED if this store cannot count that hold. */
+DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold, uint64_t *out,
+                                          struct dr_err *err);
 
 /* ---- for adapters; pure ---- */
 

@@ -32,6 +32,8 @@ DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema,
 /* As in struct dr_legal_ops. */
 DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
                                           struct dr_legal_count *out, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold, uint64_t *out,
+                                          struct dr_err *err);
 DR_MUST enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
                                        const char *schema, const char *table, const char **name_out,
                                        struct dr_err *err);

@@ -352,7 +352,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
 
 static json_t *warnings_of(const struct addition *a)
 {
-    json_t *list = json_array();
+    json_t *list = json_incref(a->count.warnings);
     if (a->count.items == 0) {
         dr_json_push(&list, json_string("it selects nothing at present; check the selection"));
     }
@@ -367,8 +367,10 @@ static json_t *warnings_of(const struct addition *a)
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                json_t **out, struct dr_err *err)
 {
-    struct addition a = {
-        .request = json_copy((json_t *)request), .selection = json_object(), .row.added_by = by};
+    struct addition a = {.request = json_copy((json_t *)request),
+                         .selection = json_object(),
+                         .count.warnings = json_array(),
+                         .row.added_by = by};
     enum dr_code rc =
         a.request == NULL || a.selection == NULL ? dr_fail_nomem(err) : read_request(&a, err);
     *out = NULL;
@@ -390,5 +392,6 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     }
     json_decref(a.request);
     json_decref(a.selection);
+    json_decref(a.count.warnings);
     return rc;
 }

@@ -12,6 +12,12 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     return dr_sql_legal_examine(s->db, selection, out, err);
 }
 
+static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+{
+    const struct sql_store *s = impl;
+    return dr_sql_legal_recount(s->db, hold, out, err);
+}
+
 static void use(void *impl, struct dr_legal_holds *holds)
 {
     struct sql_store *s = impl;
@@ -31,7 +37,7 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
 }
 
 const struct dr_legal_ops sql_store_legal_ops = {
-    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .use = use, .find = find};
+    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
 
 enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
                                   uint64_t *out, struct dr_err *err)

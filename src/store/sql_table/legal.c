@@ -466,3 +466,19 @@ enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
     dr_arena_destroy(a);
     return rc;
 }
+
+enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold, uint64_t *out,
+                                  struct dr_err *err)
+{
+    struct dr_legal_count sum = {0};
+    const char *schema = dr_legal_text(hold, "database");
+    const char *table = dr_legal_text(hold, "table");
+    if (schema == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "the hold is on a sharded table");
+    }
+    enum dr_code rc = table == NULL ? examine_schema(db, schema, &sum, err)
+                                    : dr_sql_legal_count(db, schema, table,
+                                                         dr_legal_text(hold, "where"), &sum, err);
+    *out = sum.items;
+    return rc;
+}

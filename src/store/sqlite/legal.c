@@ -20,6 +20,13 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     return rc == DR_OK && n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : rc;
 }
 
+static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+{
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = open_main(impl, &n, err);
+    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : rc;
+}
+
 static void use(void *impl, struct dr_legal_holds *holds)
 {
     const struct sqlite_store *s = impl;
@@ -43,7 +50,7 @@ static enum dr_code find(void *impl, DR_UNUSED const char *database, const char 
 }
 
 const struct dr_legal_ops sqlite_legal_ops = {
-    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .use = use, .find = find};
+    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
 
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err)
