@@ -22,6 +22,8 @@ const struct dr_option dr_cli_legal_add_options[] = {
     {"collection", "NAME", "the same as --table", .type = DR_OPT_ALIAS},
     {"where", "EXPRESSION", "SQL: the rows for which this is true or NULL", DR_OPT_TEXT,
      .key = "where"},
+    {"with-children", NULL, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
+     .key = "with_children"},
     {"filter", "QUERY", "MongoDB and Qdrant: the documents or points that match", DR_OPT_QUERY,
      .key = "filter"},
     {"match", "PATTERN", "Redis: the keys that match, such as 'user:42:*'; may be repeated",

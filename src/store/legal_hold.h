@@ -7,7 +7,7 @@
  * its selection:
  *
  *     "database", "table"          a schema and a table or collection; without "table", all of them
- *     "where"                      SQL
+ *     "where", "with_children"     SQL
  *     "filter"                     MongoDB, Qdrant
  *     "match", "keys", "prefixes"  lists, for stores whose items are known by name */
 #ifndef DR_STORE_LEGAL_HOLD_H
@@ -31,7 +31,9 @@ struct dr_legal_count {
 struct dr_legal_ops {
     const char *keys;         /* of a selection that this store takes, separated by spaces */
     bool restore_can_replace; /* so a rollback must know the holds too */
-    /* Checks a new hold's selection against the server, completes its names, and counts. */
+    /* Checks a new hold's selection against the server, completes its names, and counts.
+     * "archived" lists the tables of this store's archives, and is not kept. The archives of the
+     * tables in "kin" and "archive_names" stay like those of "table". */
     enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err);
     /* The items that one hold of the list has now, wherever they have moved. */

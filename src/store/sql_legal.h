@@ -4,10 +4,11 @@
 #ifndef DR_STORE_SQL_LEGAL_H
 #define DR_STORE_SQL_LEGAL_H
 
+#include "store/connection/sqldb_fence.h"
 #include "store/legal_hold.h"
 #include "store/sql_table.h"
 
-#define DR_SQL_LEGAL_KEYS "database table where"
+#define DR_SQL_LEGAL_KEYS "database table where with_children"
 
 /* Zeroed, it holds nothing. */
 struct dr_sql_legal {
@@ -15,6 +16,10 @@ struct dr_sql_legal {
     const char *held;                   /* in parentheses, and never NULL for a row; NULL: no row */
     const char *name;                   /* of one hold behind `held` */
     const char *refusal;                /* why no row may go at all, or NULL */
+    const char *reader;                 /* a hold that looks up rows of the table, or NULL */
+    bool is_guessed;                    /* `held` only because it may have been a held table */
+    bool has_other_path;                /* in this session `held` may find other operators */
+    bool may_miss_triggers;
 };
 
 /* `t` must have been read with DR_SQL_FOR_GUARDS. `holds` may be NULL. Texts are in the arena. */
@@ -24,6 +29,12 @@ DR_MUST enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_lega
 /* Adds " WHERE ..." or " AND ..." for the rows that may go, if there is any need to. */
 void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is_first);
 DR_MUST enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err);
+/* Before rows of `t` are changed by these `events` (enum dr_sql_event). If that could reach held
+ * rows in a way that `held` does not show, the connection's transactions count those rows from now
+ * on, and one that would leave fewer fails with DR_REFUSED. dr_sqldb_set_watch ends it. */
+DR_MUST enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *l,
+                                        const struct dr_sql_table *t, unsigned events,
+                                        struct dr_err *err);
 
 /* Checks an expression (NULL: all rows), and adds the rows that a hold on it would keep. */
 DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,

@@ -7,6 +7,7 @@
 #include "base/spool.h"
 #include "store/connection/sqldb.h"
 #include "store/selection/age.h"
+#include "store/sql_text/sqlclock.h"
 #include "store/store.h"
 
 /* ---- the client's form ---- */
@@ -32,12 +33,45 @@ DR_MUST enum dr_code dr_sql_translate_somehow(enum dr_dialect dialect, const cha
                                               const char **out, struct dr_err *err);
 bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);
 
+/* ---- one moment, and any session ---- */
+
+struct dr_sql_column;
+struct dr_sql_table;
+
+/* Set the first four fields. */
+struct dr_sql_moment {
+    struct dr_sqldb *db; /* may be NULL for SQLite */
+    const char *from;    /* the table, as SQL */
+    const char *written;
+    const char *named_zone; /* NULL: that of a new session */
+    struct dr_sql_clock clock;
+    const char *translated;
+    const char *fixed;   /* the same with constants in place of the clock */
+    const char *warning; /* or NULL */
+};
+/* Reads an expression as the database's own client would now. Texts live in the arena. Blocks. */
+DR_MUST enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a,
+                                       struct dr_err *err);
+/* Rewrites m->translated or m->fixed so that its names need no search path or default database, and
+ * its times in quotes no zone. What it computes from times still depends on the zone. Blocks. */
+DR_MUST enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,
+                                    const char **text, struct dr_arena *a, struct dr_err *err);
+/* A condition for a session in any zone: `text` is true or NULL when evaluated in `zone`. It is
+ * never NULL. NULL when memory is short. Pure. */
+const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, const char *zone,
+                               struct dr_arena *a);
+/* A query in a zone, and with a search path of PostgreSQL. `path` may be NULL, or both may. */
+DR_MUST enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, const char *path,
+                                     const char *sql, dr_sqldb_row_fn row, void *arg,
+                                     struct dr_err *err);
+/* The session's search path in that form. */
+DR_MUST enum dr_code dr_sql_read_path(struct dr_sqldb *db, struct dr_arena *a, const char **out,
+                                      struct dr_err *err);
+
 /* ---- fixed keys ---- */
 
 enum { DR_SQL_LISTED_KEYS_MAX = 10000000 };
 
-struct dr_sql_column;
-struct dr_sql_table;
 /* Why a cell of a list cannot be a value of the column, or NULL. Pure. */
 const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c,
                              const char *cell);
@@ -66,6 +100,9 @@ struct dr_sql_selection {
     const char *history_table; /* or NULL */
     bool allows_triggers;
     bool asks_extent; /* the table could not be counted */
+    /* Above 0, the first so many keys are fixed in any case, and the slices ask nothing else. */
+    uint64_t pinned_max;
+    bool pins_values; /* such a slice names a row only while it is unchanged */
 };
 
 /* All texts live in the arena. */

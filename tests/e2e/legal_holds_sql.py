@@ -11,46 +11,12 @@ import sys
 import urllib.parse
 
 from client_lib import Folder, ask
-from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, Site, running, until
+from legal_holds_site import open_site
+from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
 INPUT = 4
 QUICK = ("sqlite", "postgres")
-
-
-class HoldSite(Site):
-    def reset(self):
-        shutil.rmtree(self.data, ignore_errors=True)
-
-    def json(self, *args, code=0):
-        return json.JSONDecoder().raw_decode(self.drover("--json", *args, code=code))[0]
-
-    def hold(self, name, table, where=None, url=None, code=0):
-        args = ["legal-hold", "add", name, "--url", url or self.url, "--reason", "case 17"]
-        args += (["--table", table] if table else []) + (["--where", where] if where else [])
-        return self.drover(*args, code=code) if code else self.json(*args)
-
-    def job(self, table, where, url=None):
-        return "sql", "purge", "--url", url or self.url, "--table", table, "--where", where, "--allow-scan", "--yes"
-
-    def summary(self, table, where, *options):
-        return self.json(*self.job(table, where), *options, "--dry-run")
-
-    def ids(self, table, where="1 = 1"):
-        return sorted(map(int, self.rows(table, where, "id")))
-
-    def accounts(self, table, rows=600):
-        self.fill(table, "id INT PRIMARY KEY, account INT", "n, n % 10", rows)
-
-    def shop(self, p):
-        """Ten accounts with five orders each. Every order has two items and a note."""
-        self.fill(f"{p}_accounts", "id INT PRIMARY KEY", "n", 10)
-        self.fill(f"{p}_orders", f"id INT PRIMARY KEY, account INT, FOREIGN KEY (account) REFERENCES {p}_accounts(id)"
-                  " ON DELETE CASCADE", "n, n % 10 + 1", 50)
-        self.fill(f"{p}_items", f"id INT PRIMARY KEY, ord INT, FOREIGN KEY (ord) REFERENCES {p}_orders(id)"
-                  " ON DELETE CASCADE", "n, n % 50 + 1", 100)
-        self.fill(f"{p}_notes", f"id INT PRIMARY KEY, ord INT, FOREIGN KEY (ord) REFERENCES {p}_orders(id)"
-                  " ON DELETE SET NULL", "n, n", 50)
 
 
 @case(*QUICK, "mariadb", long=ALL)
@@ -237,8 +203,12 @@ def a_migration_does_not_free_held_rows(s):
     s.drover("legal-hold", "release", "column")
     s.hold("table", "before_rename", "account = 4")
     s.sql("ALTER TABLE before_rename RENAME TO after_rename;")
-    s.purge("after_rename", "id < 100", code=0 if s.kind == "postgres" else REFUSED)  # PostgreSQL's oid follows
-    assert len(s.ids("after_rename", "account = 4")) == 60
+    s.purge("after_rename", "id < 100")
+    s.fill("before_rename", "id INT PRIMARY KEY, account INT", "n, (n + 1) % 10", 900)  # as a rotation does
+    s.purge("after_rename", "id < 200")
+    s.drop("after_rename", code=REFUSED)
+    assert s.ids("after_rename", "id < 200") == list(range(4, 200, 10))
+    assert s.json(*s.job("reshaped", "id < 100"))["items"]["done"] == 99
 
 
 @case(*QUICK, long=ALL)
@@ -391,10 +361,6 @@ def the_record_is_kept_and_mistakes_are_refused(s):
     old, new = s.json("legal-hold", "list", "--all")["legal_holds"]
     assert (old["active"], old["release_reason"], new["active"], new["released_at"]) == (False, "settled", True, None)
     assert s.drover("audit").count("legal hold h") == 3
-
-
-def open_site(kind, folder):
-    return HoldSite(kind, os.path.join(folder, kind))
 
 
 if __name__ == "__main__":

@@ -13,6 +13,9 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
                                    const char *identity);
 /* Whether holds on `hold_url` can concern any operation on `url`. Pure. */
 bool legal_is_same_kind(const char *hold_url, const char *url);
+/* Appends the tables that the archives of stores like this one have rows of. */
+DR_MUST enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *out,
+                                         struct dr_err *err);
 /* The active holds that may concern a store, in the form of store/legal_hold.h, with "added_at". */
 DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
                                     json_t **out, struct dr_err *err);

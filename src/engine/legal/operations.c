@@ -6,6 +6,7 @@
 #include "base/json_build.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/job.h"
+#include "engine/operation/steer.h"
 #include "engine/plan/builder.h"
 
 /* ---- plans ---- */
@@ -114,17 +115,24 @@ static bool is_named(const char *shown, const char *table)
            (own == len || shown[own - len - 1] == '.');
 }
 
+static bool is_among(const char *shown, const json_t *tables)
+{
+    bool is_so = false;
+    for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
+        is_so = is_named(shown, json_string_value(json_array_get(tables, i)));
+    }
+    return is_so;
+}
+
 /* Whether one of the entries may name the hold's table under `key`. */
 static bool has_table(const json_t *entries, const char *key, const json_t *hold)
 {
-    const json_t *kin = json_object_get(hold, "kin");
     bool is_so = false;
     for (size_t i = 0; !is_so && i < json_array_size(entries); i++) {
         const char *shown = dr_legal_text(json_array_get(entries, i), key);
-        is_so = shown == NULL || is_named(shown, dr_legal_text(hold, "table"));
-        for (size_t k = 0; !is_so && k < json_array_size(kin); k++) {
-            is_so = is_named(shown, json_string_value(json_array_get(kin, k)));
-        }
+        is_so = shown == NULL || is_named(shown, dr_legal_text(hold, "table")) ||
+                is_among(shown, json_object_get(hold, "kin")) ||
+                is_among(shown, json_object_get(hold, "archive_names"));
     }
     return is_so;
 }
@@ -153,6 +161,52 @@ static bool may_contain(const json_t *summary, const json_t *hold)
     }
     return json_array_size(parts) + json_array_size(tree) == 0 ||
            has_table(parts, "collection", hold) || has_table(tree, "table", hold);
+}
+
+struct archives {
+    struct dr_queue *queue;
+    const char *url;
+    json_t *tables; /* as keys */
+};
+
+static void note_tables(const json_t *entries, const char *key, json_t **tables)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const char *shown = dr_legal_text(json_array_get(entries, i), key);
+        if (shown != NULL) {
+            dr_json_put(tables, shown, json_true());
+        }
+    }
+}
+
+static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct archives *a = arg;
+    json_t *summary = NULL;
+    if (op->is_archive_expired || op->is_irreversible ||
+        !legal_is_same_kind(a->url, op->store_url) ||
+        dr_job_read_summary(a->queue, op->id, &summary, NULL) != DR_OK) {
+        return DR_OK;
+    }
+    note_tables(json_object_get(summary, "parts"), "collection", &a->tables);
+    note_tables(json_object_get(json_object_get(summary, "layout"), "tree"), "table", &a->tables);
+    json_decref(summary);
+    return a->tables == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *out,
+                                 struct dr_err *err)
+{
+    struct archives a = {q, url, json_object()};
+    enum dr_code rc = dr_each_op(q, note_archive, &a, err);
+    const char *table;
+    json_t *unused;
+    json_object_foreach(a.tables, table, unused)
+    {
+        rc = json_array_append_new(out, json_string(table)) == 0 ? rc : dr_fail_nomem(err);
+    }
+    json_decref(a.tables);
+    return rc;
 }
 
 enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,

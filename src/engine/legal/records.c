@@ -26,9 +26,9 @@ enum {
 static const struct {
     const char *name;
     json_type type;
-} selecting[] = {{"database", JSON_STRING}, {"table", JSON_STRING}, {"where", JSON_STRING},
-                 {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},  {"prefixes", JSON_ARRAY},
-                 {"keys", JSON_ARRAY}};
+} selecting[] = {{"database", JSON_STRING}, {"table", JSON_STRING},      {"where", JSON_STRING},
+                 {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},       {"prefixes", JSON_ARRAY},
+                 {"keys", JSON_ARRAY},      {"with_children", JSON_TRUE}};
 enum { SELECTING_COUNT = sizeof selecting / sizeof selecting[0] };
 
 /* ---- records ---- */
@@ -57,7 +57,9 @@ static json_t *describe(const json_t *selection)
     for (size_t i = 2; i < SELECTING_COUNT; i++) {
         const json_t *value = json_object_get(selection, selecting[i].name);
         char *json = value == NULL || json_is_string(value) ? NULL : dr_json_text_in_order(value);
-        if (json_array_size(value) > KEYS_SHOWN_MAX) {
+        if (json_is_true(value)) {
+            dr_str_add(&text, ", with children");
+        } else if (json_array_size(value) > KEYS_SHOWN_MAX) {
             dr_str_addf(&text, " %s: %zu", selecting[i].name, json_array_size(value));
         } else if (value != NULL) {
             dr_str_addf(&text, " %s %s", selecting[i].name,
@@ -189,7 +191,8 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
 {
     for (size_t i = 0; i < SELECTING_COUNT; i++) {
         const json_t *value = NULL;
-        if (!dr_jr_any(jr, selecting[i].name, false, &value)) {
+        if (!dr_jr_any(jr, selecting[i].name, false, &value) ||
+            (selecting[i].type == JSON_TRUE && json_is_false(value))) {
             continue;
         }
         const json_type type = selecting[i].type;
@@ -201,7 +204,9 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
                        ? dr_fail(err, DR_INPUT, "%s: expected 1 to %d texts that are not empty",
                                  selecting[i].name, NAMES_MAX)
                        : dr_fail(err, DR_INPUT, "%s: expected %s", selecting[i].name,
-                                 type == JSON_STRING ? "a text that is not empty" : "an object");
+                                 type == JSON_STRING ? "a text that is not empty"
+                                 : type == JSON_TRUE ? "true or false"
+                                                     : "an object");
         }
         if (json_object_set_new(selection, selecting[i].name, own) != 0) {
             return dr_fail_nomem(err);
@@ -257,13 +262,22 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     return rc == DR_OK ? read_selection(&jr, a->selection, err) : rc;
 }
 
-static enum dr_code examine(struct addition *a, struct dr_err *err)
+static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
     struct dr_store *store = NULL;
+    json_t *archived = json_array();
     enum dr_code rc = dr_store_open(a->url, &store, err);
-    if (rc == DR_OK) {
-        rc = dr_store_examine_legal(store, a->selection, &a->count, err);
+    if (rc == DR_OK && json_object_get(a->selection, "table") != NULL) {
+        rc = legal_list_archived(q, a->url, archived, err);
     }
+    if (rc == DR_OK) {
+        rc = json_array_size(archived) > 0 &&
+                     json_object_set(a->selection, "archived", archived) != 0
+                 ? dr_fail_nomem(err)
+                 : dr_store_examine_legal(store, a->selection, &a->count, err);
+    }
+    (void)json_object_del(a->selection, "archived");
+    json_decref(archived);
     if (rc == DR_OK) {
         rc = dr_store_identify(store, NULL, &a->identity, err);
     }
@@ -375,7 +389,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
         a.request == NULL || a.selection == NULL ? dr_fail_nomem(err) : read_request(&a, err);
     *out = NULL;
     if (rc == DR_OK) {
-        rc = examine(&a, err);
+        rc = examine(q, &a, err);
     }
     if (rc == DR_OK) {
         rc = keep(q, &a, err);

@@ -3,24 +3,30 @@
  * kept table, whether it would be deleted or only changed. */
 #include "jobs/sql_family/model_private.h"
 
-static bool is_changed(const struct family_table *t)
+/* How the purge changes the table's rows, or 0. */
+static unsigned events_of(const struct family_table *t)
 {
-    bool is_so = t->is_purged;
+    unsigned events = t->is_purged ? DR_SQL_ON_DELETE : 0;
     for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
-        is_so = is_so || l->action != FAMILY_KEEP;
+        if (l->action != FAMILY_KEEP) {
+            events |= l->action == FAMILY_DELETE ? DR_SQL_ON_DELETE : DR_SQL_ON_UPDATE;
+        }
     }
-    return is_so;
+    return events;
 }
 
 void family_legal_read(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
-    if (!dr_legal_has_holds(db->holds) || !is_changed(t) || !family_is_connected(db)) {
+    if (!dr_legal_has_holds(db->holds) || events_of(t) == 0 || !family_is_connected(db)) {
         return;
     }
     db->rc = dr_sql_legal_read(db->server, db->holds, t->described, m->arena, &t->legal, &db->err);
     if (t->legal.refusal != NULL) {
         family_fail(db, DR_REFUSED, "%s: %s", t->shown, t->legal.refusal);
+    }
+    if (family_ok(db)) {
+        db->rc = dr_sql_legal_watch(db->server, &t->legal, t->described, events_of(t), &db->err);
     }
     m->has_holds = m->has_holds || t->legal.held != NULL;
 }

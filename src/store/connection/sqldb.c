@@ -32,6 +32,8 @@ struct dr_sqldb {
     struct dr_sqldb_info info;
     enum tx_state tx;
     enum dr_code gone_code;
+    dr_sqldb_watch_fn watch;
+    json_t *watched; /* its state; NULL: there is none */
 };
 
 static enum dr_code fail_missing(struct dr_err *err, const char *part)
@@ -281,6 +283,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
     dr_free(db->schema);
+    json_decref(db->watched);
     dr_free(db);
 }
 
@@ -486,6 +489,20 @@ void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
     thread_fence = fence;
 }
 
+void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state)
+{
+    if (db != NULL) {
+        json_decref(db->watched);
+        db->watch = watch;
+        db->watched = state;
+    }
+}
+
+enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
+{
+    return db == NULL || db->watched == NULL ? DR_OK : db->watch(db, db->watched, is_end, err);
+}
+
 /* MySQL can only limit all idle time, so there the limit lasts for one transaction. */
 static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
 {
@@ -520,8 +537,8 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
         return dr_fail(err, DR_INTERNAL, "a transaction is open already");
     }
     db->tx = TX_NONE;
-    enum dr_code rc = ensure_ready(db, err);
-    if (rc != DR_OK) {
+    enum dr_code rc = dr_sqldb_watch(db, false, err);
+    if (rc != DR_OK || (rc = ensure_ready(db, err)) != DR_OK) {
         return rc;
     }
     rc = limit_idling(db, err);
@@ -542,6 +559,11 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         dr_sqldb_rollback(db);
         return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
     }
+    enum dr_code rc = db->tx == TX_OPEN ? dr_sqldb_watch(db, true, err) : DR_OK;
+    if (rc != DR_OK) {
+        dr_sqldb_rollback(db);
+        return rc;
+    }
     if (thread_fence != NULL && thread_fence->check(thread_fence->arg, err) != DR_OK) {
         dr_sqldb_rollback(db);
         return DR_LOST;
@@ -555,10 +577,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         return dr_fail(err, db->gone_code, "commit: the transaction has ended already (%s)",
                        dr_code_text(db->gone_code));
     }
-    enum dr_code rc = DR_UNREACHABLE;
-    if (db->impl != NULL) {
-        rc = run_words(db, words_of(db)->commit, err);
-    }
+    rc = db->impl != NULL ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
     if (rc == DR_OK) {
         allow_idling(db);
         return rc;

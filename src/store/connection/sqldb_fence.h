@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a thread whose lease has run out from committing, even if it is frozen after its last
- * check. The check comes right before each COMMIT, and the server ends a transaction that has been
- * idle for `idle_s`. So nothing commits later than that after the lease. */
+/* Checks that come right before each COMMIT. */
 #ifndef DR_STORE_CONNECTION_SQLDB_FENCE_H
 #define DR_STORE_CONNECTION_SQLDB_FENCE_H
 
 #include "base/err.h"
+#include "base/json.h"
 
+/* Keeps a thread whose lease has run out from committing, even if it is frozen after its last
+ * check. The server ends a transaction that has been idle for `idle_s`, so nothing commits later
+ * than that after the lease. */
 struct dr_sqldb_fence {
     enum dr_code (*check)(void *arg, struct dr_err *err); /* DR_OK or DR_LOST */
     void *arg;
@@ -14,5 +16,14 @@ struct dr_sqldb_fence {
 };
 /* For all transactions of the calling thread, until it is called with NULL. Keeps the pointer. */
 void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence);
+
+struct dr_sqldb;
+/* Called before a transaction begins, and again before it commits. A failure rolls it back. */
+typedef enum dr_code (*dr_sqldb_watch_fn)(struct dr_sqldb *db, json_t *state, bool is_end,
+                                          struct dr_err *err);
+/* For the connection's further transactions. Takes the reference to `state`; NULL ends it. */
+void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state);
+/* Calls the watch, if there is one. For transactions that do not use dr_sqldb_begin. */
+DR_MUST enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err);
 
 #endif

@@ -22,6 +22,7 @@ static void use(void *impl, struct dr_legal_holds *holds)
 {
     struct sql_store *s = impl;
     s->holds = holds;
+    dr_sqldb_set_watch(s->db, NULL, NULL);
     sql_store_forget_lists(s);
     for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
         sql_store_table_destroy(s->table[i]);

@@ -333,7 +333,7 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
     search.p.walked = w->table;
     search.p.spec = w->spec;
     partition_load_table(&search.p);
-    if (w->table->legal.held != NULL) {
+    if (w->table->legal.held != NULL || w->table->legal.reader != NULL) {
         search.why_none = "the table is under a legal hold";
     } else if (search.p.rc == DR_OK) {
         search_level(&search, NULL, NULL, 0);

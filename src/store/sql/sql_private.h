@@ -203,7 +203,7 @@ char *sql_store_quote(struct dr_arena *a, const char *name);
 enum dr_code sql_store_copy_value(struct dr_arena *a, const struct dr_value *from,
                                   struct dr_value *to, struct dr_err *err);
 
-/* ---- zone.c, moment.c: the time zone and the moment of an expression ---- */
+/* ---- zone.c: the time zone and the moment of an expression ---- */
 /* Whether the statement would show the column in local time without an offset. */
 bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_store_column *c);
 /* Adds a column to the result, as a session in UTC would read it. */

@@ -7,7 +7,10 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/json_build.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_selection.h"
+#include "store/sql_walk/sql_sight.h"
 
 enum { SETTING_BYTES = 320, TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
 
@@ -115,4 +118,34 @@ enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_q
                                                        q->bind_count, affected, row, arg, err);
     dr_str_fini(&sql);
     return rc;
+}
+
+/* ---- the moment of a survey ---- */
+
+enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
+                                  json_t **moment_out, struct dr_err *err)
+{
+    struct dr_sql_moment m = {.db = s->db,
+                              .from = w->table->from,
+                              .written = w->spec.written,
+                              .named_zone = w->spec.named_zone};
+    enum dr_code rc = dr_sql_moment_fix(&m, a, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    w->spec.zone = dr_purge_zone(m.clock.zone);
+    w->spec.must_not_sort = false;
+    w->spec.last_row.parts = 0;
+    w->spec.where = m.fixed;
+    *moment_out = dr_sql_clock_to_json(&m.clock, m.fixed);
+    if (m.warning != NULL) {
+        dr_json_put(moment_out, "warning", json_string(m.warning));
+    }
+    rc = *moment_out == NULL
+             ? dr_fail_nomem(err)
+             : dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, err);
+    }
+    return rc == DR_OK ? dr_purge_spec_narrow(&w->spec, a, err) : rc;
 }

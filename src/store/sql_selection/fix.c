@@ -314,6 +314,9 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
         dr_sql_add_where(&x->sql, x->selection->unmasked);
     }
     dr_str_addf(&x->sql, " ORDER BY %s", x->order.data);
+    if (x->selection->pinned_max > 0) {
+        dr_str_addf(&x->sql, " LIMIT %" PRIu64, x->selection->pinned_max);
+    }
     enum dr_code rc = query(x, take_row, x, err);
     return rc == DR_OK ? end_slice(x, err) : rc;
 }
@@ -411,7 +414,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         rc =
             x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err);
     }
-    if (rc == DR_OK && x->slice.parts == 0) {
+    if (rc == DR_OK && x->slice.parts == 0 && x->selection->pinned_max == 0) {
         rc = check_twins(x, err);
     }
     if (rc == DR_OK && x->verdict.asked_again.len > 0) {
@@ -446,7 +449,10 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     if (x->verdict.is_watched == NULL) {
         return dr_fail_nomem(err);
     }
-    if (s->where != NULL) {
+    if (s->pinned_max > 0) {
+        memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
+        x->verdict.why = "they are pinned";
+    } else if (s->where != NULL) {
         rc = selection_judge(x->db, s, x->table, x->arena, &x->verdict, err);
     }
     if (rc == DR_OK && x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {

@@ -441,6 +441,9 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
         rc = refuse_triggers(c, err);
     }
     if (rc == DR_OK) {
+        rc = sqlite_begin_watch(c->node, c->table, c->range->mask != NULL, err);
+    }
+    if (rc == DR_OK) {
         rc = sqlite_node_mark(c->node, c->table->name, &mark, err);
     }
     if (rc != DR_OK) {
@@ -449,6 +452,9 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
     c->node->writes++;
     bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
     rc = is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_watch(c->node->db, true, err);
+    }
     if (rc == DR_OK && c->range->before_partial_commit != NULL) {
         c->range->before_partial_commit(c->range->arg);
     }
@@ -493,6 +499,7 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
     rc = sqlite_begin_write(c.node, err);
     if (rc == DR_OK) {
         rc = run_erase(&c, err);
+        dr_sqldb_set_watch(c.node->db, NULL, NULL);
         rc = end_change(&c, rc, "store.sqlite.erase.committed", err);
     }
 out:

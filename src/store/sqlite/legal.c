@@ -63,6 +63,14 @@ enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *
                        : rc;
 }
 
+enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                bool is_mask, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_legal_watch(n->db, &t->legal, t->described,
+                                         is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+    return rc == DR_OK ? dr_sqldb_watch(n->db, false, err) : rc;
+}
+
 enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,
                                const struct dr_filter *f, uint64_t *out, struct dr_err *err)
 {

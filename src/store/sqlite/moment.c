@@ -10,7 +10,6 @@
 #include "base/zone.h"
 #include "store/sql_selection.h"
 #include "store/sql_text/sqlclock.h"
-#include "store/sql_text/sqltext.h"
 #include "store/sqlite/moment.h"
 
 enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
@@ -112,39 +111,18 @@ enum dr_code sqlite_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
 
 enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
 {
-    const char *where = json_string_value(json_object_get(job, "where"));
-    const char *named = json_string_value(json_object_get(job, "where_timezone"));
-    struct dr_zone zone;
-    if (where == NULL || json_object_get(job, "slice") != NULL) {
+    struct dr_sql_moment m = {.written = json_string_value(json_object_get(job, "where")),
+                              .named_zone =
+                                  json_string_value(json_object_get(job, "where_timezone"))};
+    if (m.written == NULL || json_object_get(job, "slice") != NULL) {
         return DR_OK;
     }
-    bool is_known = true;
-    if (named == NULL || strcmp(named, "local") == 0) {
-        dr_zone_here(&zone);
-    } else {
-        is_known = dr_zone_load(named, &zone);
-    }
-    if (!is_known || !dr_sql_is_zone_name(dr_zone_name(&zone))) {
-        return dr_fail(err, DR_INPUT,
-                       "\"where_timezone\": this machine does not know the zone %.80s; give one "
-                       "such as Europe/Berlin or +01:00",
-                       named == NULL ? zone.name : named);
-    }
-    dr_wall_ms now = dr_wall_now();
-    const struct dr_sql_clock clock = {.dialect = DR_CLOCK_SQLITE,
-                                       .at_us = now * 1000,
-                                       .offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS),
-                                       .zone = dr_zone_name(&zone)};
-    const struct dr_sql_reading reading = {.dialect = DR_SQL_SQLITE};
-    enum dr_code rc = dr_sql_translate(&reading, "where", where, a, &where, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_clock_fix(&clock, where, a, &where, err);
-    }
+    enum dr_code rc = dr_sql_moment_fix(&m, a, err);
     if (rc == DR_OK &&
-        json_object_set_new(job, "moment", dr_sql_clock_to_json(&clock, where)) != 0) {
+        json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
         rc = dr_fail_nomem(err);
     }
     const char *ages = json_string_value(json_object_get(job, "age_where"));
-    return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &where, err)
+    return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err)
                        : rc;
 }

@@ -291,6 +291,9 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
                               struct dr_err *err);
 
 /* ---- legal.c ---- */
+/* Inside the transaction: counts the held rows, if changing `t` could reach them. */
+enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                bool is_mask, struct dr_err *err);
 extern const struct dr_legal_ops sqlite_legal_ops;
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err);

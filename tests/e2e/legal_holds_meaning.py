@@ -1,0 +1,336 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A legal hold keeps the rows that it meant, whatever session a job has and whatever changes later.
+usage: legal_holds_meaning.py BUILD [--long] [NAME...]. DROVER_TEST_SEED repeats a generated history."""
+import json
+import os
+import random
+import subprocess
+import sys
+
+from legal_holds_site import open_site
+from sql_site import BLOCKED, DROVER, REFUSED
+from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
+
+QUICK = ("sqlite", "postgres")
+
+
+def write_job(s, **keys):
+    with open(s.data + ".job", "w") as job:
+        json.dump({"store": s.url, "allow_scan": True, **keys}, job)
+    return s.data + ".job"
+
+
+def hours(s, table):
+    """A row for each hour of three days."""
+    if s.kind == "postgres":
+        s.fill(table, "id INT PRIMARY KEY, at timestamptz, day date, code text, secs INT",
+               "n, to_timestamp(1577750400 + n * 3600), date '2020-01-01' + n % 2, '2020-01-0' || n % 2 + 1,"
+               " 1577750400 + n * 3600", 72)
+    else:
+        s.fill(table, "id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE, code TEXT, secs INT",
+               "n, FROM_UNIXTIME(1577750400 + n * 3600), DATE '2020-01-01' + INTERVAL n % 2 DAY,"
+               " CONCAT('2020-01-0', n % 2 + 1), 1577750400 + n * 3600", 72)
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def a_condition_keeps_its_zone(s):
+    conditions = ["at >= '2020-01-01' AND at < '2020-01-01 12:00' AND code = '2020-01-01' AND day = '2020-01-01'",
+                  "CAST(at AS date) = day AND EXTRACT(HOUR FROM at) < 20"]
+    if s.kind == "postgres":
+        conditions += ["at <@ '[2020-01-01 03:00,2020-01-01 12:00+00)'::tstzrange", "to_timestamp(secs)::date = day",
+                       "jsonb_build_object('a', code) @> '{\"a\": \"2020-01-01\"}' AND at > DATE '2020-01-01'"]
+    else:
+        conditions += ["FROM_UNIXTIME(secs, '%d') = '01' AND HOUR(FROM_UNIXTIME(secs)) > 3",
+                       "secs < UNIX_TIMESTAMP('2020-01-01') OR UNIX_TIMESTAMP(at) > 1577950000"]
+    with s.zone():
+        for n, condition in enumerate(conditions):
+            table = f"zoned{n}"
+            hours(s, table)
+            meant = s.ids(table, condition)
+            assert s.hold(table, table, condition)["items"] == len(meant) > 0
+            s.purge(table, "id % 3 = 0", "--where-timezone=-08:00")
+            s.purge(table, "id % 3 = 1", *["--with-children"] * (n == 0))
+            s.drover("run", write_job(s, kind="purge", database="public" if s.kind == "postgres" else "drover",
+                                      collection=table, filter={"id": {"gt": 1}}, whole_collection=True), "--yes")
+            assert s.ids(table) == meant, condition
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def a_condition_keeps_its_names(s):
+    elsewhere = s.schema("elsewhere")
+    home = "public" if s.kind == "postgres" else "drover"
+    s.fill("letters", "id INT PRIMARY KEY, watched INT", "n, n % 10", 50)
+    s.fill("watched", "id INT PRIMARY KEY", "n", 1)
+    s.sql("CREATE TABLE elsewhere.watched (id INT PRIMARY KEY); INSERT INTO elsewhere.watched VALUES (7);")
+    quote = '"' if s.kind == "postgres" else "`"
+    s.hold("h", "letters", f"watched IN (SELECT watched.id FROM {quote}watched{quote}) -- as counsel has asked")
+    s.sql("INSERT INTO letters VALUES (101, 1), (107, 7);")
+    s.purge("letters", "id > 1", "--database", home, url=elsewhere)
+    assert s.ids("letters") == [1, 11, 21, 31, 41, 101]
+
+
+@case("postgres")
+def an_operator_that_a_job_cannot_find_is_noticed(s):
+    elsewhere = s.schema("without_citext")
+    s.admin("CREATE EXTENSION citext;")
+    s.fill("mails", "id INT PRIMARY KEY, mail citext", "n, CASE WHEN n % 2 = 0 THEN 'Ann' ELSE 'bob' END", 10)
+    s.hold("h", "mails", "mail = 'ann'")
+    said = s.purge("mails", "id < 9", "--database", "public", "--irreversible", url=elsewhere, code=BLOCKED)
+    assert "legal hold h" in said and len(s.ids("mails", "mail = 'ann'")) == 5
+
+
+@case(*QUICK, long=ALL)
+def a_condition_on_the_clock_does_not_move_away(s):
+    now = {"sqlite": "(julianday('now') - 2440587.5) * 86400", "postgres": "extract(epoch FROM now())"}.get(
+        s.kind, "UNIX_TIMESTAMP(NOW(6))")
+    s.fill("recent", "id INT PRIMARY KEY, at DOUBLE PRECISION", "n, 0", 4)
+    s.hold("newer", "recent", f"id = 1 AND at > {now}")
+    s.hold("older", "recent", f"id = 2 AND at < {now}")
+    s.sql(f"UPDATE recent SET at = {now} + {int(s.kind in INNODB)};")
+    while s.ids("recent", f"at >= {now} - {int(s.kind in INNODB)}"):
+        pass
+    s.purge("recent", "id < 4")
+    assert s.ids("recent") == [1, 2, 4]
+
+
+@case(*QUICK, "mariadb", long=ALL)
+def deleting_what_a_condition_looks_up_releases_nothing(s):
+    s.fill("folks", "id INT PRIMARY KEY, mail VARCHAR(9)", "n, CASE WHEN n IN (2, 3) THEN 'ann' ELSE 'bob' END", 9)
+    s.fill("posts", "id INT PRIMARY KEY, folk INT", "n, n % 10", 40)
+    s.sql("CREATE VIEW anns AS SELECT id FROM folks WHERE mail = 'ann'; CREATE VIEW named AS SELECT id FROM anns;")
+    s.hold("h", "posts", "folk IN (SELECT id FROM named)")
+    s.drop("folks", code=REFUSED)
+    s.sql("DELETE FROM folks WHERE id = 2; INSERT INTO posts VALUES (103, 3);")
+    s.purge("folks", "id > 5")
+    assert "legal hold h" in s.purge("folks", "id < 5", "--irreversible", code=BLOCKED)  # it would release post 103
+    s.purge("posts", "id > 1")
+    assert s.ids("posts") == [1, 2, 3, 12, 13, 22, 23, 32, 33, 103] and s.ids("folks") == [1, 3, 4, 5]
+
+
+@case(*QUICK, "mariadb", long=ALL)
+def a_trigger_cannot_reach_held_rows(s):
+    far = "" if s.kind == "sqlite" else "far."
+    home = {"sqlite": "", "postgres": "public."}.get(s.kind, "drover.")
+    options = ("--database", "far") if far else ()
+    if far:
+        s.schema("far")
+    s.accounts("reached", 50)
+    s.accounts("reached_copy", 50)
+    s.fill(f"{far}feed", "id INT PRIMARY KEY, note VARCHAR(9)", "n, 'x'", 50)
+    s.fill(f"{far}feed_parts", f"id INT PRIMARY KEY, feed INT, FOREIGN KEY (feed) REFERENCES {far}feed(id)", "n, 50", 2)
+    s.trigger(f"{far}on_change", "UPDATE", f"{far}feed", f"DELETE FROM {home}reached WHERE id = OLD.id")
+    s.hold("h", "reached", "id > 30")
+
+    def mask(where):
+        job = write_job(s, kind="sql.mask", table=f"{far}feed", where=where, mask={"note": None}, allow_triggers=True,
+                        irreversible=True)
+        return subprocess.run([DROVER, "--data", s.data, "run", job, "--yes"], capture_output=True, text=True,
+                              check=False)
+    assert mask("id <= 10").returncode == 0
+    stopped = mask("id BETWEEN 30 AND 31")
+    assert stopped.returncode == BLOCKED and "legal hold h" in stopped.stdout + stopped.stderr, stopped
+    if far:
+        s.trigger("far.on_delete", "DELETE", "far.feed", f"DELETE FROM {home}reached WHERE id = OLD.id")
+        s.purge("feed", "id BETWEEN 11 AND 20", *options, "--allow-triggers", "--irreversible")
+        for how in ("--irreversible",), ("--with-children",):
+            assert "legal hold h" in s.purge("feed", "id > 40", *options, "--allow-triggers", *how, code=BLOCKED)
+        assert len(s.ids("far.feed")) == 40
+    assert s.ids("reached") == list(range(21 if far else 11, 51))
+
+
+@case("postgres", long=SERVERS)
+def rows_stay_held_when_their_partition_leaves(s):
+    if s.kind == "postgres":
+        def add(n):
+            s.sql(f"CREATE TABLE stays_{n} PARTITION OF stays FOR VALUES FROM ({n}00) TO ({n + 1}00);")
+
+        def detach(n):
+            s.sql(f"ALTER TABLE stays DETACH PARTITION stays_{n}; ALTER TABLE stays_{n} RENAME TO left_{n};")
+        s.sql("CREATE TABLE stays (id INT PRIMARY KEY, account INT) PARTITION BY RANGE (id);")
+    else:
+        def add(n):
+            s.sql(f"ALTER TABLE stays ADD PARTITION (PARTITION p{n} VALUES LESS THAN ({n + 1}00));")
+
+        def detach(n):
+            s.sql(f"CREATE TABLE left_{n} (id INT PRIMARY KEY, account INT);"
+                  f" ALTER TABLE stays EXCHANGE PARTITION p{n} WITH TABLE left_{n};")
+        s.sql("CREATE TABLE stays (id INT PRIMARY KEY, account INT) PARTITION BY RANGE (id)"
+              " (PARTITION p VALUES LESS THAN (0));")
+    add(1)
+    s.sql("INSERT INTO stays VALUES (101, 4), (102, 5), (103, 5);")
+    s.hold("h", "stays", "account = 4")
+    add(2)
+    add(3)
+    s.sql("INSERT INTO stays VALUES (201, 4), (202, 5), (301, 5);")
+    for n in 1, 2, 3:
+        detach(n)
+    s.drop("left_1", code=REFUSED)
+    s.drop("left_2", code=REFUSED)
+    s.drop("left_3")
+    s.purge("left_1", "id < 103")
+    assert s.ids("left_1") == [101, 103]
+
+
+@case(*QUICK, long=ALL)
+def archives_stay_held_after_a_rename(s):
+    s.accounts("bills", 20)
+    s.accounts("others", 20)
+    s.purge("bills", "id <= 10")
+    s.purge("others", "id <= 10")
+    s.sql("ALTER TABLE bills RENAME TO invoices;")
+    s.hold("h", "invoices", "account = 4")
+    assert "legal hold h" in s.drover("archive", "expire", "1", "--yes", code=REFUSED)
+    s.drover("archive", "expire", "2", "--yes")
+
+
+@case(*QUICK, "mariadb", long=ALL)
+def children_are_named_or_held(s):
+    s.shop("c")
+    s.fill("c_replies", "id INT PRIMARY KEY, item INT, up INT, FOREIGN KEY (item) REFERENCES c_items(id),"
+           " FOREIGN KEY (up) REFERENCES c_replies(id)", "n, CASE WHEN n < 3 THEN n + 11 END,"
+           " CASE WHEN n > 2 THEN n - 2 END", 8)  # item 12 is of account 4
+    warning, = s.hold("alone", "c_accounts", "id = 4")["warnings"]
+    assert all(f"c_{table}" in warning for table in ("orders", "items", "notes", "replies")), warning
+    s.drover("legal-hold", "release", "alone")
+    added = s.hold("h", "c_accounts", "id = 4", "--with-children")
+    assert (added["items"], added["warnings"], added["selection"]["with_children"]) == (1 + 5 + 10 + 5 + 4, [], True)
+    assert s.hold("h", "c_accounts", "id = 4", "--with-children") == added
+    s.sql("INSERT INTO c_items VALUES (200, 3), (201, 4);")
+    for table in "replies", "notes", "items", "orders":
+        s.purge(f"c_{table}", "id > 0", "--whole-table")
+    assert s.ids("c_orders") == list(range(3, 50, 10)) == s.ids("c_notes")
+    assert s.ids("c_items") == [*range(2, 100, 10), 200] and s.ids("c_replies") == [1, 3, 5, 7]
+    s.drop("c_replies", code=REFUSED)
+
+
+class History:
+    """Generated tables, holds, changes and jobs. The database's own client says which rows must stay."""
+
+    def __init__(self, s, seed):
+        self.s, self.random, self.p = s, random.Random(seed), f"g{seed}_"
+        self.kept = {}  # keys, by what the table was first called
+        self.places = {name: [self.p + name] for name in ("people", "notes", "lines", "feed")}
+        self.is_partitioned = s.kind == "postgres" and self.chance(0.4)
+        self.urls = [s.url] if s.kind == "sqlite" else [s.url, s.schema(self.p + "far")]
+        self.home = {"sqlite": "main", "postgres": "public"}.get(s.kind, "drover")
+        self.deleted = 0
+        self.create()
+
+    def chance(self, share):
+        return self.random.random() < share
+
+    def create(self):
+        s, p = self.s, self.p
+        time, at = {"sqlite": ("TEXT", "datetime(1577836800 + n * 3600, 'unixepoch')"),
+                    "postgres": ("timestamptz", "to_timestamp(1577836800 + n * 3600)")}.get(
+            s.kind, ("TIMESTAMP NULL", "FROM_UNIXTIME(1577836800 + n * 3600)"))
+        rule = self.random.choice(["", "", "CASCADE", "SET NULL", "RESTRICT"])
+        key = f", FOREIGN KEY (person) REFERENCES {p}people(id) ON DELETE {rule}" * bool(rule)
+        notes = f"id INT PRIMARY KEY, person INT, at {time}, body VARCHAR(9){key}"
+        self.has_keys = bool(rule)
+        s.fill(p + "people", "id INT PRIMARY KEY, team INT, body VARCHAR(9)", "n, n % 3, 'x'", 12)
+        s.fill(p + "source", notes.replace(key, ""), f"n, NULLIF(n % 13, 0), {at}, 'x'", 60)
+        s.sql(f"CREATE TABLE {p}notes ({notes})" + (" PARTITION BY RANGE (id);" + "".join(
+            f"CREATE TABLE {p}notes_{n} PARTITION OF {p}notes FOR VALUES FROM ({n * 25}) TO ({n * 25 + 25});"
+            for n in range(3)) if self.is_partitioned else ";") + f"INSERT INTO {p}notes SELECT * FROM {p}source;"
+            f"DROP TABLE {p}source; CREATE VIEW {p}team AS SELECT id FROM {p}people WHERE team = 1;")
+        s.fill(p + "lines", "id INT PRIMARY KEY, note INT, body VARCHAR(9)" + f", FOREIGN KEY (note) REFERENCES"
+               f" {p}notes(id) ON DELETE CASCADE" * (not self.is_partitioned), "n, n % 60 + 1, 'x'", 60)
+        far = f"{p}far." * (s.kind != "sqlite")
+        self.places["feed"] = [f"{far}{p}feed"]
+        s.fill(f"{far}{p}feed", "id INT PRIMARY KEY, body VARCHAR(9)", "n, 'x'", 60)
+        victim = f"{self.home}." * (s.kind != "sqlite") + p + self.random.choice(["notes", "lines", "people"])
+        s.trigger(f"{far}{p}reach", self.random.choice(["DELETE", "UPDATE"]), f"{far}{p}feed",
+                  f"DELETE FROM {victim} WHERE id = OLD.id")
+        if far:
+            s.sql(f"CREATE TABLE {far}{p}people AS SELECT id, 2 - team AS team FROM {p}people;")
+
+    def hold(self, name):
+        s, p, number = self.s, self.p, self.random.randint(1, 12)
+        table, where = self.random.choice([
+            ("notes", f"person = {number}"), ("notes", f"person IN (SELECT id FROM {p}team)"),
+            ("notes", f"person IN (SELECT id FROM {p}people WHERE team = {number % 3})"),
+            ("notes", f"at BETWEEN '2020-01-01 {number + 9}:00:00' AND '2020-01-02 {number + 9}:00:00'"),
+            ("notes", f"date(at) = '2020-01-02' AND id % 2 = {number % 2}"), ("people", f"id = {number}"),
+            ("lines", f"EXISTS (SELECT 1 FROM {p}notes n WHERE n.id = note AND n.person = {number})")])
+        has_children = self.chance(0.3)
+        s.hold(name, p + table, where, *["--with-children"] * has_children)
+        chosen = f"SELECT id FROM {p}{table} WHERE ({where}) IS NOT FALSE"
+        self.kept.setdefault(table, set()).update(s.ids(p + table, f"id IN ({chosen})"))
+        if has_children and table == "notes" and not self.is_partitioned:
+            self.kept.setdefault("lines", set()).update(s.ids(p + "lines", f"note IN ({chosen})"))
+        print(f"hold {table} where {where}, children: {has_children}", file=self.log)
+
+    def change(self):
+        """What an application or a migration does, without deleting held rows itself."""
+        s, p, notes = self.s, self.p, self.places["notes"]
+        what = self.random.choice(["forget", "forget", "detach" if self.is_partitioned else "rename"])
+        print(what, file=self.log)
+        if what == "forget":
+            s.sql(f"UPDATE {p}people SET team = 7 WHERE id % 2 = {self.random.randint(0, 1)};")
+        elif what == "detach" and len(notes) < 4:
+            notes.append(f"{p}notes_{len(notes) - 1}")
+            s.sql(f"ALTER TABLE {p}notes DETACH PARTITION {notes[-1]};")
+        elif what == "rename" and self.places["lines"] == [p + "lines"]:
+            self.places["lines"] = [p + "older", p + "lines"]
+            s.sql(f"ALTER TABLE {p}lines RENAME TO {p}older;"
+                  f"CREATE TABLE {p}lines (id INT PRIMARY KEY, note INT, body VARCHAR(9));")
+
+    def job(self):
+        s, choose = self.s, self.random.choice
+        schema, _, table = choose(self.places[choose(["people", "notes", "notes", "lines", "feed"])]).rpartition(".")
+        where = f"id % 3 {choose(['=', '<>'])} {self.random.randint(0, 2)}"
+        keys = {"kind": "sql.purge", "table": table, "where": where, "allow_triggers": True,
+                "where_timezone": choose(["UTC", "-08:00", "+09:00"]), "irreversible": self.chance(0.3)}
+        keys |= choose([{}, {}, {"kind": "sql.purge-family"}, {"kind": "sql.mask", "mask": {"body": None}},
+                        {"where": "id < 50", "drop_partitions": self.is_partitioned}])
+        keys = choose([keys] * 5 + [
+            {"kind": "purge", "collection": table, "filter": {"id": {"gt": 5}}, "allow_triggers": True},
+            {"kind": "sql.purge", "table": table, "mode": "drop" if s.kind == "sqlite" else "truncate",
+             "irreversible": True, "allow_triggers": True, "allow_scan": None}])
+        keys |= {"store": choose(self.urls), "database": schema or self.home}
+        with open(s.data + ".job", "w") as job:
+            json.dump({key: value for key, value in ({"allow_scan": True} | keys).items() if value}, job)
+        if keys.get("mode") == "drop" and not self.kept.get(table.removeprefix(self.p)):
+            return  # the judge needs the table
+        run = subprocess.run([DROVER, "--data", s.data, "--json", "run", s.data + ".job", "--yes"],
+                             capture_output=True, text=True, timeout=300, check=False)
+        print(keys, run.returncode, run.stderr.splitlines()[-2:], file=self.log)
+        assert run.returncode in (0, REFUSED, BLOCKED), run
+        self.deleted += run.returncode == 0 and not json.loads(run.stdout).get("nothing_due")
+
+    def judge(self):
+        for table, keys in self.kept.items():
+            there = {key for place in self.places[table] for key in self.s.ids(place, "body = 'x'")}
+            assert keys <= there, f"{table} has lost {sorted(keys - there)}"
+
+    def run(self, steps):
+        with open(self.s.data + ".log", "w+") as self.log:
+            try:
+                for n in range(self.random.randint(1, 3)):
+                    self.hold(f"h{n}")
+                for _ in range(steps):
+                    self.change() if self.chance(0.25) else self.job()
+                self.judge()
+            except Exception:
+                self.log.seek(0)
+                print(self.log.read())
+                raise
+
+
+@case(*QUICK, "mysql", long=ALL)
+def generated_histories_leave_every_held_row(s):
+    seed = int(os.environ.get("DROVER_TEST_SEED", random.randrange(1000, 10 ** 6) if IS_LONG else 1))
+    print(f"{s.kind}: seed {seed}", flush=True)
+    deleted = 0
+    with s.zone():
+        for n in range(seed, seed + (20 if IS_LONG else 2)):
+            s.reset()
+            history = History(s, n)
+            history.run(12)
+            deleted += history.deleted
+    assert deleted > 0
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
