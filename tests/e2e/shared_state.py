@@ -5,6 +5,7 @@ shared_state.py BUILD [--long] [NAME...]. The kinds name the state's server. dae
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -101,8 +102,13 @@ def a_lost_commit_is_stored_once(site):
         assert (rule.done, site.number("SELECT count(*) FROM operations")) == (1, stored), what
 
     # Any other write is repeated. Here commits lose their answers, or never arrive.
-    rules = [Rule(what, rb"UPDATE \S+\.steps.*COMMIT") for what in ("cut_after", "cut_before", "cut_after")]
-    machine.gates[0].set(*rules)
+    # How writes are grouped and sent depends on timing, but a lease, its end and one repetition are always apart.
+    rules = [Rule(what, rb"COMMIT\0") for what in ("cut_after", "cut_before", "cut_after")]
+
+    def strike_next_commit(data):
+        if re.search(rb"UPDATE \S+\.steps", data):
+            machine.gates[0].set(*[rule for rule in rules if not rule.done][:1])
+    machine.gates[0].watch = strike_next_commit
     assert machine.drover("run", 1, "--yes")["items"]["done"] == 100
     assert all(rule.done for rule in rules)
     assert site.column(1, "steps_processed") == site.column(1, "steps") and len(rows(site, "t")) == 100
