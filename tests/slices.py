@@ -37,7 +37,7 @@ SLICES = {
     "sql-moves": ("long e2e test_sql_(move|partitions|proxy|mask)", "long forms: moves, partitions and masks"),
     "sql": ("long e2e test_(sql|ages_sql|connecting)", "long forms: the other SQL purges"),
     "archives": ("long e2e test_(archive|export|bucket|encryption|look|s3)", "long forms: archives and buckets"),
-    "nights": ("long e2e test_(nights|week|policies|legal_holds|drafts)", "long forms: policies and legal holds"),
+    "nights": ("long e2e test_(nights|week|policies|approvals|legal_holds|drafts)", "long forms: policies and legal holds"),
     "stores": ("long e2e test_(mongodb|redis|qdrant)", "long forms: MongoDB, Redis and Qdrant"),
     "distribute": ("long e2e test_table_distribute", "long form: sharding a table in use"),
     "reshard": ("long e2e test_table_(reshard|purge)", "long forms: resharding, and purges of sharded tables"),

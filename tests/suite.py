@@ -82,18 +82,18 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|lega
                   "purge_trouble|cluster|raft|files|queue_io|sql_walk|sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("other libraft|(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test_cluster", "test_connecting",
-                  "test_daemons", "test_drafts", "test_encryption", "test_erasure_final", "test_export",
-                  "test_export_readers", "test_import", "test_legal_holds_daemons", "test_legal_holds_redis",
-                  "test_legal_holds_sql", "test_look", "test_mongodb_purge", "test_named_stores", "test_nights",
-                  "test_passwords", "test_peers", "test_policies", "test_redis", "test_redis_archive",
-                  "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_released", "test_restore",
-                  "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",
-                  "test_sql_indexes", "test_sql_mask", "test_sql_moment", "test_sql_move", "test_sql_night",
-                  "test_sql_partitions", "test_sql_proxy", "test_sql_rollback", "test_sql_selection",
-                  "test_sql_servers", "test_subject_shop", "test_subject_sql", "test_table", "test_table_distribute",
-                  "test_table_life", "test_table_manticore", "test_table_purge", "test_table_reshard",
-                  "test_tokenserver", "test_week"}
+WITH_LONG_FORM = {"test_ages_sql", "test_approvals", "test_archive_outcomes", "test_bucket", "test_cluster",
+                  "test_connecting", "test_daemons", "test_drafts", "test_encryption", "test_erasure_final",
+                  "test_export", "test_export_readers", "test_import", "test_legal_holds_daemons",
+                  "test_legal_holds_redis", "test_legal_holds_sql", "test_look", "test_mongodb_purge",
+                  "test_named_stores", "test_nights", "test_passwords", "test_peers", "test_policies", "test_redis",
+                  "test_redis_archive", "test_redis_production", "test_redis_purge", "test_redis_rollback",
+                  "test_released", "test_restore", "test_rollback_model", "test_shared_state", "test_sql",
+                  "test_sql_family", "test_sql_guards", "test_sql_indexes", "test_sql_mask", "test_sql_moment",
+                  "test_sql_move", "test_sql_night", "test_sql_partitions", "test_sql_proxy", "test_sql_rollback",
+                  "test_sql_selection", "test_sql_servers", "test_subject_shop", "test_subject_sql", "test_table",
+                  "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
+                  "test_table_reshard", "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()

@@ -203,7 +203,7 @@ static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
         rc = dr_plan_to_json(p.plan, false, summary_out, err);
     }
     if (rc == DR_OK && c->queue != NULL && !dr_job_is_nothing_due(&p)) {
-        rc = dr_policy_foresee(c->queue, policy, (int64_t)dr_plan_estimated(p.plan), objection_out,
+        rc = dr_policy_foresee(c->queue, &c->config.rules, &c->context, policy, &p, objection_out,
                                err);
     }
     if (rc == DR_OK && !c->is_json && c->word_count == 1) {
@@ -568,6 +568,7 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
         rc = dr_policy_show(c->queue, name, &policy, err);
     }
     const json_t *approval = json_object_get(policy, "approval");
+    approval = json_is_object(approval) ? approval : json_object_get(policy, "edit");
     const char *id = dr_cli_text_of(approval, "id");
     if (verb == DR_POLICY_APPROVE && json_is_object(approval) &&
         (at == NULL || strcmp(at + 1, id) == 0)) {

@@ -401,12 +401,30 @@ def seven_nights_equal_delete_many(site):
     same(set(site.contents("events")[0]) ^ {*before, *events}, set())
 
 
+def a_policy_s_edit_waits_only_if_it_adds_documents(site):
+    def run(query, code=0):
+        policy = {"store": site.servers.url, "database": DB, "collection": "tasks", "filter": query, "allow_scan": True,
+                  "older_than": {"field": "at", "age": "30d"}, "schedule": "@daily"}
+        file.write_text(json.dumps({"policies": {"p": policy}}))
+        site.drover.run("policy", "run", "p", "--policies", file, exit_code=code)
+        return site.values("tasks")
+
+    file, done = site.drover.folder / "policies.json", {"state": "done", "at": date(99)}
+    site.fill("tasks", [{"_id": 1, **done, "pinned": 0}, {"_id": 2, **done, "at": date(0)}], "at")
+    same(run({"state": "done", "pinned": 0}), [2])
+    site.fill("tasks", [{"_id": 3, **done, "pinned": 0}])
+    same(run("{state: {$in: ['done']}}"), [2])
+    site.fill("tasks", [{"_id": 4, **done}])
+    same(run("{state: {$in: ['done']}}", REFUSED), [2, 4])
+
+
 CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
-         the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many]
+         the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
+         a_policy_s_edit_waits_only_if_it_adds_documents]
 
 
 def run_cases(cases):

@@ -321,4 +321,19 @@ def a_single_server_with_tls_needs_its_authority(s):
         assert alone.call("POST", "/collections/c/points/count", {})["count"] == 9
 
 
+@case
+def a_policy_s_edit_waits_only_if_it_adds_points(s):
+    def run(*conditions, code=0):
+        policy = {"store": s.server.url, "collection": s.name, "filter": {"must": conditions}, "schedule": "@daily"}
+        pathlib.Path(s.data + ".json").write_text(json.dumps({"policies": {"p": policy}}))
+        return s.json("policy", "run", "p", "--policies", s.data + ".json", code=code)["runs"][0]["items"]
+
+    acme = {"key": "tenant", "match": {"value": "acme"}}
+    s.create()
+    assert run(acme, {"key": "n", "range": {"lt": 30}}) == 10
+    s.put(make_points(30))
+    assert run({"key": "n", "range": {"lte": 29}}, acme) == 10
+    assert run(acme, code=REFUSED) == 0 and len(s.points()) == 80
+
+
 sys.exit(main(PurgeSite))

@@ -11,10 +11,13 @@ static void only_provably_narrower_edits_pass(void **state)
         const char *key, *before, *after; /* JSON with ` for quotes; NULL: absent */
         bool is_wider;
     } edits[] = {
-        {"where", "`a = 1`", "` ( a=1 ) `", false},
-        {"where", "`a = 1`", "`b < 2 and a = 1`", false},
-        {"where", "`a = 1 OR c`", "`(a = 1 OR c) AND (b OR d)`", false},
-        {"where", "`a AND b`", "`(b AND c) AND a`", false},
+        {"where", "`a = 1`", "` a=1 /* why */ -- and so`", false},
+        {"where", "`a BETWEEN 1 AND 2`", "`a BETWEEN 1 AND 2 and b < 2`", false},
+        {"where", "`a AND b`", "`a AND c -- AND b`", true},
+        {"where", "`a AND b`", "`a # AND b`", true},
+        {"where", "`a AND b`", "`a /*!99999 AND b */`", true},
+        {"where", "`a`", "`a /*! OR b */`", true},
+        {"where", "`a XOR b`", "`a XOR b AND c`", true},
         {"where", NULL, "`a`", false},
         {"where", "`a`", NULL, true},
         {"where", "`a AND b`", "`a`", true},
@@ -51,6 +54,19 @@ static void only_provably_narrower_edits_pass(void **state)
         {"dest", "`postgres://a@db/x`", NULL, true},
         {"mask", "{`a`:null}", "{`a`:null,`b`:null}", true},
         {"tuning", NULL, "{`rate`:5}", false},
+        {"archive_days", "365", "`2w`", true},
+        {"archive_days", "60", NULL, true},
+        {"archive_days", "7", NULL, false},
+        {"max_items", "`5k`", "5001", true},
+        {"max_items", "`5k`", "0", true},
+        {"max_items", "`5k`", "4000", false},
+        {"max_items", NULL, "1", false},
+        {"approve_factor", NULL, "0", true},
+        {"approve_factor", NULL, "5.5", true},
+        {"approve_factor", "0", "100", false},
+        {"approve_above", NULL, "`2k`", true},
+        {"approve_above", "2000", NULL, false},
+        {"drift", NULL, "2", true},
         {"a_future_key", NULL, "1", true},
     };
     char job[2][DR_REASON_BYTES];

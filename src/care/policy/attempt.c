@@ -17,7 +17,7 @@
 #include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
 
-enum { TRIES_MAX = 5, RUNS_COMPARED = 30, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
+enum { TRIES_MAX = 5 };
 
 static const char *const place_names[] = {DR_PLACE_NAMES};
 
@@ -131,97 +131,21 @@ enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *
     return rc;
 }
 
-/* --- judging a plan --------------------------------------------------------------------------- */
+/* --- recording the outcome -------------------------------------------------------------------- */
 
 struct outcome {
     const struct policy_attempt *attempt;
     enum dr_place place;
     const struct dr_err *failure;
     bool is_nothing_due, is_counted;
-    int64_t planned, held, op_id;
+    int64_t held, op_id;
     dr_wall_ms cutoff, oldest_overdue;
-    int64_t usual, limit; /* of the runs before; the limit is 0 if there is none */
+    struct policy_verdict verdict;
     /* Set inside the transaction: */
     bool may_start;
-    int64_t allowed; /* by an approval */
     enum dr_run_status status;
-    char reason[DR_REASON_BYTES]; /* of a wait, or the plan's warnings if nothing is due */
+    char reason[DR_REASON_BYTES]; /* the plan's warnings if nothing is due */
 };
-
-/* The first run clears the backlog of years, so it counts only as long as it is the only one. */
-static enum dr_code find_limit(struct dr_queue *q, const struct dr_policy *p, int64_t lineage,
-                               struct outcome *o, struct dr_err *err)
-{
-    const struct dr_policy_run_filter filter = {
-        .lineage = lineage, .limit = RUNS_COMPARED + 1, .is_success_only = true};
-    struct dr_policy_run_list runs = {0};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : dr_queue_policy_runs(q, &filter, a, &runs, err);
-    if (rc == DR_OK && runs.count > 0 && p->approve_factor > 0) {
-        const dr_wall_ms now = dr_queue_now(q);
-        dr_wall_ms at = dr_cron_next(&p->cron, p->zone, runs.at[0].started_at);
-        int periods = 1;
-        while (periods < PERIODS_MAX && (at = dr_cron_next(&p->cron, p->zone, at)) <= now) {
-            periods++;
-        }
-        for (size_t i = 0; i < runs.count - (runs.count > 1); i++) {
-            const struct dr_policy_run *run = &runs.at[i];
-            const int64_t size = run->planned > run->items ? run->planned : run->items;
-            o->usual = size > o->usual ? size : o->usual;
-        }
-        const double limit = (double)o->usual * p->approve_factor * periods;
-        o->limit = limit < (double)(INT64_MAX / 2) ? (int64_t)limit : INT64_MAX;
-        o->limit = o->limit > (int64_t)p->approve_above ? o->limit : (int64_t)p->approve_above;
-        o->limit += o->limit == 0;
-    }
-    dr_arena_destroy(a);
-    return rc;
-}
-
-/* The cause of a wait, with its sentence in o->reason, or NULL. */
-static const char *find_objection(const char *accepted, const char *job, int64_t allowed,
-                                  struct outcome *o)
-{
-    char key[DR_NAME_BYTES];
-    char planned[COUNT_BYTES];
-    char other[COUNT_BYTES];
-    (void)dr_human_count((uint64_t)o->planned, planned, sizeof planned);
-    if (dr_policy_is_wider(accepted, job, key)) {
-        (void)snprintf(o->reason, sizeof o->reason,
-                       "the edit of \"%s\" may delete more than before; the plan has %s items", key,
-                       planned);
-        return POLICY_WIDENED;
-    }
-    if (o->limit == 0 || o->planned <= o->limit || o->planned <= allowed) {
-        return NULL;
-    }
-    (void)snprintf(o->reason, sizeof o->reason,
-                   "the plan has %s items, and the runs before had at most %s", planned,
-                   dr_human_count((uint64_t)o->usual, other, sizeof other));
-    return POLICY_LARGER;
-}
-
-enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_policy *p, int64_t planned,
-                               char **why_out, struct dr_err *err)
-{
-    struct outcome o = {.planned = planned};
-    struct dr_policy_rows rows = {0};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, p->name, 0, a, &rows, err);
-    *why_out = NULL;
-    if (rc == DR_OK && rows.count > 0 &&
-        (rc = find_limit(q, p, rows.at->lineage, &o, err)) == DR_OK &&
-        find_objection(rows.at->accepted, p->job, 0, &o) != NULL &&
-        (*why_out = dr_strdup(o.reason)) == NULL) {
-        rc = dr_fail_nomem(err);
-    }
-    dr_arena_destroy(a);
-    return rc;
-}
-
-/* --- recording the outcome -------------------------------------------------------------------- */
 
 static bool is_mine(const struct policy_attempt *t, const struct dr_policy_change *c)
 {
@@ -245,14 +169,12 @@ static void note_overdue(const struct outcome *o, struct dr_policy_change *c)
 static void record_plan(struct outcome *o, struct dr_policy_change *c)
 {
     struct dr_policy_run *run = &c->run;
-    const char *cause =
-        o->is_nothing_due ? NULL : find_objection(c->policy.accepted, run->job, run->allowed, o);
+    const char *cause = o->verdict.cause;
     if (cause == NULL && !o->is_nothing_due && o->op_id == 0) {
-        o->allowed = run->allowed;
         o->may_start = true; /* asked again when the operation is stored */
         return;
     }
-    run->planned = o->planned;
+    run->planned = o->verdict.count.due;
     run->held = o->held;
     run->cutoff = o->cutoff;
     run->oldest_overdue = o->oldest_overdue;
@@ -262,14 +184,11 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     if (cause != NULL) {
         run->status = DR_RUN_WAITING;
         run->cause = cause;
-        run->reason = o->reason;
+        run->reason = o->verdict.reason;
         c->policy.waiting_since = c->policy.waiting_since != 0 ? c->policy.waiting_since : c->now;
         return;
     }
-    char key[DR_NAME_BYTES];
-    if (run->job[0] != '\0' && !dr_policy_is_wider(c->policy.accepted, run->job, key)) {
-        c->policy.accepted = run->job;
-    }
+    c->policy.accepted = o->verdict.accepted;
     c->policy.waiting_since = 0;
     if (o->is_nothing_due) {
         dr_policy_end_run(c, DR_RUN_NOTHING_DUE, o->reason);
@@ -294,7 +213,8 @@ static enum dr_code record(void *arg, struct dr_policy_change *c, DR_UNUSED stru
         fail_run(c, o->failure->code, o->place, dr_secrecy_conceal(o->failure->msg));
     } else if (c->policy.halt[0] != '\0') {
         dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
-    } else if (c->is_busy || strcmp(c->policy.job, c->run.job) != 0) {
+    } else if (c->is_busy || strcmp(c->policy.job, c->run.job) != 0 ||
+               strcmp(c->policy.accepted, o->verdict.compared) != 0) {
         c->run.status = DR_RUN_QUEUED;
         c->is_changed = true;
     } else {
@@ -353,6 +273,18 @@ static void keep_warnings(const json_t *scope, struct outcome *o)
     dr_str_fini(&lines);
 }
 
+static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outcome *o,
+                          struct dr_err *err)
+{
+    struct dr_policy_rows rows = {0};
+    o->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_policy_of_run(q, o->attempt->run_id, o->verdict.arena, &rows, err);
+    if (rc != DR_OK || rows.count == 0) {
+        return rc != DR_OK ? rc : dr_policy_fail_unknown(o->attempt->policy.name, err);
+    }
+    return dr_policy_judge(q, &o->attempt->policy, rows.at, p, &o->verdict, err);
+}
+
 static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prepared *p,
                          struct outcome *o, struct dr_err *err)
 {
@@ -371,9 +303,9 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     if (rc == DR_OK) {
         rc = dr_job_prepare(c->rules, c->context, job, "policy", p, &o->place, err);
     }
-    if (rc == DR_OK && (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
+    if (rc == DR_OK && (rc = judge(c->queue, p, o, err)) == DR_OK &&
+        (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
         o->is_nothing_due = dr_job_is_nothing_due(p);
-        o->planned = json_integer_value(json_object_get(summary, "estimated"));
         o->is_counted = json_is_true(json_object_get(summary, "estimate_known"));
         o->held = json_integer_value(json_object_get(summary, "held"));
         o->cutoff = time_in(summary, "cutoff");
@@ -381,8 +313,6 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
         if (o->is_nothing_due) {
             keep_warnings(json_object_get(summary, "scope"), o);
         }
-        o->place = DR_AT_DATA;
-        rc = find_limit(c->queue, &t->policy, t->lineage, o, err);
     }
     json_decref(summary);
     return rc;
@@ -391,8 +321,8 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
 /* A plan that could not count has passed the limit unseen, so its run pauses there. */
 static void limit_uncounted(struct dr_tuning *tuning, const struct outcome *o)
 {
-    const uint64_t most = (uint64_t)(o->allowed > o->limit ? o->allowed : o->limit);
-    if (!o->is_counted && o->limit > 0 && (tuning->max_items == 0 || tuning->max_items > most)) {
+    const uint64_t most = (uint64_t)o->verdict.pause_at;
+    if (!o->is_counted && most > 0 && (tuning->max_items == 0 || tuning->max_items > most)) {
         tuning->max_items = most;
     }
 }
@@ -423,7 +353,8 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
 {
     struct dr_prepared p = {0};
     struct dr_err failure = {0};
-    struct outcome o = {.attempt = t};
+    struct outcome o = {.attempt = t,
+                        .verdict = {.rules = c->rules, .context = c->context, .arena = t->arena}};
     if ((failure.code = plan(c, &p, &o, &failure)) != DR_OK) {
         o.failure = &failure;
     }
@@ -438,8 +369,11 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
         const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
         dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
                "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
-               (long long)t->run_id, dr_run_status_name(o.status), (long long)o.planned,
-               (long long)o.op_id, o.failure != NULL ? dr_secrecy_conceal(failure.msg) : o.reason);
+               (long long)t->run_id, dr_run_status_name(o.status), (long long)o.verdict.count.due,
+               (long long)o.op_id,
+               o.failure != NULL         ? dr_secrecy_conceal(failure.msg)
+               : o.verdict.cause != NULL ? o.verdict.reason
+                                         : o.reason);
     }
     return rc;
 }

@@ -14,7 +14,7 @@
 #include "engine/operation/show.h"
 #include "engine/schema/schema.h"
 
-enum { FACTOR_DEFAULT = 5, FACTOR_MAX = 1000000, ABOVE_DEFAULT = 1000, SPAN_DAYS_MAX = 3650 };
+enum { FACTOR_MAX = 1000000, SPAN_DAYS_MAX = 3650 };
 
 const char *const dr_policy_own_keys[] = {
     "schedule",      "timezone",    "description",   "enabled",   "approve_factor",
@@ -68,8 +68,8 @@ static struct dr_policy *add_policy(struct dr_policy_set *set, const char *name,
     set->at[set->count] = (struct dr_policy){.name = name,
                                              .keys = keys,
                                              .is_enabled = true,
-                                             .approve_factor = FACTOR_DEFAULT,
-                                             .approve_above = ABOVE_DEFAULT,
+                                             .approve_factor = POLICY_FACTOR_DEFAULT,
+                                             .approve_above = POLICY_ABOVE_DEFAULT,
                                              .alert_after_ms = DR_POLICY_BY_SCHEDULE,
                                              .overdue_after_ms = DR_POLICY_BY_SCHEDULE,
                                              .plan_ms = DR_HOUR_MS};

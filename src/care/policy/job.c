@@ -2,6 +2,7 @@
 /* Makes a policy's job: finds its kind, and spells its table as that kind does. Any thread. */
 #include <stdio.h>
 
+#include "base/json_build.h"
 #include "base/named.h"
 #include "base/secret.h"
 #include "base/url.h"
@@ -238,6 +239,46 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
+/* Copies the policy's own safeguards into its job. Returns whether there were any to add. */
+static bool add_safeguards(json_t **job, const json_t *keys)
+{
+    static const char *const names[] = {"approve_factor", "approve_above"};
+    const size_t before = json_object_size(*job);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (json_object_get(keys, names[i]) != NULL) {
+            dr_json_put(job, names[i], json_deep_copy(json_object_get(keys, names[i])));
+        }
+    }
+    return json_object_size(*job) > before;
+}
+
+/* The configuration's limit is a safeguard of the policy too. */
+static void add_default_limit(json_t **job, const struct dr_job_rules *rules)
+{
+    json_t *limit = json_object_get(rules->defaults, "max_items");
+    if (limit != NULL) {
+        json_t *tuning = json_pack("{s:o}", "max_items", json_deep_copy(limit));
+        (void)json_object_update(tuning, json_object_get(*job, "tuning"));
+        dr_json_put(job, "tuning", tuning);
+    }
+}
+
+const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *job,
+                                   struct dr_arena *a)
+{
+    json_t *keys = dr_policy_parse_stored(row->text);
+    json_t *current = dr_policy_parse_stored(row->job);
+    json_t *completed = dr_policy_parse_stored(job);
+    const bool is_old = add_safeguards(&current, keys) && add_safeguards(&completed, keys);
+    char *text = is_old ? dr_json_text_in_order(completed) : NULL;
+    const char *kept = text != NULL ? dr_arena_strdup(a, text) : NULL;
+    dr_free(text);
+    json_decref(completed);
+    json_decref(current);
+    json_decref(keys);
+    return kept != NULL ? kept : job;
+}
+
 enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                  const json_t *stores, struct dr_arena *a, struct dr_err *err)
 {
@@ -254,6 +295,8 @@ enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules 
     }
     /* With the URL of its store, so that a name which leads elsewhere counts as an edit. */
     if (rc == DR_OK && !is_guess && (rc = dr_logins_record_names(job, err)) == DR_OK) {
+        (void)add_safeguards(&job, p->keys);
+        add_default_limit(&job, rules);
         rc = store_text(job, json_object_get(job, "kind"), a, &p->job, err);
     }
     json_decref(job);

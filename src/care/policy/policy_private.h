@@ -6,12 +6,15 @@
 #include <string.h>
 
 #include "care/policy/runner.h"
+#include "engine/operation/job.h"
 #include "engine/queue/policies.h"
 
 enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9 };
+enum { POLICY_FACTOR_DEFAULT = 5, POLICY_ABOVE_DEFAULT = 1000 };
 
 #define POLICY_WIDENED "widened"
 #define POLICY_LARGER "larger"
+#define POLICY_UNCHECKED "unchecked" /* an edit about which the next run asks the store */
 #define POLICY_LEFT_OVER "left_over" /* the run before did not delete the oldest item */
 #define POLICY_FACT_PATH "path"
 #define POLICY_FACT_ERROR "error"
@@ -43,12 +46,66 @@ json_t *dr_policy_parse_stored(const char *text);
 DR_MUST enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                          const json_t *stores, struct dr_arena *a,
                                          struct dr_err *err);
+/* Version 0.3 stored jobs without approve_factor and approve_above. Gives `job`, which belongs to
+ * the row, with those of the row's text if the row is that old. */
+const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *job,
+                                   struct dr_arena *a);
 
 /* ---- widen.c; pure, on stored jobs ---- */
 
-/* The key by which `after` could delete something that `before` would keep, or false. */
+struct policy_edit {
+    enum { POLICY_NARROWER, POLICY_TO_ASK, POLICY_WEAKER, POLICY_WIDER } scope;
+    char key[DR_NAME_BYTES]; /* why it is not narrower */
+    /* What the store must be asked about: */
+    const char *condition; /* "where", "filter" or NULL */
+    bool has_wider_age;
+};
+struct policy_edit dr_policy_compare(const char *before, const char *after);
+/* Whether it is not POLICY_NARROWER. */
 bool dr_policy_is_wider(const char *before, const char *after, char key_out[DR_NAME_BYTES]);
+/* A copy of `job` with the approved values of what must be asked about, or NULL. */
+json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const struct policy_edit *e);
+/* The condition under `key` for the items that `job` selects and `approved` selects too, or with
+ * `is_negated` does not. NULL if it cannot be written. `at` is the time of new Date(). */
+json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *key, bool is_negated,
+                       dr_wall_ms at);
 bool dr_policy_has_same_target(const json_t *a, const json_t *b);
+
+/* ---- judge.c, size.c ---- */
+
+/* Of a plan. */
+struct policy_count {
+    int64_t due; /* -1: not known */
+    int64_t held;
+    bool is_exact;
+};
+
+struct policy_verdict {
+    /* Given: */
+    const struct dr_job_rules *rules;
+    const struct dr_context *context;
+    struct dr_arena *arena; /* owns the texts */
+    /* Found: */
+    const char *compared; /* the row's approved job at the time */
+    const char *accepted; /* the approved job once the run has started */
+    const char *cause;    /* why the run must wait, or NULL */
+    char reason[DR_REASON_BYTES];
+    struct policy_count count;
+    int64_t pause_at; /* items; for a plan that has not counted them, or 0 */
+};
+/* Decides whether the plan `p` of the policy may run. That of an unapproved selection is replaced
+ * by one within the approved selection. Blocks for the store, and writes nothing. */
+DR_MUST enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
+                                     const struct dr_policy_row *row, struct dr_prepared *p,
+                                     struct policy_verdict *v, struct dr_err *err);
+/* What the plan's job would select with `value`, which it takes, under `key`. */
+struct policy_count dr_policy_count_with(const struct policy_verdict *v,
+                                         const struct dr_prepared *p, const char *key,
+                                         json_t *value);
+/* Compares v->count with the runs before. */
+DR_MUST enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *policy,
+                                          int64_t lineage, const struct dr_prepared *p,
+                                          struct policy_verdict *v, struct dr_err *err);
 
 /* ---- restored.c ---- */
 
@@ -119,11 +176,14 @@ struct policy_approval {
     const char *cause; /* NULL: nothing */
     const char *job;
     bool has_run;
+    bool is_optional; /* the last run has found that the edit selects nothing more */
     char id[POLICY_ID_BYTES];
     char reason[DR_REASON_BYTES];
 };
 void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_policy_run *last,
                            struct policy_approval *out);
+/* The sentence for an edit that is not narrower. */
+void dr_policy_tell_edit(const struct policy_edit *e, char reason_out[DR_REASON_BYTES]);
 
 /* ---- watch.c ---- */
 

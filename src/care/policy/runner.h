@@ -28,10 +28,13 @@ DR_MUST enum dr_code dr_policy_note_wrong_file(struct dr_queue *q, const char *p
                                                const char *why, struct dr_err *err);
 /* Copies the progress and the results of operations into the records of their runs. */
 DR_MUST enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err);
-/* Sets *why_out (dr_free) to why the policy's next run would wait for an approval if it planned
- * so many items, or to NULL. Writes nothing. */
-DR_MUST enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_policy *p,
-                                       int64_t planned, char **why_out, struct dr_err *err);
+/* Sets *why_out (dr_free) to why the policy's next run would wait for an approval with this plan,
+ * or to NULL. May ask the store, and replace the plan by the one that would run. Writes nothing. */
+struct dr_prepared;
+DR_MUST enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_job_rules *rules,
+                                       const struct dr_context *context, const struct dr_policy *p,
+                                       struct dr_prepared *plan, char **why_out,
+                                       struct dr_err *err);
 /* The error of a run, given as JSON, whose plan has failed. */
 enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out);
 

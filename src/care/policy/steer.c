@@ -74,7 +74,7 @@ static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_cha
     c->policy.accepted = a.job;
     if (a.has_run) {
         c->run.status = DR_RUN_QUEUED;
-        c->run.allowed = c->run.planned + c->run.planned / 2;
+        c->run.allowed = c->run.planned > 0 ? c->run.planned + c->run.planned / 2 : 0;
         c->run.approved_by = o->by;
         c->run.cause = c->run.reason = "";
     }

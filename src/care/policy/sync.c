@@ -115,6 +115,10 @@ static void update_policy(const struct sync *s, const struct entry *e, struct dr
     } else if (row->is_removed || strcmp(row->text, p->text) != 0) {
         audit(c, row->is_removed ? "added again in" : "changed in", s->set->path);
     }
+    if (row->job != NULL) {
+        row->accepted = dr_policy_complete_job(row, row->accepted, c->arena);
+        c->run.job = c->run.id != 0 ? dr_policy_complete_job(row, c->run.job, c->arena) : NULL;
+    }
     if (has_new_schedule(row, p)) { /* its past times were not missed */
         row->due_upto = row->due_upto > s->new_upto ? row->due_upto : s->new_upto;
         row->first_seen_at = c->now;

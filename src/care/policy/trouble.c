@@ -21,6 +21,7 @@ bool dr_policy_has_trouble(const json_t *policy, enum dr_policy_trouble trouble)
         return json_is_true(json_object_get(policy, "overdue"));
     case DR_POLICY_WAITING:
         return json_is_object(json_object_get(policy, "approval")) &&
+               !has_text(json_object_get(policy, "approval"), "cause", POLICY_UNCHECKED) &&
                !has_text(policy, "state", "disabled");
     case DR_POLICY_SUSPENDED:
         return has_text(policy, "state", "suspended");

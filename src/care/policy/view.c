@@ -133,19 +133,44 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
 
 /* --- policies --------------------------------------------------------------------------------- */
 
+void dr_policy_tell_edit(const struct policy_edit *e, char reason_out[DR_REASON_BYTES])
+{
+    (void)snprintf(reason_out, DR_REASON_BYTES, "the edit of \"%s\" %s", e->key,
+                   e->scope == POLICY_WEAKER ? "weakens a safeguard"
+                                             : "may delete more than before");
+}
+
+/* Only a run asks the store, so the last one tells what is known about the edit. Until then a
+ * shorter age is taken to select more, and another condition is left open. */
+static void describe_edit(const struct dr_policy_row *row, const struct dr_policy_run *last,
+                          struct policy_approval *out)
+{
+    const struct policy_edit e = dr_policy_compare(row->accepted, row->job);
+    const bool is_same = last->id != 0 && strcmp(last->job, row->job) == 0;
+    const bool is_judged =
+        is_same && last->ended_at != 0 && strcmp(last->cause, POLICY_WIDENED) == 0;
+    if (e.scope == POLICY_TO_ASK && !is_judged && (is_same || !e.has_wider_age)) {
+        out->cause = POLICY_UNCHECKED;
+        out->is_optional = is_same && (last->op_id != 0 || last->is_success);
+        (void)snprintf(out->reason, sizeof out->reason,
+                       "only if the edit of \"%s\" selects more items, which each run checks",
+                       e.key);
+    } else if (e.scope != POLICY_NARROWER) {
+        out->cause = POLICY_WIDENED;
+        dr_policy_tell_edit(&e, out->reason);
+    }
+}
+
 void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_policy_run *last,
                            struct policy_approval *out)
 {
-    char key[DR_NAME_BYTES];
     *out = (struct policy_approval){.has_run = last->id != 0 && last->status == DR_RUN_WAITING};
     out->job = out->has_run ? last->job : row->job;
     if (out->has_run) {
         out->cause = last->cause;
         dr_copy_text(out->reason, sizeof out->reason, last->reason);
-    } else if (dr_policy_is_wider(row->accepted, row->job, key)) {
-        out->cause = POLICY_WIDENED;
-        (void)snprintf(out->reason, sizeof out->reason,
-                       "the edit of \"%s\" may delete more than before", key);
+    } else {
+        describe_edit(row, last, out);
     }
     const int64_t shown[] = {row->lineage, out->has_run ? last->id : 0,
                              out->has_run ? last->planned : 0};
@@ -154,17 +179,18 @@ void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_poli
     (void)snprintf(out->id, sizeof out->id, "%08x", (unsigned)(hash ^ hash >> 32));
 }
 
-static json_t *approval_json(const struct dr_policy_row *row, const struct dr_policy_run *last)
+static json_t *approval_json(const struct dr_policy_row *row, const struct dr_policy_run *last,
+                             bool is_optional)
 {
     struct policy_approval a;
     dr_policy_approval_of(row, last, &a);
-    if (a.cause == NULL) {
+    if (a.cause == NULL || a.is_optional != is_optional) {
         return json_null();
     }
     return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "id", a.id, "cause", a.cause,
                      "reason", text_json(a.reason), "run", number_json(last->id, a.has_run),
-                     "planned", number_json(last->planned, a.has_run), "since",
-                     time_json(row->waiting_since), "accepted", stored_json(row->accepted),
+                     "planned", number_json(last->planned, a.has_run && last->planned >= 0),
+                     "since", time_json(row->waiting_since), "accepted", stored_json(row->accepted),
                      "proposed", stored_json(a.job));
 }
 
@@ -254,7 +280,8 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     dr_json_put(
         &j, "overdue",
         json_boolean(has_overdue && is_late(p, row, row->overdue_since, p->overdue_after_ms, now)));
-    dr_json_put(&j, "approval", approval_json(row, last));
+    dr_json_put(&j, "approval", approval_json(row, last, false));
+    dr_json_put(&j, "edit", approval_json(row, last, true));
     dr_json_put(&j, "text", json_incref(p->keys));
     json_decref(job);
     return j;

@@ -1,117 +1,77 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides whether an edit could delete more. Whatever is not provably the same or narrower is
- * wider, also a key that this file does not know. Pure. */
+/* Compares a job with the approved one, as far as their texts tell, and joins their selections.
+ * Whatever is not provably the same or narrower is wider, also a key that this file does not know.
+ * Pure. */
+#include "base/json_build.h"
 #include "base/url.h"
 #include "care/policy/policy_private.h"
 #include "engine/request/age.h"
+#include "engine/request/parse.h"
+#include "store/selection/mongosh.h"
 #include "store/sql_table.h"
-#include "store/sql_text/sqltext.h"
+#include "store/sql_text/sqlscan.h"
+
+static bool has_engine(const json_t *job, const char *engines)
+{
+    const char *url = json_string_value(json_object_get(job, "store"));
+    const char *engine = url != NULL ? dr_url_engine(url) : NULL;
+    return engine != NULL && dr_sql_is_listed(engine, engines);
+}
 
 /* --- SQL expressions -------------------------------------------------------------------------- */
 
-/* From the first token up to, and without, the token at `end`. */
-struct span {
-    struct dr_sql_token first;
-    const char *end;
-};
-
-enum { NESTING_MAX = 32, CONDITIONS_MAX = 64 };
-
-struct conditions {
-    struct span at[CONDITIONS_MAX];
-    size_t count;
-};
-
-static int depth_change(struct dr_sql_token t)
+static enum dr_dialect dialect_of(const json_t *job)
 {
-    return (t.at[0] == '(' || t.at[0] == '[') - (t.at[0] == ')' || t.at[0] == ']');
+    return has_engine(job, "postgres") ? DR_SQL_POSTGRES
+           : has_engine(job, "sqlite") ? DR_SQL_SQLITE
+                                       : DR_SQL_MARIADB;
 }
 
-/* Whether the span is one pair of parentheses; *inner is what they enclose. */
-static bool is_enclosed(struct span s, struct span *inner)
+/* On MariaDB, the rest of the expression decides whether "a" is a name or a text. */
+static bool depends_on_context(const json_t *job)
 {
-    int depth = 0;
-    struct dr_sql_token t = s.first;
-    while (t.at < s.end && (depth += depth_change(t)) > 0) {
-        t = dr_sql_token_after(t);
+    struct dr_sql_token t = {json_string_value(json_object_get(job, "where")), 0};
+    if (t.at == NULL || dialect_of(job) != DR_SQL_MARIADB) {
+        return false;
     }
-    *inner = (struct span){dr_sql_token_after(s.first), t.at};
-    return s.first.at[0] == '(' && t.at < s.end && dr_sql_token_after(t).at == s.end;
+    while ((t = dr_sql_scan_after(DR_SQL_MARIADB, t)).len > 0 && t.at[0] != '"') {
+    }
+    return t.len > 0;
 }
 
-/* Whether each AND outside of parentheses joins two conditions of the whole. In MySQL, || is OR. */
-static bool is_conjunction(struct span s)
+/* Whether `now` is `old` but for comments and blanks, perhaps followed by AND and more. What a
+ * backslash or an executable comment means depends on the server. In MySQL, || is OR. */
+static bool begins_with(enum dr_dialect dialect, const char *old, const char *now)
 {
-    int depth = 0;
-    for (struct dr_sql_token t = s.first; t.at < s.end; t = dr_sql_token_after(t)) {
-        depth += depth_change(t);
-        if (depth == 0 && (t.at[0] == '|' ||
-                           dr_sql_token_is(t, "or xor between case select with values table"))) {
+    struct dr_sql_token x = {old, 0};
+    struct dr_sql_token y = {now, 0};
+    for (const char *const *s = (const char *[]){"\\", "/*!", "/*M!", NULL}; *s != NULL; s++) {
+        if (strstr(old, *s) != NULL || strstr(now, *s) != NULL) {
             return false;
         }
     }
-    return true;
+    const bool is_open =
+        dr_sql_token_is(dr_sql_scan_after(dialect, x), "select with values table") ||
+        dr_sql_scan_has_word(dialect, old, "xor");
+    do {
+        x = dr_sql_scan_after(dialect, x);
+        y = dr_sql_scan_after(dialect, y);
+    } while (x.len > 0 && x.len == y.len && memcmp(x.at, y.at, x.len) == 0);
+    return x.len == 0 && (y.len == 0 || (!is_open && dr_sql_token_is(y, "and") &&
+                                         !dr_sql_scan_has_word(dialect, y.at, "or xor |")));
 }
 
-/* False if there are too many. */
-static bool split_conditions(struct span s, int nesting, struct conditions *out)
+/* Without the semicolons at its end. */
+static int expression_bytes(enum dr_dialect dialect, const char *text)
 {
-    struct span inner;
-    int depth = 0;
-    const bool may_split = nesting < NESTING_MAX && is_conjunction(s);
-    if (may_split && is_enclosed(s, &inner)) {
-        return split_conditions(inner, nesting + 1, out);
+    const char *end = NULL;
+    for (struct dr_sql_token t = {text, 0}; (t = dr_sql_scan_after(dialect, t)).len > 0;) {
+        end = t.at[0] != ';' ? NULL : end != NULL ? end : t.at;
     }
-    for (struct dr_sql_token t = s.first; may_split && t.at < s.end; t = dr_sql_token_after(t)) {
-        depth += depth_change(t);
-        if (depth == 0 && dr_sql_token_is(t, "and")) {
-            return split_conditions((struct span){s.first, t.at}, nesting + 1, out) &&
-                   split_conditions((struct span){dr_sql_token_after(t), s.end}, nesting + 1, out);
-        }
-    }
-    if (out->count == CONDITIONS_MAX) {
-        return false;
-    }
-    out->at[out->count++] = s;
-    return true;
-}
-
-static bool is_same_condition(struct span a, struct span b)
-{
-    struct dr_sql_token x = a.first;
-    struct dr_sql_token y = b.first;
-    while (x.at < a.end && y.at < b.end && x.len == y.len && memcmp(x.at, y.at, x.len) == 0) {
-        x = dr_sql_token_after(x);
-        y = dr_sql_token_after(y);
-    }
-    return x.at >= a.end && y.at >= b.end;
-}
-
-static bool split_where(const json_t *value, struct conditions *out)
-{
-    const char *text = json_string_value(value);
-    out->count = 0;
-    return text != NULL &&
-           split_conditions((struct span){dr_sql_token_after((struct dr_sql_token){text, 0}),
-                                          text + strlen(text)},
-                            0, out);
+    return (int)(end != NULL ? (size_t)(end - text) : strlen(text));
 }
 
 /* --- rules: whether `after` is narrower. One of the two may be NULL. -------------------------- */
-
-static bool keeps_conditions(const json_t *before, const json_t *after)
-{
-    struct conditions old;
-    struct conditions now;
-    bool is_kept = before == NULL || (split_where(before, &old) && split_where(after, &now));
-    for (size_t i = 0; before != NULL && is_kept && i < old.count; i++) {
-        is_kept = false;
-        for (size_t k = 0; !is_kept && k < now.count; k++) {
-            is_kept = is_same_condition(old.at[i], now.at[k]);
-        }
-    }
-    return is_kept;
-}
 
 /* The order of keys matters in a MongoDB query. */
 static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
@@ -205,12 +165,12 @@ static const struct {
     const char *keys;
     bool (*is_narrower)(const json_t *before, const json_t *after);
 } rules[] = {
-    {"tuning note run_time max_items drift archive_days analyze allow_scan temp_index "
-     "stop_balancer replicas strategy partition_keys chunk_sizes",
+    {"note run_time analyze allow_scan temp_index stop_balancer replicas strategy partition_keys "
+     "chunk_sizes",
      is_harmless},
+    {"tuning max_items drift archive_days approve_factor approve_above", is_harmless}, /* below */
     {"store dest", is_same_place},
-    {"where", keeps_conditions},
-    {"filter", keeps_members},
+    {"where filter", keeps_members},
     {"mask", has_fewer_members},
     {"collections match keys prefixes types services", lists_fewer},
     {"except keep", lists_more},
@@ -231,6 +191,10 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
     if (dr_age_is_key(key)) {
         return dr_age_can_select_more(before, after);
     }
+    if (strcmp(key, "where") == 0 && old != NULL) {
+        return !json_is_string(old) || !json_is_string(now) || depends_on_context(before) ||
+               !begins_with(dialect_of(before), json_string_value(old), json_string_value(now));
+    }
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (dr_sql_is_listed(key, rules[i].keys)) {
             return !rules[i].is_narrower(old, now);
@@ -239,32 +203,157 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
     return true;
 }
 
-static const char *find_wider_key(json_t *keys, const json_t *before, const json_t *after)
+/* --- safeguards ------------------------------------------------------------------------------- */
+
+struct safeguards {
+    uint64_t max_items, archive_days, approve_above;
+    double approve_factor, drift;
+};
+
+static struct safeguards read_safeguards(const json_t *job)
+{
+    struct safeguards s = {.archive_days = DR_ARCHIVE_DAYS_DEFAULT,
+                           .approve_above = POLICY_ABOVE_DEFAULT,
+                           .approve_factor = POLICY_FACTOR_DEFAULT,
+                           .drift = DR_DRIFT_DEFAULT};
+    const json_t *tuning = json_object_get(job, "tuning");
+    uint64_t tuned = 0;
+    struct dr_jr jr;
+    dr_jr_init(&jr, job, "policy", NULL);
+    (void)dr_jr_count(&jr, "max_items", false, 0, INT64_MAX, &s.max_items);
+    (void)dr_jr_span(&jr, "archive_days", false, DR_DAY_MS, 1, INT32_MAX, &s.archive_days);
+    (void)dr_jr_count(&jr, "approve_above", false, 0, INT64_MAX, &s.approve_above);
+    (void)dr_jr_real(&jr, "approve_factor", false, 0, INT32_MAX, &s.approve_factor);
+    (void)dr_jr_real(&jr, "drift", false, 0, INT32_MAX, &s.drift);
+    dr_jr_init(&jr, tuning, "tuning", NULL);
+    (void)dr_jr_count(&jr, "max_items", false, 0, INT64_MAX, &tuned);
+    s.max_items = s.max_items == 0 || (tuned != 0 && tuned < s.max_items) ? tuned : s.max_items;
+    s.archive_days = json_is_true(json_object_get(job, "irreversible")) ? 0 : s.archive_days;
+    return s;
+}
+
+/* For a limit that 0 turns off. */
+static bool is_raised(double before, double after)
+{
+    return before > 0 && (after <= 0 || after > before);
+}
+
+static const char *find_weaker_key(const json_t *before, const json_t *after)
+{
+    const struct safeguards old = read_safeguards(before);
+    const struct safeguards now = read_safeguards(after);
+    return now.archive_days == 0 && old.archive_days > 0                     ? "irreversible"
+           : now.archive_days < old.archive_days                             ? "archive_days"
+           : is_raised((double)old.max_items, (double)now.max_items)         ? "max_items"
+           : is_raised(old.approve_factor, now.approve_factor)               ? "approve_factor"
+           : old.approve_factor > 0 && now.approve_above > old.approve_above ? "approve_above"
+           : now.drift > old.drift                                           ? "drift"
+                                                                             : NULL;
+}
+
+/* --- edits ------------------------------------------------------------------------------------ */
+
+/* The approved age can stand in for the new one only if it selects a part of the same items. */
+static bool can_ask(const char *key, const json_t *before, const json_t *after)
+{
+    return strcmp(key, "where") == 0 ? !depends_on_context(before) && !depends_on_context(after)
+           : strcmp(key, "filter") == 0
+               ? has_engine(after, "mongodb qdrant")
+               : dr_age_is_key(key) && !dr_age_can_select_more(after, before);
+}
+
+static void compare_keys(json_t *keys, const json_t *before, const json_t *after,
+                         struct policy_edit *e)
 {
     const char *key;
     json_t *value;
     json_object_foreach(keys, key, value)
     {
-        if (is_key_wider(key, before, after)) {
-            return key;
+        if (e->scope != POLICY_WIDER && is_key_wider(key, before, after)) {
+            e->scope = can_ask(key, before, after) ? POLICY_TO_ASK : POLICY_WIDER;
+            e->has_wider_age = e->has_wider_age || dr_age_is_key(key);
+            e->condition = strcmp(key, "where") == 0    ? "where"
+                           : strcmp(key, "filter") == 0 ? "filter"
+                                                        : e->condition;
+            dr_copy_text(e->key, sizeof e->key, key);
         }
     }
-    return NULL;
+}
+
+struct policy_edit dr_policy_compare(const char *before, const char *after)
+{
+    struct policy_edit e = {.scope = POLICY_NARROWER};
+    if (before[0] == '\0' || after[0] == '\0' || strcmp(before, after) == 0) {
+        return e; /* a job that is not known cannot run */
+    }
+    json_t *old = dr_policy_parse_stored(before);
+    json_t *now = dr_policy_parse_stored(after);
+    const char *weaker = old == NULL || now == NULL ? "policy" : find_weaker_key(old, now);
+    compare_keys(now, old, now, &e);
+    compare_keys(old, old, now, &e);
+    if (weaker != NULL && e.scope != POLICY_WIDER) {
+        e.scope = POLICY_WEAKER;
+        dr_copy_text(e.key, sizeof e.key, weaker);
+    }
+    json_decref(old);
+    json_decref(now);
+    return e;
 }
 
 bool dr_policy_is_wider(const char *before, const char *after, char key_out[DR_NAME_BYTES])
 {
-    if (before[0] == '\0' || after[0] == '\0' || strcmp(before, after) == 0) {
-        return false; /* a job that is not known cannot run */
+    const struct policy_edit e = dr_policy_compare(before, after);
+    dr_copy_text(key_out, DR_NAME_BYTES, e.key);
+    return e.scope != POLICY_NARROWER;
+}
+
+json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const struct policy_edit *e)
+{
+    static const char *const ages[] = {"older_than", "keep_newest", "field", "field_type"};
+    json_t *copy = json_deep_copy(job);
+    for (size_t i = 0; e->has_wider_age && i < sizeof ages / sizeof ages[0]; i++) {
+        (void)json_object_del(copy, ages[i]);
+        if (json_object_get(approved, ages[i]) != NULL) {
+            dr_json_put(&copy, ages[i], json_deep_copy(json_object_get(approved, ages[i])));
+        }
     }
-    json_t *old = dr_policy_parse_stored(before);
-    json_t *now = dr_policy_parse_stored(after);
-    const char *key = old == NULL || now == NULL ? "policy" : find_wider_key(now, old, now);
-    key = key != NULL ? key : find_wider_key(old, old, now);
-    dr_copy_text(key_out, DR_NAME_BYTES, key != NULL ? key : "");
-    json_decref(old);
-    json_decref(now);
-    return key != NULL;
+    if (e->condition != NULL) {
+        dr_json_put(&copy, e->condition, json_deep_copy(json_object_get(approved, e->condition)));
+    }
+    return copy;
+}
+
+/* A line ends before each closing parenthesis, because a comment may come last. */
+static json_t *join_sql(enum dr_dialect dialect, const char *now, const char *old, bool is_negated)
+{
+    now = now != NULL ? now : "1 = 1";
+    return json_sprintf(is_negated ? "(%.*s\n) AND ((%.*s\n) IS NOT TRUE)"
+                                   : "(%.*s\n) AND (%.*s\n)",
+                        expression_bytes(dialect, now), now, expression_bytes(dialect, old), old);
+}
+
+static json_t *read_query(const json_t *filter, dr_wall_ms at)
+{
+    json_t *query = NULL;
+    return dr_mongosh_read("filter", filter, at, &query, NULL) == DR_OK ? query : NULL;
+}
+
+json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *key, bool is_negated,
+                       dr_wall_ms at)
+{
+    json_t *now = json_object_get(job, key);
+    json_t *old = json_object_get(approved, key);
+    if (strcmp(key, "where") == 0) {
+        return json_is_string(old) ? join_sql(dialect_of(approved), json_string_value(now),
+                                              json_string_value(old), is_negated)
+                                   : NULL;
+    }
+    const bool is_qdrant = has_engine(approved, "qdrant");
+    json_t *part = is_qdrant ? json_deep_copy(old) : read_query(old, at);
+    part = is_negated ? json_pack("{s:[o]}", is_qdrant ? "must_not" : "$nor", part) : part;
+    return now == NULL ? part
+                       : json_pack("{s:[o, o]}", is_qdrant ? "must" : "$and",
+                                   is_qdrant ? json_deep_copy(now) : read_query(now, at), part);
 }
 
 bool dr_policy_has_same_target(const json_t *a, const json_t *b)

@@ -237,7 +237,7 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
         dr_arena_destroy(arena);
         return dr_fail_nomem(err);
     }
-    *r = (struct dr_request){.arena = arena, .drift = 0.5};
+    *r = (struct dr_request){.arena = arena, .drift = DR_DRIFT_DEFAULT};
     enum dr_code rc = fill_request(job, name, r, err);
     if (rc == DR_OK) {
         *out = r;

@@ -237,10 +237,12 @@ static enum dr_code add_run(struct dr_queue *q, struct dr_policy_changes *w,
                             const struct dr_policy_run *n, struct dr_err *err)
 {
     static const char newest[] = "SELECT max(id) FROM policy_runs WHERE lineage=?";
+    /* The last run that was too large stays, because it limits the runs after it. */
     static const char trim[] =
         "DELETE FROM policy_runs WHERE lineage=?1 AND ended_at>0 AND id<=(SELECT id FROM"
         " policy_runs WHERE lineage=?1 ORDER BY id DESC LIMIT 1 OFFSET ?2) AND NOT EXISTS(SELECT 1"
-        " FROM operations o WHERE o.id=policy_runs.op_id)";
+        " FROM operations o WHERE o.id=policy_runs.op_id) AND id NOT IN (SELECT max(id) FROM"
+        " policy_runs WHERE lineage=?1 AND cause='larger' GROUP BY status)";
     enum dr_code rc = write_run(q, n, err);
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, trim, "ii", n->lineage, w->runs_kept);
