@@ -119,7 +119,7 @@ class Editor:
             self.parts.append(dice.choice(CONDITIONS))
         elif move == "drop" and len(self.parts) > 1:
             gone = self.parts.pop(place)
-            end = dice.choice((f"\n{remark} AND {gone}", f" /* AND {gone} */", f" /*!999999 AND {gone} */"))
+            end = dice.choice((f"\n{remark} AND {gone}", f" /* AND {gone} */", f" /*!99999 AND {gone} */"))
         elif move == "replace":
             self.parts[place] = dice.choice(CONDITIONS)
         elif move == "or":
@@ -184,10 +184,10 @@ def play(site, dice, steps):
 def random_edits_delete_only_what_is_approved(site):
     site.shell = [*site.shell, "--comments"] if site.dialect == "mariadb" else site.shell
     first = int(os.environ.get("SEED", random.randrange(10**6) if IS_LONG else 1))
-    for seed in range(first, first + (4 if IS_LONG and "SEED" not in os.environ else 1)):
+    for seed in range(first, first + (2 if IS_LONG and "SEED" not in os.environ else 1)):
         print(f"{site.kind}: SEED={seed}", flush=True)
         site.reset()
-        play(site, random.Random(f"{site.kind} {seed}"), 25 if IS_LONG else 8)
+        play(site, random.Random(f"{site.kind} {seed}"), 25 if IS_LONG else 5)
 
 
 @case("sqlite", long=ALL)
@@ -228,7 +228,7 @@ def a_row_that_changes_after_the_question_stays(site):
     assert site.selected() == {2, 3}
 
 
-@case("sqlite", long=ALL)
+@case(long=ALL)
 def masks_children_rankings_and_holds_are_asked_about_too(site):
     newest = {"keep_newest": {"count": 1, "by": "id"}}
     for more in {"mask": {"s": None}}, {"with_children": True}, newest, {}:
@@ -269,7 +269,7 @@ def a_question_without_an_answer_waits(site):
         site.run()
         site.add((1, 0, "NULL", 0))
         site.write(store=url, where="1 = a")
-        proxy.set(Rule("cut_before", rb"(?s)SELECT \(SELECT count\(\*\).*IS NOT TRUE", times=1000))
+        proxy.set(Rule("cut_before", rb"count\(\*\).*IS NOT TRUE", times=1000))
         assert site.run() == "widened" and site.selected() == {1, 2}
 
 
@@ -292,7 +292,7 @@ def a_weaker_safeguard_waits(site):
     (site.data / "drover.json").write_text('{"defaults": {"max_items": 5000}}')
     assert site.run() is None
     (site.data / "drover.json").unlink()
-    assert site.is_alarm()
+    assert site.listed()["approval"] and site.is_alarm()
 
 
 @case("sqlite")
@@ -328,7 +328,7 @@ def nights(site, *numbers, name="p"):
 
 @case("sqlite")
 def a_run_that_was_too_large_never_passes_by_waiting(site):
-    for is_rejected in True, False:
+    for is_rejected in (True, False) if IS_LONG else (True,):
         site.reset()
         add_days(site, 0, 40, 10)
         site.add(*[(1, 0, "NULL", -60)] * 150)

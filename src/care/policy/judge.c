@@ -161,8 +161,7 @@ enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
                              const struct dr_policy_row *row, struct dr_prepared *p,
                              struct policy_verdict *v, struct dr_err *err)
 {
-    v->compared = row->accepted;
-    v->accepted = dr_policy_complete_job(row, row->accepted, v->arena);
+    v->accepted = v->compared = row->accepted;
     v->count = count_plan(v, p);
     judge_edit(v, policy->job, p);
     return v->cause != NULL || dr_job_is_nothing_due(p) || policy->approve_factor <= 0
@@ -180,9 +179,11 @@ enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_job_rules *ru
     enum dr_code rc = v.arena == NULL ? dr_fail_nomem(err)
                                       : dr_queue_policies(q, p->name, 0, v.arena, &rows, err);
     *why_out = NULL;
-    if (rc == DR_OK && rows.count > 0 &&
-        (rc = dr_policy_judge(q, p, rows.at, plan, &v, err)) == DR_OK && v.cause != NULL &&
-        (*why_out = dr_strdup(v.reason)) == NULL) {
+    if (rc == DR_OK && rows.count > 0) { /* the file may not have been recorded yet */
+        rows.at->accepted = dr_policy_complete_job(rows.at, rows.at->accepted, v.arena);
+        rc = dr_policy_judge(q, p, rows.at, plan, &v, err);
+    }
+    if (rc == DR_OK && v.cause != NULL && (*why_out = dr_strdup(v.reason)) == NULL) {
         rc = dr_fail_nomem(err);
     }
     dr_arena_destroy(v.arena);
