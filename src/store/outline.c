@@ -5,13 +5,14 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/instant.h"
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
 #include "store/sql_table.h"
 #include "store/store_private.h"
 
-enum { WORDS_BYTES = 1024, DAY_BYTES = sizeof "2026-01-31" - 1 };
+enum { WORDS_BYTES = 1024, TIME_BYTES = 40, DAY_BYTES = sizeof "2026-01-31" - 1 };
 
 bool dr_outline_has_word(const char *name, const char *words)
 {
@@ -42,17 +43,51 @@ bool dr_outline_sounds_like_time(const char *name)
 {
     return dr_outline_has_word(name, "at on ts time timestamp date datetime day epoch created "
                                      "updated modified expires expiry expire expiration expired "
-                                     "until seen ctime mtime when last started ended sent") &&
+                                     "until seen ctime mtime when last started ended sent clock") &&
            !dr_outline_has_word(name, "id by");
 }
 
-enum dr_time_type dr_outline_time_of_text(const char *text, size_t bytes)
+static bool is_past(double seconds)
 {
+    return seconds >= DR_TIME_PLAUSIBLE_FROM_S &&
+           seconds * DR_SECOND_MS < (double)(dr_wall_now() + DR_DAY_MS);
+}
+
+/* Large ids and amounts look like epoch numbers. */
+static bool sounds_like_number(const char *name)
+{
+    const size_t length = strlen(name);
+    return (length >= 2 && strcasecmp(name + length - 2, "id") == 0 &&
+            !dr_outline_has_word(name, "paid")) ||
+           dr_outline_has_word(name, "id by key ref no nr num number code serial seq version hash "
+                                     "crc checksum ip phone mobile "
+                                     "price cost amount total sum balance cents fee salary revenue "
+                                     "value count size bytes views");
+}
+
+unsigned dr_outline_time_of_number(const char *name, double number)
+{
+    const enum dr_time_type type = dr_time_guess(number);
+    const bool is_time =
+        type != DR_TIME_UNKNOWN &&
+        (dr_outline_sounds_like_time(name) ||
+         (!sounds_like_number(name) && is_past(number / (double)dr_time_per_second(type))));
+    return number > 0 ? 1U << (is_time ? type : DR_TIME_UNKNOWN) : 0;
+}
+
+unsigned dr_outline_time_of_text(const char *name, const char *text, size_t bytes)
+{
+    char start[TIME_BYTES];
+    dr_wall_ms at = 0;
     bool is_day = bytes >= DAY_BYTES;
     for (size_t i = 0; is_day && i < DAY_BYTES; i++) {
         is_day = i == 4 || i == 7 ? text[i] == '-' : isdigit((unsigned char)text[i]) != 0;
     }
-    return is_day ? DR_TIME_TEXT : DR_TIME_UNKNOWN;
+    if (is_day && !dr_outline_sounds_like_time(name)) {
+        dr_copy_text(start, bytes < sizeof start ? bytes + 1 : sizeof start, text);
+        is_day = dr_parse_instant(start, &at) && is_past((double)at / DR_SECOND_MS);
+    }
+    return bytes > 0 ? 1U << (is_day ? DR_TIME_TEXT : DR_TIME_UNKNOWN) : 0;
 }
 
 json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
@@ -101,15 +136,18 @@ static enum dr_code take_name(void *names, const struct dr_value *v, DR_UNUSED u
                                 json_pack("[s%s%]", v[0].data, v[0].len, v[1].data, v[1].len), err);
 }
 
-static enum dr_code take_time(void *seen, const struct dr_value *v, DR_UNUSED uint32_t count,
+struct sample {
+    const char *name;
+    unsigned seen;
+};
+
+static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
                               DR_UNUSED struct dr_err *err)
 {
     const double number = v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : 0;
-    if (v->type == DR_V_TEXT && v->len > 0) {
-        *(unsigned *)seen |= 1U << dr_outline_time_of_text(v->data, v->len);
-    } else if (number > 0) {
-        *(unsigned *)seen |= 1U << dr_time_guess(number);
-    }
+    struct sample *s = arg;
+    s->seen |= v->type == DR_V_TEXT ? dr_outline_time_of_text(s->name, v->data, v->len)
+                                    : dr_outline_time_of_number(s->name, number);
     return DR_OK;
 }
 
@@ -163,6 +201,41 @@ static bool leads_an_index(const struct dr_sql_table *t, uint32_t column)
     return false;
 }
 
+/* Whether the column alone is the table's key, or refers to another. */
+static bool is_key(const struct dr_sql_table *t, uint32_t column)
+{
+    bool is = t->key.count == 1 && t->key.at[0] == column;
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        is = is || t->foreign_key[i].columns.at[0] == column;
+    }
+    return is;
+}
+
+static enum dr_code sample_column(struct dr_sqldb *db, const struct dr_sql_table *t, uint32_t i,
+                                  struct sample *s, struct dr_err *err)
+{
+    const struct dr_sql_column *c = &t->column[i];
+    const bool is_typed = t->dialect != DR_SQL_SQLITE; /* SQLite stores anything anywhere */
+    const bool is_time = strcmp(class_of(c), "time") == 0;
+    if (is_time || dr_outline_sounds_like_time(c->name)) {
+        s->name = "time";
+        return is_time && is_typed ? DR_OK : read_rows(db, t, c->quoted, take_time, s, err);
+    }
+    if (is_key(t, i) || (is_typed && !dr_outline_has_word(class_of(c), "number text"))) {
+        return DR_OK;
+    }
+    /* Long texts stay in the database. */
+    char *value =
+        !is_typed ? dr_asprintf("iif(length(%s) >= %d, 1, %s)", c->quoted, TIME_BYTES, c->quoted)
+        : c->logical == DR_LOGICAL_TEXT
+            ? dr_asprintf("rtrim(CAST(%s AS CHAR(%d)))", c->quoted, TIME_BYTES)
+            : dr_strdup(c->quoted);
+    const enum dr_code rc =
+        value == NULL ? dr_fail_nomem(err) : read_rows(db, t, value, take_time, s, err);
+    dr_free(value);
+    return rc;
+}
+
 static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table *t,
                                  bool is_measured, json_t **columns, struct dr_err *err)
 {
@@ -170,14 +243,11 @@ static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table 
     for (uint32_t i = 0; rc == DR_OK && i < t->column_count && !t->column[i].is_rowid; i++) {
         const struct dr_sql_column *c = &t->column[i];
         const bool is_time = strcmp(class_of(c), "time") == 0;
-        const bool is_typed = t->dialect != DR_SQL_SQLITE; /* SQLite stores anything anywhere */
-        unsigned seen = 0;
-        if (is_measured && (is_time ? !is_typed : dr_outline_sounds_like_time(c->name))) {
-            rc = read_rows(db, t, c->quoted, take_time, &seen, err);
-        }
+        struct sample s = {.name = c->name};
+        rc = is_measured ? sample_column(db, t, i, &s, err) : DR_OK;
         dr_json_push(columns,
                      dr_outline_column(c->name, class_of(c), c->is_nullable, leads_an_index(t, i),
-                                       is_time && seen == 0 ? 1U << DR_TIME_DATE : seen));
+                                       is_time && s.seen == 0 ? 1U << DR_TIME_DATE : s.seen));
     }
     return rc;
 }

@@ -29,11 +29,15 @@ DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool
  * written like "first_name". Pure. */
 bool dr_outline_has_word(const char *name, const char *words);
 
+/* Whether the name of a column suggests a time. Pure. */
+bool dr_outline_sounds_like_time(const char *name);
+
 /* ---- for adapters ---- */
 
-/* Whether a column of numbers or texts may hold times. */
-bool dr_outline_sounds_like_time(const char *name);
-enum dr_time_type dr_outline_time_of_text(const char *text, size_t bytes);
+/* The bit of `seen` for a value in the column `name`; 0 for an empty one. Unless the name suggests
+ * a time, the value must be one from 2000 to now. */
+unsigned dr_outline_time_of_text(const char *name, const char *text, size_t bytes);
+unsigned dr_outline_time_of_number(const char *name, double number);
 /* `seen` has the bit 1 << TYPE for each value that was looked at. NULL when memory is short. */
 json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
                           bool is_indexed, unsigned seen);

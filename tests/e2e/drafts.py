@@ -96,6 +96,27 @@ def suggested_policies_are_disabled_and_can_be_planned(site):
     assert len(site.rows("events")) == 900
 
 
+@case(*ENGINES, long=("mysql",))
+def times_are_found_by_their_values_and_people_get_no_policy(site):
+    tables = {"history": ("itemid bigint, clock int, ns int", "1500000000 + n, 1500000000 + 60 * n, n"),
+              "messwerte": ("wann bigint", "1500000000000 + 1000 * n"),
+              "notizen": ("erfasst varchar(30), inhalt text", "'2020-01-01 10:00:00', '2020-01-01 was a good day'"),
+              "mail_log": ("email text, sent date", "'a', '2020-01-01'"),
+              "goods": ("nr bigint PRIMARY KEY, price bigint, sellerid bigint, crumbs bigint",
+                        "1500000000 + n, 1500000000, 1500000000, 1000000000 * (n + 0.0)"),
+              "pets": ("born date, wurf text", "'2020-01-01', '1995-01-01'"),
+              "benutzer": ("email text, created_at date", "'a', '2020-01-01'"),
+              "auth": ("password_hash text, created_at date", "'a', '2020-01-01'"),
+              "konten": ("id int PRIMARY KEY, created_at date", "n, '2020-01-01'"),
+              "things": ("owner_id int, FOREIGN KEY (owner_id) REFERENCES konten (id)", "n")}
+    for name, (columns, values) in tables.items():
+        site.fill(name, columns, values, 3)
+    policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--limit", "99")["policies"]
+    site.sql("".join(f"DROP TABLE {name};" for name in reversed(tables)))
+    assert {p["table"]: p["older_than"]["column"] for p in policies.values() if p["table"] in tables} == {
+        "history": "clock", "messwerte": "wann", "notizen": "erfasst", "mail_log": "sent"}, policies
+
+
 @case(*ENGINES)
 def a_draft_has_no_password(site):
     for words in (("policy", "suggest"), ("subject", "map")):
@@ -172,12 +193,15 @@ def on_mongodb(folder, servers):
     client.insert("app", "carts", [{"_id": n, "userId": 1, "meta": {"updatedAt": Long(1500000000000)},
                                     "items": [{"addedAt": Date(1500000000000)}]} for n in range(300)])
     client.insert("app", "no", [{"_id": Oid(bytes.fromhex("5" * 24))}])
+    client.insert("app", "members", [{"_id": Oid(bytes.fromhex("5" * 24))}])
+    client.insert("app", "logins", [{"_id": Oid(bytes.fromhex("5" * 24)), "local": {"passwordHash": "x"}}])
+    client.insert("app", "werte", [{"_id": 1, "price": 1500000000, "wann": 1500000000}])
     client.insert("app", "leads", [{"_id": n} for n in range(300)] + [{"_id": 300, "phone": "1"}])
     client.run("app", {"create": "all_users", "viewOn": "users", "pipeline": []})
     policies = draft(folder, "policies.yaml", "policy", "suggest", "--url", url)["policies"]
-    assert [(p["collection"], p["older_than"]["field"]) for p in policies.values()] == [
-        ("carts", "meta.updatedAt"), ("no", "_id")]
-    assert planned(folder, policies) == {"old-carts": 300, "old-no": 1}
+    assert {p["collection"]: p["older_than"]["field"] for p in policies.values()} == {
+        "carts": "meta.updatedAt", "no": "_id", "werte": "wann"}
+    assert planned(folder, policies) == {"old-carts": 300, "old-no": 1, "old-werte": 1}
     places = draft(folder, "map.yaml", "subject", "map", "--url", url)["places"]
     assert {name: place["find"] for name, place in places.items()} == {
         "users": [{"_id": "user_id"}, {"contact.eMail": "email"}], "carts": [{"userId": "users._id"}]}

@@ -49,6 +49,8 @@ json_t *draft_find_table(const json_t *outline, const char *database, const char
 json_t *draft_child(const json_t *outline, const json_t *entry); /* of "children" */
 bool draft_is_ours(const json_t *table); /* drover's own, such as a held or shard table */
 bool draft_is_person_table(const json_t *table);
+/* Whether its rows may be people or their accounts, by its name, columns or children. */
+bool draft_holds_users(const json_t *table);
 bool draft_is_email(const json_t *column);
 /* Whether the column is called like "user_id" for the table "users". */
 bool draft_refers_by_name(const json_t *column, const char *table);

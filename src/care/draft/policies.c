@@ -48,7 +48,8 @@ static bool is_expiry(const json_t *column)
 static int rank(const json_t *column)
 {
     if (time_of(column) == NULL ||
-        dr_outline_has_word(name_of(column), "birth birthday birthdate dob")) {
+        dr_outline_has_word(name_of(column),
+                            "birth birthday birthdate dateofbirth dob bday born")) {
         return 0;
     }
     const int meaning =
@@ -56,7 +57,9 @@ static int rank(const json_t *column)
         : dr_outline_has_word(name_of(column), "created inserted occurred logged recorded") ? 3
         : strcmp(time_of(column), "objectid") == 0                                          ? 1
                                                                                             : 2;
-    return meaning + (is_marked(column, "is_indexed") ? 3 : 0);
+    const bool is_guess =
+        !dr_outline_sounds_like_time(name_of(column)) && strcmp(time_of(column), "date") != 0;
+    return 2 * (meaning + (is_marked(column, "is_indexed") ? 3 : 0)) - is_guess;
 }
 
 /* Lists the time columns in comments, and returns the best or NULL. */
@@ -188,6 +191,10 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
         const json_t *column = describe_times(out, table[i]);
         if (dr_protect_covers(protect, database_of(table[i]), name_of(table[i]))) {
             dr_str_add(out, "  #   Its name is protected, so it gets no policy.\n");
+        } else if (draft_holds_users(table[i])) {
+            dr_str_add(
+                out,
+                "  #   It seems to hold people, who must not go by age. See drover subject map.\n");
         } else if (column == NULL) {
             dr_str_add(out, "  #   No column with a time was found.\n");
         } else if (!is_fit_for_job(database_of(table[i])) || !is_fit_for_job(name_of(table[i])) ||

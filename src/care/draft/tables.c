@@ -21,6 +21,12 @@ static const char personal_values[] =
     "phone telephone mobile msisdn fax birth birthday birthdate dob ssn social_security passport "
     "tax_id national_id card_number salary";
 
+/* These say who a row is. */
+static const char identifying[] =
+    "mail username user_name login nickname first_name firstname last_name lastname full_name "
+    "fullname given_name family_name surname display_name phone mobile birth birthday birthdate "
+    "dob born";
+
 bool draft_is_engine(const json_t *outline, const char *engine)
 {
     return strcmp(json_string_value(json_object_get(outline, "engine")), engine) == 0;
@@ -187,6 +193,37 @@ static bool looks_personal(const json_t *table, const json_t *column)
            (dr_outline_has_word(name, personal_values) &&
             !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
            (strcasecmp(name, "name") == 0 && draft_is_person_table(table));
+}
+
+/* Logs and the like name people too. */
+bool draft_holds_users(const json_t *table)
+{
+    char buf[DRAFT_WORD_BYTES];
+    const char *word = draft_singular(name_of(table), buf);
+    const bool is_log = dr_outline_has_word(
+        word, "log auditlog event history audit attempt session token reset code request message "
+              "mail email notification outbox queue job order invoice payment comment visit call "
+              "sms invitation");
+    const json_t *columns = json_object_get(table, "columns");
+    const json_t *children = json_object_get(table, "children");
+    bool holds = draft_is_person_table(table) ||
+                 dr_outline_has_word(word, "account profile admin staff author");
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const json_t *column = json_array_get(columns, i);
+        const char *name = name_of(column);
+        holds =
+            holds ||
+            (!is_class(column, "flag") &&
+             (dr_outline_has_word(name, "password passwd passwort pwd pass pw passhash pwhash") ||
+              (!is_log && (draft_is_email(column) || dr_outline_has_word(name, identifying)))));
+    }
+    for (size_t i = 0; i < json_array_size(children); i++) {
+        const json_t *link = json_object_get(json_array_get(children, i), "link");
+        const char *name = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
+        holds = holds ||
+                (name != NULL && dr_outline_has_word(name, PERSONS " userid uid owner author by"));
+    }
+    return holds;
 }
 
 json_t *draft_personal_columns(const json_t *table)

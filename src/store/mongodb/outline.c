@@ -30,12 +30,12 @@ static unsigned times_of(const char *path, const bson_iter_t *it)
     if (BSON_ITER_HOLDS_OID(it) && strcmp(path, "_id") == 0) {
         return 1U << DR_TIME_OBJECT_ID;
     }
-    if (BSON_ITER_HOLDS_UTF8(it) && dr_outline_sounds_like_time(path)) {
+    if (BSON_ITER_HOLDS_UTF8(it)) {
         const char *text = bson_iter_utf8(it, &bytes);
-        return 1U << dr_outline_time_of_text(text, bytes);
+        return dr_outline_time_of_text(path, text, bytes);
     }
-    if (BSON_ITER_HOLDS_NUMBER(it) && dr_outline_sounds_like_time(path)) {
-        return bson_iter_as_double(it) > 0 ? 1U << dr_time_guess(bson_iter_as_double(it)) : 0;
+    if (BSON_ITER_HOLDS_NUMBER(it)) {
+        return dr_outline_time_of_number(path, bson_iter_as_double(it));
     }
     return BSON_ITER_HOLDS_NULL(it) ? 0 : 1U << DR_TIME_UNKNOWN;
 }
