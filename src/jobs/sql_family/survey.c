@@ -233,6 +233,22 @@ static void list_hidden(const struct family_model *m, struct dr_survey *s)
     }
 }
 
+/* Rows that stay for the sake of others are not overdue, and only the census knows them. This ends
+ * the transaction that may hold its sets. */
+static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
+{
+    struct family_db *db = m->db;
+    for (size_t i = 0; family_ok(db) && age->condition != NULL && i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->seed != NULL && t->held > 0) {
+            const char *going = family_text(db, "(%s) IN (SELECT %s FROM %s)", t->key.text,
+                                            t->key.text, family_census_chosen(m, t));
+            db->rc = dr_sql_age_find_oldest(db->server, age, going, NULL, &db->err);
+            age->condition = NULL; /* so that the plan does not search again */
+        }
+    }
+}
+
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
@@ -252,6 +268,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         family_census_choose(r.model);
         family_census_count(r.model);
         family_survey_keep(db, describe(r.model, job, family_promise(&r)), s);
+        find_oldest(r.model, &((struct dr_sql_purge *)request->details)->age);
     }
     return family_survey_end(&r, err);
 }
