@@ -196,7 +196,9 @@ enum dr_code postgres_fail_connect(struct pg_conn *c, struct dr_err *err)
     if (location != NULL && (size_t)(location - text) < sizeof message) {
         message[location - text] = '\0'; /* a place in the server's sources */
     }
-    enum dr_code code = state == NULL ? DR_UNREACHABLE : code_of(state);
+    /* A database that is closed for maintenance has the general state 55000. */
+    enum dr_code code = state == NULL || strncmp(state, "55000", STATE_BYTES) == 0 ? DR_UNREACHABLE
+                                                                                   : code_of(state);
     for (size_t i = 0; code == DR_UNREACHABLE && i < sizeof lasting / sizeof lasting[0]; i++) {
         code = strstr(text, lasting[i].words) != NULL ? lasting[i].code : code;
     }
