@@ -293,10 +293,10 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
     return work(c, op_id, is_forever, NULL, err);
 }
 
-enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, const struct dr_pool_choice *choice,
-                                   struct dr_err *err)
+enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
+                                   const struct dr_pool_choice *choice, struct dr_err *err)
 {
-    return work(c, 0, false, choice, err);
+    return work(c, op_id, false, choice, err);
 }
 
 static bool is_asked(void *arg)

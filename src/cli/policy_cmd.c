@@ -2,6 +2,7 @@
 /* The commands that check, show and steer policies. policy_run.c has the one that runs them. */
 #include "cli/policy_cmd.h"
 
+#include <ftw.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,7 +61,31 @@ static bool has_daemon(struct dr_cli *c)
     return has;
 }
 
-enum dr_code dr_cli_policy_open(struct dr_cli *c, struct dr_err *err)
+static enum dr_code record(struct dr_queue *q, const struct dr_policy_set *set, struct dr_err *err)
+{
+    const struct dr_policy_sight sight = {.new_upto = dr_policy_minute_before(dr_queue_now(q)),
+                                          .is_looking = true};
+    return dr_policy_sync(q, set, &sight, err);
+}
+
+/* Records a file that the state does not know in a temporary one. */
+static enum dr_code record_draft(const struct dr_policy_set *set, struct dr_cli_look *look,
+                                 struct dr_err *err)
+{
+    const char *parent = getenv("TMPDIR");
+    (void)snprintf(look->dir, sizeof look->dir, "%s/drover-XXXXXX",
+                   parent != NULL && parent[0] != '\0' ? parent : "/tmp");
+    if (mkdtemp(look->dir) == NULL) {
+        look->dir[0] = '\0';
+        return dr_fail(err, DR_IO, "cannot make a temporary folder; set $TMPDIR");
+    }
+    const enum dr_code rc = dr_queue_open(look->dir, false, &look->draft, err);
+    return rc == DR_OK ? record(look->draft, set, err) : rc;
+}
+
+/* Opens the queue, and records the file in it unless a daemon does that. With `look`, a named file
+ * that the queue does not know is a draft. */
+static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struct dr_err *err)
 {
     struct dr_policy_set *set = NULL;
     struct dr_err why = {0};
@@ -69,21 +94,46 @@ enum dr_code dr_cli_policy_open(struct dr_cli *c, struct dr_err *err)
         return DR_OK;
     }
     const enum dr_code loaded = dr_cli_policy_load(c, NULL, &set, &why);
-    enum dr_code rc = dr_cli_queue(c, set == NULL, err);
+    bool is_real = look == NULL || c->config.policies == NULL;
+    enum dr_code rc = dr_cli_queue(c, set == NULL || !is_real, err);
     if ((rc == DR_NOT_FOUND && set == NULL) ||
         (loaded == DR_NOT_FOUND && c->config.policies != NULL)) {
         c->place = DR_AT_NOTHING;
-        return dr_fail(err, DR_INPUT, "%s", why.msg);
-    }
-    if (rc == DR_OK && set != NULL && (dr_args_has(c->args, "policies") || !has_daemon(c))) {
-        const struct dr_policy_sight sight = {
-            .new_upto = dr_policy_minute_before(dr_queue_now(c->queue)), .is_looking = true};
-        rc = dr_policy_sync(c->queue, set, &sight, err);
+        rc = dr_fail(err, DR_INPUT, "%s", why.msg);
+    } else if (rc == DR_NOT_FOUND && !is_real) {
+        dr_err_clear(err);
+        rc = record_draft(set, look, err);
+    } else if (rc == DR_OK && set != NULL && (dr_args_has(c->args, "policies") || !has_daemon(c))) {
+        if (is_real || (rc = dr_policy_is_recorded(c->queue, set, &is_real, err)) == DR_OK) {
+            rc = is_real ? record(c->queue, set, err) : record_draft(set, look, err);
+        }
     } else if (rc == DR_OK && loaded == DR_INPUT) {
         (void)fprintf(stderr, "drover: warning: the policy file is wrong: %s\n", why.msg);
     }
     dr_policy_set_destroy(set);
     return rc;
+}
+
+enum dr_code dr_cli_policy_look(struct dr_cli *c, struct dr_cli_look *out, struct dr_err *err)
+{
+    *out = (struct dr_cli_look){0};
+    const enum dr_code rc = open_state(c, out, err);
+    out->queue = c->queue != NULL ? c->queue : out->draft;
+    return rc;
+}
+
+static int remove_file(const char *path, DR_UNUSED const struct stat *facts, DR_UNUSED int type,
+                       DR_UNUSED struct FTW *at)
+{
+    return remove(path);
+}
+
+void dr_cli_policy_look_fini(struct dr_cli_look *look)
+{
+    dr_queue_close(look->draft);
+    if (look->dir[0] != '\0') {
+        (void)nftw(look->dir, remove_file, 1, FTW_DEPTH | FTW_PHYS);
+    }
 }
 
 /* --- check ------------------------------------------------------------------------------------ */
@@ -195,9 +245,8 @@ static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
     json_t *job = NULL;
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_policy_job(policy, &job, err);
-    if (rc == DR_OK && (rc = dr_job_parse(&c->config.rules, job, "policy", &p, err)) == DR_OK) {
-        p.request->is_dry_run = true;
-        rc = dr_job_plan(&c->config.rules, &c->context, &p, &c->place, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_prepare(&c->config.rules, &c->context, job, true, &p, &c->place, err);
     }
     if (rc == DR_OK) {
         rc = dr_plan_to_json(p.plan, false, summary_out, err);
@@ -323,15 +372,14 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
 
 static void add_measurement(json_t *policy, const json_t *plan)
 {
-    dr_wall_ms cutoff = 0;
-    dr_wall_ms oldest = 0;
-    const bool has_item = dr_parse_instant(dr_cli_text_of(plan, "cutoff"), &cutoff) &&
-                          dr_parse_instant(dr_cli_text_of(plan, "oldest_overdue"), &oldest);
-    (void)json_object_update_new(
-        policy, json_pack("{s:O?, s:I, s:b}", "oldest_overdue",
-                          json_object_get(plan, "oldest_overdue"), "overdue_seconds",
-                          (json_int_t)(has_item && cutoff > oldest ? (cutoff - oldest) / 1000 : 0),
-                          "overdue_known", json_is_string(json_object_get(plan, "cutoff"))));
+    const json_t *seconds = json_object_get(plan, "overdue_seconds");
+    const bool is_known =
+        json_is_integer(seconds) || (json_is_string(json_object_get(plan, "cutoff")) &&
+                                     json_integer_value(json_object_get(plan, "estimated")) == 0);
+    (void)json_object_update_new(policy, json_pack("{s:O?, s:I, s:b}", "oldest_overdue",
+                                                   json_object_get(plan, "oldest_overdue"),
+                                                   "overdue_seconds", json_integer_value(seconds),
+                                                   "overdue_known", is_known));
 }
 
 /* Replaces what the last runs have found, in the answer only. */
@@ -356,6 +404,33 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
     return rc;
 }
 
+/* Those of a draft that are also in force, with the same text, are shown with their state. */
+static enum dr_code list_policies(struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    struct dr_cli_look look;
+    enum dr_code rc = dr_cli_policy_look(c, &look, err);
+    if (rc == DR_OK) {
+        rc = dr_policy_list(look.draft != NULL ? look.draft : look.queue, out, err);
+    }
+    json_t *list = json_object_get(*out, "policies");
+    for (size_t i = 0; look.draft != NULL && rc == DR_OK && i < json_array_size(list); i++) {
+        const json_t *drafted = json_array_get(list, i);
+        json_t *real = NULL;
+        rc = dr_policy_show(look.queue, dr_cli_text_of(drafted, "name"), &real, err);
+        rc = rc == DR_NOT_FOUND ? DR_OK : rc;
+        if (json_equal(json_object_get(real, "text"), json_object_get(drafted, "text"))) {
+            (void)json_array_set(list, i, real);
+        }
+        json_decref(real);
+    }
+    if (rc == DR_OK && look.draft != NULL) {
+        dr_cli_say(c, "note: %s has not run here yet; it is shown, but not recorded",
+                   c->config.policies);
+    }
+    dr_cli_policy_look_fini(&look);
+    return rc;
+}
+
 enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
@@ -368,12 +443,10 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
                                                {"ZONE", false, 0},
                                                {0}};
     json_t *answer = NULL;
-    enum dr_code rc = dr_cli_policy_open(c, err);
-    if (rc != DR_OK || (rc = dr_policy_list(c->queue, &answer, err)) != DR_OK) {
-        return rc;
-    }
-    if (dr_args_has(c->args, "measure") &&
-        (rc = measure(c, json_object_get(answer, "policies"), exit_out, err)) != DR_OK) {
+    enum dr_code rc = list_policies(c, &answer, err);
+    if (rc != DR_OK ||
+        (dr_args_has(c->args, "measure") &&
+         (rc = measure(c, json_object_get(answer, "policies"), exit_out, err)) != DR_OK)) {
         json_decref(answer);
         return rc;
     }
@@ -419,10 +492,12 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struc
         .limit = limit == 0 || limit > DR_POLICY_RUNS_LISTED_MAX ? DR_POLICY_RUNS_LISTED_MAX
                                                                  : (uint32_t)limit};
     json_t *answer = NULL;
-    enum dr_code rc = dr_cli_policy_open(c, err);
+    struct dr_cli_look look;
+    enum dr_code rc = dr_cli_policy_look(c, &look, err);
     if (rc == DR_OK) {
-        rc = dr_policy_runs(c->queue, &query, &answer, err);
+        rc = dr_policy_runs(look.queue, &query, &answer, err);
     }
+    dr_cli_policy_look_fini(&look);
     return rc == DR_OK ? print_answer(c, answer, "runs", columns, fill_run, err) : rc;
 }
 
@@ -493,7 +568,7 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
                        c->command->name);
     }
     json_t *changed = json_array();
-    enum dr_code rc = dr_cli_policy_open(c, err);
+    enum dr_code rc = open_state(c, NULL, err);
     if (rc == DR_OK) {
         rc = c->word_count > 0 ? steer(c, verb, c->word[0], NULL, &changed, err)
                                : dr_policy_list(c->queue, &all, err);
@@ -563,7 +638,7 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
     json_t *policy = NULL;
     json_t *changed = json_array();
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(c->word[0], "@"), c->word[0]);
-    enum dr_code rc = dr_cli_policy_open(c, err);
+    enum dr_code rc = open_state(c, NULL, err);
     if (rc == DR_OK) {
         rc = dr_policy_show(c->queue, name, &policy, err);
     }

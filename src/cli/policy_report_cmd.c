@@ -35,14 +35,16 @@ enum dr_code dr_cli_policy_report(struct dr_cli *c, DR_UNUSED int *exit_out, str
     if (path != NULL && c->served != NULL) {
         return dr_fail(err, DR_USAGE, "--output does not work with --server; write > FILE instead");
     }
-    enum dr_code rc = dr_cli_policy_open(c, err);
+    struct dr_cli_look look;
+    enum dr_code rc = dr_cli_policy_look(c, &look, err);
     if (rc == DR_OK) {
-        rc = dr_policy_report(c->queue, dr_args_text(c->args, "from", NULL),
+        rc = dr_policy_report(look.queue, dr_args_text(c->args, "from", NULL),
                               dr_args_text(c->args, "to", NULL), &report, err);
     }
     if (rc == DR_OK) {
         rc = write_report(c, report, path, err);
     }
+    dr_cli_policy_look_fini(&look);
     json_decref(report);
     return rc;
 }

@@ -11,6 +11,7 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/policies.h"
 
 enum {
     POLL_MS = 50,
@@ -24,7 +25,8 @@ struct session {
     struct dr_cli *c;
     struct dr_policy_runner *runner;
     struct dr_policy_progress progress;
-    json_t *mine; /* the ids of the runs to report */
+    json_t *mine;  /* the ids of the runs to report */
+    int64_t op_id; /* with which the pool ends, or 0 */
     bool has_worked, has_seen_daemon;
 };
 
@@ -60,7 +62,11 @@ static enum dr_exit exit_of_run(const json_t *run)
             return exits[i].code;
         }
     }
-    return json_is_true(json_object_get(run, "succeeded")) ? DR_EXIT_DONE : DR_EXIT_EARLY;
+    /* Working through a backlog over several nights is not a failure. */
+    const bool has_advanced = strcmp(dr_cli_text_of(run, "cause"), DR_RUN_OUT_OF_TIME) == 0 &&
+                              number_of(run, "items") > 0;
+    return has_advanced || json_is_true(json_object_get(run, "succeeded")) ? DR_EXIT_DONE
+                                                                           : DR_EXIT_EARLY;
 }
 
 /* Cron's mail must tell what went wrong, also with --quiet. */
@@ -95,7 +101,7 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     }
 }
 
-/* The first run that did not succeed gives the exit code. Takes `runs`. */
+/* The first run that has failed gives the exit code. Takes `runs`. */
 static enum dr_code report(struct dr_cli *c, json_t *runs, int *exit_out, struct dr_err *err)
 {
     for (size_t i = 0; i < json_array_size(runs); i++) {
@@ -217,7 +223,7 @@ static void look(struct session *s)
 static bool is_chosen(void *arg, int64_t op_id)
 {
     const struct session *s = arg;
-    return dr_policy_runner_has_op(s->runner, op_id);
+    return op_id == s->op_id || dr_policy_runner_has_op(s->runner, op_id);
 }
 
 /* The owner also finishes the runs of a command that has died, or that waits for the folder. */
@@ -236,10 +242,17 @@ static bool is_work_over(void *arg)
     return (is_over && !s->progress.is_planning) || s->progress.err.code != DR_OK;
 }
 
+/* Other policies get their turns meanwhile. With an `op_id` it shows the progress of that one. */
+static enum dr_code run_pool(struct session *s, int64_t op_id, struct dr_err *err)
+{
+    const struct dr_pool_choice choice = {.has = is_chosen, .is_over = is_work_over, .arg = s};
+    s->op_id = op_id;
+    return dr_cli_pool_of_choice(s->c, op_id, &choice, err);
+}
+
 /* DR_BUSY: another process owns the folder. */
 static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_err *err)
 {
-    const struct dr_pool_choice choice = {.has = is_chosen, .is_over = is_work_over, .arg = s};
     char holder[DR_NAME_BYTES];
     struct dr_cli *c = s->c;
     if (!s->has_worked && dr_queue_is_owned(c->queue, holder, sizeof holder)) {
@@ -254,16 +267,14 @@ static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_e
     enum dr_code rc = s->has_worked ? DR_OK : dr_cli_own(c, err);
     s->has_worked = rc == DR_OK;
     struct dr_op op;
-    if (rc == DR_OK && c->word_count > 0) { /* this one shows its progress */
+    if (rc == DR_OK && c->word_count > 0) {
         rc = dr_queue_op(c->queue, op_id, &op, err);
-        return rc != DR_OK || dr_op_status_is_resting(op.status)
-                   ? rc
-                   : dr_cli_pool(c, op_id, false, err);
+        return rc != DR_OK || dr_op_status_is_resting(op.status) ? rc : run_pool(s, op_id, err);
     }
-    return rc == DR_OK ? dr_cli_pool_of_choice(c, &choice, err) : rc;
+    return rc == DR_OK ? run_pool(s, 0, err) : rc;
 }
 
-/* One operation after the other. DR_BUSY: a daemon has it. */
+/* DR_BUSY: a daemon or another command has it. */
 static enum dr_code work_on_shared_state(struct session *s, const json_t *active,
                                          struct dr_err *err)
 {
@@ -279,7 +290,7 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
     }
     adopt(s, number_of(active, "run"));
     s->has_worked = true;
-    return dr_cli_pool(s->c, op_id, false, err);
+    return run_pool(s, op_id, err);
 }
 
 /* *has_more_out stays false when nothing is left to do or to wait for. */

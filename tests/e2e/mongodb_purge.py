@@ -401,7 +401,28 @@ def seven_nights_equal_delete_many(site):
     same(set(site.contents("events")[0]) ^ {*before, *events}, set())
 
 
-CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
+def a_policy_without_documents_to_delete_has_a_quiet_night(site):
+    def night(**keys):
+        """The items, and whether there was a warning."""
+        file.write_text(json.dumps({"policies": {"p": {
+            "store": site.servers.url, "database": DB, "collection": "accounts", "schedule": "@daily",
+            "older_than": {"field": "closed", "age": "30d"}, **keys}}}))
+        run, = site.drover.json("--policies", str(file), "policy", "run", "p")["runs"]
+        return run["items"], run["reason"] is not None
+    with tempfile.NamedTemporaryFile(suffix=".json") as temporary:
+        file = Path(temporary.name)
+        same(night(), (0, True))  # not even the database exists
+        site.run(create="accounts")
+        same(night(), (0, False))
+        site.fill("accounts", [{"_id": i} for i in range(50)] + [{"_id": 50, "closed": date(99)}], "closed")
+        same(night(), (1, False))
+        same(night(), (0, True))
+        same(night(keep_newest={"count": 1, "by": "closed"}), (0, True))
+    site.refusal(REFUSED, *by_age("accounts", "typo"), "--allow-scan")
+
+
+CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
+         every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,

@@ -79,6 +79,19 @@ def a_time_in_the_payload_gives_the_age(s):
     assert len(s.points()) == 6
 
 
+@case
+def a_policy_that_has_deleted_all_points_with_its_field_has_a_quiet_night(s):
+    s.create(points=[{**point, "payload": {"closed": 1500000000} if n == 0 else {"open": 1}}
+                     for n, point in enumerate(make_points(5))])
+    pathlib.Path(s.data).mkdir(exist_ok=True)
+    pathlib.Path(s.data, "policies.json").write_text(json.dumps({"policies": {"p": {
+        "store": s.server.url, "collection": s.name, "older_than": {"field": "closed", "age": "30d"},
+        "schedule": "@daily"}}}))
+    assert s.json("policy", "run", "p")["runs"][0]["items"] == 1
+    run, = s.json("policy", "run", "p")["runs"]
+    assert run["status"] == "nothing_due" and "closed" in run["reason"], run
+
+
 @real_case
 def an_index_shows_the_oldest_point(s):
     s.create(points=[{**point, "payload": {"at": f"{2020 + 40 * n}-01-02", "s": 1600000000 + n * 10**9}}

@@ -20,6 +20,7 @@ export function concernOf(policy) {
   if (state === 'waiting') return ['warn', 'Waits for approval'];
   if (state === 'suspended') return ['bad', policy.reason || 'Suspended'];
   if (last?.status === 'failed' || last?.status === 'blocked') return ['bad', last.reason || `The last run is ${last.status}`];
+  if (last?.cause === 'run_time' && last.items === 0) return ['bad', 'The last run removed nothing in its run time'];
   if (policy.overdue) return ['bad', `Data is overdue by ${duration(policy.overdue_seconds)}`];
   return policy.silent && ['bad', 'No success for too long'];
 }

@@ -140,6 +140,7 @@ struct outcome {
     bool is_nothing_due, is_counted;
     int64_t planned, held, op_id;
     dr_wall_ms cutoff, oldest_overdue;
+    int64_t overdue_s;
     int64_t usual, limit; /* of the runs before; the limit is 0 if there is none */
     /* Set inside the transaction: */
     bool may_start;
@@ -229,15 +230,19 @@ static bool is_mine(const struct policy_attempt *t, const struct dr_policy_chang
            strcmp(c->run.holder, t->holder) == 0;
 }
 
-/* An item that is still there after a complete run stays overdue, unless it may be held. */
+/* An item that is still there after a complete run stays overdue. Plans leave out those that are
+ * kept on purpose. */
 static void note_overdue(const struct outcome *o, struct dr_policy_change *c)
 {
     struct dr_policy_row *row = &c->policy;
     const bool is_same_item = o->oldest_overdue != 0 && o->oldest_overdue == row->oldest_overdue;
-    const bool is_left_over = is_same_item && o->held == 0 && row->success_at > row->measured_at;
-    const dr_wall_ms lag = o->cutoff > o->oldest_overdue ? o->cutoff - o->oldest_overdue : 0;
+    const bool is_left_over = is_same_item && row->success_at > row->measured_at;
+    /* With "keep_newest" the plan cannot tell, so it counts from the first plan that saw it. */
+    const dr_wall_ms seen_at =
+        is_same_item && row->overdue_since != 0 ? row->overdue_since : c->now;
+    const dr_wall_ms since = o->overdue_s > 0 ? c->now - o->overdue_s * DR_SECOND_MS : seen_at;
     row->oldest_overdue = o->oldest_overdue;
-    row->overdue_since = o->oldest_overdue == 0 || o->is_nothing_due ? 0 : c->now - lag;
+    row->overdue_since = o->oldest_overdue == 0 || o->is_nothing_due ? 0 : since;
     row->measured_at = c->now;
     c->run.cause = is_left_over ? POLICY_LEFT_OVER : "";
 }
@@ -369,7 +374,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
                      "the URL of a store was not known when the policy file was read");
     }
     if (rc == DR_OK) {
-        rc = dr_job_prepare(c->rules, c->context, job, "policy", p, &o->place, err);
+        rc = dr_policy_prepare(c->rules, c->context, job, false, p, &o->place, err);
     }
     if (rc == DR_OK && (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
         o->is_nothing_due = dr_job_is_nothing_due(p);
@@ -378,6 +383,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
         o->held = json_integer_value(json_object_get(summary, "held"));
         o->cutoff = time_in(summary, "cutoff");
         o->oldest_overdue = time_in(summary, "oldest_overdue");
+        o->overdue_s = json_integer_value(json_object_get(summary, "overdue_seconds"));
         if (o->is_nothing_due) {
             keep_warnings(json_object_get(summary, "scope"), o);
         }

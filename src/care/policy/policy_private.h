@@ -82,6 +82,9 @@ void dr_policy_queue_run(struct dr_policy_change *c, dr_wall_ms due_at, const ch
 /* dr_policy_settle, which also returns the runs that have not ended. */
 DR_MUST enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
                                            struct dr_policy_run_list *out, struct dr_err *err);
+/* Stops a blocked operation if all its failures can pass by themselves, and then sets *is_ended. */
+DR_MUST enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_ended,
+                                          struct dr_err *err);
 /* Stops the operation that a try has stored but not tied to its run, if there is one. */
 void dr_policy_discard_try(struct dr_queue *q, int64_t run_id, int64_t lineage, int64_t tries);
 void dr_policy_try_key(int64_t run_id, int64_t lineage, int64_t tries, char key_out[DR_NAME_BYTES]);

@@ -67,6 +67,35 @@ void dr_policy_discard_try(struct dr_queue *q, int64_t run_id, int64_t lineage, 
     }
 }
 
+/* A new plan follows, since the policy may have been edited. The old archive stays as it is. */
+enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_ended,
+                                  struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_step step = {0};
+    uint32_t count = 1;
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc != DR_OK || op.status != DR_O_BLOCKED || op.count[DR_S_FAILED] == 0) {
+        return rc;
+    }
+    while ((rc = dr_queue_steps(q, op_id, DR_S_FAILED, step.id, &step, 1, &count, err)) == DR_OK &&
+           count > 0) {
+        /* A server is read-only during a failover. */
+        if (dr_code_retry(step.last_error_code) == DR_RETRY_NEVER &&
+            step.last_error_code != DR_READONLY) {
+            return DR_OK;
+        }
+    }
+    if (rc != DR_OK ||
+        (rc = dr_queue_wish(q, op_id, DR_WISH_STOP, DR_BY_GUARD,
+                            "an outage blocked it; the next run does the rest", err)) != DR_OK) {
+        return rc == DR_REFUSED ? DR_OK : rc; /* somebody has ended it since */
+    }
+    *is_ended = true;
+    return dr_queue_redrive(q, op_id, 0, DR_BY_GUARD, &(uint64_t){0},
+                            err); /* empties the quarantine */
+}
+
 /* --- settling --------------------------------------------------------------------------------- */
 
 static enum dr_run_status status_of(const struct dr_op *op)
@@ -100,8 +129,12 @@ static void copy_outcome(const struct dr_op *op, struct dr_policy_run *run)
     run->status = op->id == 0 ? DR_RUN_UNKNOWN : status_of(op);
     run->ended_at = op->ended_at;
     run->items = op->id == 0 ? run->items : (int64_t)op->items_done;
-    run->is_success = run->status == DR_RUN_DONE ||
-                      (run->status == DR_RUN_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME);
+    run->is_success = run->status == DR_RUN_DONE;
+    if (run->status == DR_RUN_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
+        run->cause = DR_RUN_OUT_OF_TIME;
+    } else if (strcmp(run->cause, DR_RUN_OUT_OF_TIME) == 0) {
+        run->cause = "";
+    }
 }
 
 /* op->id is 0 if a cleanup has removed the operation. */

@@ -60,7 +60,8 @@ struct dr_policy_runner {
     struct dr_arena *arena; /* owns `open` */
     struct dr_policy_run_list open;
     struct planner planner[PLANNERS_MAX];
-    pthread_mutex_t mutex; /* for `progress` */
+    pthread_mutex_t mutex; /* for these two */
+    json_t *workable;      /* the ids of the operations that a command may work on */
     struct dr_policy_progress progress;
 };
 
@@ -311,6 +312,9 @@ static enum dr_code consider(struct dr_policy_runner *r, size_t i, dr_wall_ms no
         if (run->lineage != s->lineage || run->status == DR_RUN_WAITING) {
             continue;
         }
+        if (run->status == DR_RUN_BLOCKED && s->next_at <= now) {
+            return dr_policy_end_outage(r->config.queue, run->op_id, &r->has_claimed, err);
+        }
         if (run->op_id != 0 || (run->status == DR_RUN_PLANNING && !is_abandoned(r, run))) {
             return DR_OK;
         }
@@ -367,29 +371,52 @@ static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
     return rc;
 }
 
+/* The command can reach such a store, also if the run is of another file or a newer one. */
+static bool has_store_of(const struct dr_policy_set *set, const struct dr_policy_run *run)
+{
+    json_t *keys = dr_policy_parse_stored(run->text);
+    bool has = false;
+    for (size_t i = 0; !has && i < set->count; i++) {
+        json_t *own = dr_policy_parse_stored(set->at[i].text);
+        has = json_equal(json_object_get(own, "store"), json_object_get(keys, "store")) != 0;
+        json_decref(own);
+    }
+    json_decref(keys);
+    return has;
+}
+
 static void tell_progress(struct dr_policy_runner *r, enum dr_code rc, const struct dr_err *err)
 {
     json_t *active = json_array();
+    json_t *workable = json_array();
     bool is_planning = r->has_claimed;
     for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
         is_planning = is_planning || is_at_work(p);
     }
     for (const struct dr_policy_run *run = r->open.at; run < r->open.at + r->open.count; run++) {
+        bool is_of_set = false;
         for (size_t i = 0; i < r->set->count; i++) {
             const bool is_planned = run->status == DR_RUN_PLANNING && !is_abandoned(r, run);
+            is_of_set = is_of_set || r->slot[i].lineage == run->lineage;
             if (r->slot[i].lineage == run->lineage && is_wanted(r, i) &&
                 (is_planned || run->status == DR_RUN_RUNNING)) {
                 dr_json_push(&active, json_pack("{s:I, s:I}", "run", (json_int_t)run->id,
                                                 "operation", (json_int_t)run->op_id));
             }
         }
+        if (run->status == DR_RUN_RUNNING && (is_of_set || has_store_of(r->set, run))) {
+            dr_json_push(&workable, json_integer(run->op_id));
+        }
     }
     (void)pthread_mutex_lock(&r->mutex);
     json_decref(r->progress.active);
+    json_decref(r->workable);
     r->progress.active = active;
+    r->workable = workable;
     r->progress.is_planning = is_planning;
     r->progress.err = *err;
-    r->progress.err.code = active == NULL ? dr_fail_nomem(&r->progress.err) : rc;
+    r->progress.err.code =
+        active == NULL || workable == NULL ? dr_fail_nomem(&r->progress.err) : rc;
     (void)pthread_mutex_unlock(&r->mutex);
 }
 
@@ -430,9 +457,8 @@ bool dr_policy_runner_has_op(struct dr_policy_runner *r, int64_t op_id)
 {
     bool has = false;
     (void)pthread_mutex_lock(&r->mutex);
-    for (size_t i = 0; !has && i < json_array_size(r->progress.active); i++) {
-        const json_t *one = json_array_get(r->progress.active, i);
-        has = json_integer_value(json_object_get(one, "operation")) == op_id;
+    for (size_t i = 0; !has && i < json_array_size(r->workable); i++) {
+        has = json_integer_value(json_array_get(r->workable, i)) == op_id;
     }
     (void)pthread_mutex_unlock(&r->mutex);
     return has;
@@ -460,6 +486,7 @@ static void destroy(struct dr_policy_runner *r)
     dr_arena_destroy(r->arena);
     json_decref(r->progress.started);
     json_decref(r->progress.active);
+    json_decref(r->workable);
     dr_bell_fini(&r->bell);
     (void)pthread_mutex_destroy(&r->mutex);
     dr_free(r);

@@ -10,6 +10,8 @@
 #include "engine/runner.h"
 #include "obs/log.h"
 
+struct dr_prepared;
+
 struct dr_policy_sight {
     dr_wall_ms new_upto; /* a new policy has had its runs up to this time */
     bool is_looking;     /* nothing will run, so a new policy may still be edited freely */
@@ -18,6 +20,9 @@ struct dr_policy_sight {
  * Blocks. */
 DR_MUST enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
                                     const struct dr_policy_sight *sight, struct dr_err *err);
+/* Whether the queue has recorded this file before. */
+DR_MUST enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_set *set,
+                                           bool *is_out, struct dr_err *err);
 /* The `new_upto` of a daemon: the present minute is still due. */
 dr_wall_ms dr_policy_minute_before(dr_wall_ms now);
 /* That of a command, which may run only once a day. */
@@ -32,6 +37,11 @@ DR_MUST enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err);
  * so many items, or to NULL. Writes nothing. */
 DR_MUST enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_policy *p,
                                        int64_t planned, char **why_out, struct dr_err *err);
+/* dr_job_prepare for a policy. It may find no collection yet, or no item that has its field. */
+DR_MUST enum dr_code dr_policy_prepare(const struct dr_job_rules *rules,
+                                       const struct dr_context *context, json_t *job,
+                                       bool is_dry_run, struct dr_prepared *out,
+                                       enum dr_place *place_out, struct dr_err *err);
 /* The error of a run, given as JSON, whose plan has failed. */
 enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out);
 
@@ -73,7 +83,7 @@ struct dr_policy_progress {
 };
 /* Release the two lists with json_decref. */
 void dr_policy_runner_progress(struct dr_policy_runner *r, struct dr_policy_progress *out);
-/* Whether the operation is among the active ones. It does not block. */
+/* Whether it is the operation of a policy on one of the set's stores. It does not block. */
 bool dr_policy_runner_has_op(struct dr_policy_runner *r, int64_t op_id);
 
 #endif

@@ -255,6 +255,22 @@ static enum dr_code write_changes(struct dr_queue *q, struct sync *s, struct dr_
     return rc;
 }
 
+enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_set *set,
+                                   bool *is_out, struct dr_err *err)
+{
+    char path[DR_ERR_BYTES] = "";
+    struct dr_policy_rows rows = {0};
+    enum dr_code rc = dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err);
+    *is_out = strcmp(path, set->path) == 0;
+    if (rc == DR_OK && !*is_out) {
+        rc = dr_queue_policies(q, NULL, 0, set->arena, &rows, err);
+    }
+    for (const struct dr_policy_row *row = rows.at; row < rows.at + rows.count; row++) {
+        *is_out = *is_out || (!row->is_removed && strcmp(row->source, set->path) == 0);
+    }
+    return rc;
+}
+
 enum dr_code dr_policy_note_wrong_file(struct dr_queue *q, const char *path, const char *why,
                                        struct dr_err *err)
 {

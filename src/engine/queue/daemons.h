@@ -82,6 +82,12 @@ enum dr_claim {
  * none. */
 DR_MUST enum dr_code dr_queue_claim(struct dr_queue *q, enum dr_claim what, int64_t *op_id_out,
                                     struct dr_err *err);
+/* Becomes the owner of the policy's operation whose turn is next on a node that this daemon uses
+ * for a policy. With `is_chosen`, which must not call the queue: only of those, also on a free
+ * node. */
+DR_MUST enum dr_code dr_queue_claim_turn(struct dr_queue *q,
+                                         bool (*is_chosen)(void *arg, int64_t op_id), void *arg,
+                                         int64_t *op_id_out, struct dr_err *err);
 /* Stores *limit as the operation's limit of drift, or replaces it by the one that an earlier owner
  * has stored since the last resume. DR_LOST if this daemon is not the owner. */
 DR_MUST enum dr_code dr_queue_keep_drift_limit(struct dr_queue *q, int64_t op_id, uint64_t *limit,

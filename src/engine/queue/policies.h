@@ -10,6 +10,7 @@
 #define DR_HALT_PAUSED "paused"
 #define DR_HALT_ROLLBACK "rollback"
 #define DR_HALT_RESTORED "restored"
+#define DR_RUN_OUT_OF_TIME "run_time" /* the cause of a run that has stopped at its run time */
 
 #define DR_RUN_STATUS_MAP(X)                                                                       \
     X(QUEUED, "queued")                                                                            \
@@ -34,7 +35,8 @@ enum dr_run_status {
 };
 const char *dr_run_status_name(enum dr_run_status status);
 
-/* schema_10.sql explains the fields of these two. */
+/* schema_10.sql explains the fields of these two. Once a run has an operation, its seen_at is the
+ * start of its last turn. */
 struct dr_policy_row {
     const char *name, *source, *text, *job, *accepted;
     const char *halt, *halt_by, *halt_reason;
@@ -78,7 +80,7 @@ struct dr_policy_run_filter {
     dr_wall_ms since;
     int64_t before; /* an id, or 0 */
     int64_t limit;
-    bool is_success_only;
+    bool is_success_only; /* and those that ran until their run time */
 };
 /* Newest first. */
 DR_MUST enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run_filter *f,
@@ -97,6 +99,11 @@ DR_MUST enum dr_code dr_queue_troubled_policy_runs(struct dr_queue *q, dr_wall_m
                                                    struct dr_err *err);
 DR_MUST enum dr_code dr_queue_has_policy_run(struct dr_queue *q, int64_t lineage, dr_wall_ms due_at,
                                              bool *has_out, struct dr_err *err);
+
+/* dr_queue_is_outranked at the end of a turn: a policy then also makes way for another policy. */
+DR_MUST enum dr_code dr_queue_is_turn_wanted(struct dr_queue *q, const struct dr_lease_rules *rules,
+                                             const struct dr_lease *l, bool is_any_node,
+                                             bool *is_out, struct dr_err *err);
 
 /* A policy inside a transaction. Texts that are set must last until the transaction has ended. */
 struct dr_policy_change {

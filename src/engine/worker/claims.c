@@ -11,6 +11,7 @@ enum {
     UNFAIR_MS = 2000,   /* an offer that nobody has taken for so long is anybody's */
     UNUSED_MS = 1500,   /* then an operation that gets no thread or node here is released */
     STALLED_MS = 10000, /* then another daemon may try to reach the store and the bucket */
+    TURN_EVERY_MS = 1000,
     DOUBTS_MAX = 64,
     CHORES_MAX = 16,
 };
@@ -236,6 +237,20 @@ void dr_claims_take_chores(struct pool *p)
     (void)pthread_mutex_unlock(&p->member.claiming);
 }
 
+/* Policies take turns only within one pool. */
+static void claim_turn(struct pool *p, uint32_t term)
+{
+    static const struct dr_pool_choice any;
+    const struct dr_pool_choice *choice = p->control->choice != NULL ? p->control->choice : &any;
+    struct dr_err err = {0};
+    int64_t op_id = 0;
+    dr_pool_note(p, dr_queue_claim_turn(p->config->queue, choice->has, choice->arg, &op_id, &err),
+                 &err);
+    if (op_id != 0) {
+        admit(p, op_id, term);
+    }
+}
+
 static void follow_reply(struct pool *p, const struct dr_heartbeat_reply *reply, uint32_t term)
 {
     struct op_control o;
@@ -243,6 +258,10 @@ static void follow_reply(struct pool *p, const struct dr_heartbeat_reply *reply,
         if (!dr_control_get(p->control, reply->op[i], &o)) {
             admit(p, reply->op[i], term);
         }
+    }
+    if (reply->op_count > 0 && dr_mono_now() >= p->member.turn_at) {
+        p->member.turn_at = dr_mono_now() + TURN_EVERY_MS;
+        claim_turn(p, term);
     }
     if (reply->has_chore) {
         (void)claim(p, DR_CLAIM_CHORE);

@@ -289,8 +289,9 @@ static void *cleaner_main(void *arg)
 static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err)
 {
     const struct dr_pool_config *c = p->config;
-    *out = c->choice != NULL && c->choice->is_over(c->choice->arg);
-    if (c->is_forever || c->choice != NULL) {
+    const bool is_up_to_choice = c->choice != NULL && c->until_op == 0;
+    *out = is_up_to_choice && c->choice->is_over(c->choice->arg);
+    if (c->is_forever || is_up_to_choice) {
         return DR_OK;
     }
     if (c->until_op == 0) {
@@ -488,7 +489,8 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     init_pool(p, c);
-    enum dr_code rc = dr_control_create(c->queue, c->log, c->until_op, &p->control, err);
+    enum dr_code rc =
+        dr_control_create(c->queue, c->log, c->choice != NULL ? 0 : c->until_op, &p->control, err);
     if (rc == DR_OK) {
         p->control->choice = c->choice;
         rc = p->control->is_shared ? run_among_daemons(p, err) : run_alone(p, err);

@@ -8,6 +8,7 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/custody/secrecy.h"
+#include "engine/queue/policies.h"
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
@@ -23,6 +24,7 @@ enum {
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
+    TURN_MS = 2000,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000,
@@ -193,7 +195,8 @@ static bool is_disturbed(void *arg)
            !is_wished(&o, f->lease);
 }
 
-/* Erasing and verifying can stop after any batch, so they make way for a more urgent operation. */
+/* Erasing and verifying can stop after any batch, so they make way for a more urgent operation,
+ * or for another policy. */
 static bool is_outranked(struct worker *w, const struct dr_lease *l)
 {
     const struct dr_lease_rules rules = {.per_node_default = 1,
@@ -201,15 +204,18 @@ static bool is_outranked(struct worker *w, const struct dr_lease *l)
                                          .may_start_arg = w->pool->control};
     struct dr_err err = {0};
     const bool is_pool_full = atomic_load(&w->pool->busy) == w->pool->threads;
+    const bool is_turn_over = w->turn_until != 0 && dr_mono_now() >= w->turn_until;
     bool is_so = false;
     if ((l->kind != DR_STEP_ERASE && l->kind != DR_STEP_VERIFY) || w->pool->control->only_op != 0 ||
         dr_mono_now() < w->rank_until ||
         (w->pool->control->is_shared && !dr_claims_have_rivals(w->pool))) {
         return false;
     }
-    dr_pool_note(
-        w->pool,
-        dr_queue_is_outranked(w->pool->config->queue, &rules, l, is_pool_full, &is_so, &err), &err);
+    struct dr_queue *q = w->pool->config->queue;
+    const enum dr_code rc = is_turn_over
+                                ? dr_queue_is_turn_wanted(q, &rules, l, is_pool_full, &is_so, &err)
+                                : dr_queue_is_outranked(q, &rules, l, is_pool_full, &is_so, &err);
+    dr_pool_note(w->pool, rc, &err);
     w->rank_until = dr_mono_now() + RANK_EVERY_MS;
     return is_so;
 }
@@ -417,6 +423,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
                  report.is_full || report.read >= budget.items_max);
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch", "op=%lld step=%lld items=%llu ms=%.1f",
            (long long)l->op_id, (long long)l->step_id, (unsigned long long)report.items, ms);
+    w->turn_until = w->turn_until != 0 ? w->turn_until : dr_mono_now() + TURN_MS;
     *is_done = report.is_done;
     l->tries = 0;
     if (!*is_done) {
@@ -660,15 +667,26 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     dr_fault_mark("worker.finished");
 }
 
+/* A batch size that suits one store can hurt another. An operation keeps its own between turns. */
+static void exchange_pace(struct worker *w, int64_t op_id, bool is_leaving)
+{
+    struct dr_pace *kept = &w->pool->paces[op_id % POOL_PACES_MAX];
+    (void)pthread_mutex_lock(&w->pool->mutex);
+    if (is_leaving) {
+        *kept = w->pace;
+    } else if (w->pace.op_id != op_id) {
+        w->pace = kept->op_id == op_id ? *kept : (struct dr_pace){.op_id = op_id};
+    }
+    (void)pthread_mutex_unlock(&w->pool->mutex);
+}
+
 static void do_one_step(struct worker *w, struct dr_lease *l)
 {
     struct dr_err err = {0};
     dr_mono_ms begin = dr_mono_now();
     hold(w, l);
-    if (w->pace_op != l->op_id) { /* a batch size that suits one store can hurt another */
-        w->pace = (struct dr_pace){0};
-        w->pace_op = l->op_id;
-    }
+    exchange_pace(w, l->op_id, false);
+    w->turn_until = 0;
     w->scan = (struct dr_scan_notes){0};
     dr_batch_reset(w->batch); /* a runner may never fill it */
     w->rank_until = begin + RANK_EVERY_MS;
@@ -697,6 +715,9 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     }
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
         rc = check_lease(w, &err); /* the step is not to blame for what followed from that */
+    }
+    if (rc == DR_STOPPED) {
+        exchange_pace(w, l->op_id, true);
     }
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
     let_go(w);

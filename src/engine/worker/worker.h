@@ -18,7 +18,8 @@
 #include "obs/metrics.h"
 #include "obs/timeline.h"
 
-/* Limits a pool on a data folder to some operations. */
+/* Limits a pool to some operations. With until_op it works on them until that one has ended, and on
+ * shared state it needs one. */
 struct dr_pool_choice {
     bool (*has)(void *arg, int64_t op_id); /* any thread; must not call the queue */
     bool (*is_over)(void *arg);            /* the pool's caller thread */

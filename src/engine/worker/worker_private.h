@@ -19,6 +19,7 @@ enum {
     CONTROL_REFRESH_MS = 200,
     WORKER_THREADS_MAX = 64,
     WORKER_STORES_MAX = 8,
+    POOL_PACES_MAX = 64,
 };
 
 #define LOST_WISH                                                                                  \
@@ -33,6 +34,7 @@ struct dr_pace {
     uint64_t items;     /* 0: nothing measured yet */
     double overhead_ms; /* what a batch of one item takes, if that is above the target; else 0 */
     uint32_t batches_since_probe;
+    int64_t op_id; /* on which it was measured */
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
@@ -243,10 +245,10 @@ struct worker {
     uint32_t term; /* of the control when the step was leased */
     struct dr_batch *batch;
     struct dr_pace pace;
-    int64_t pace_op; /* the operation that `pace` was measured on */
     struct dr_scan_notes scan;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
+    dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */
     struct dr_later *later;  /* kept from one step of a rollback to the next */
     int64_t request_op;      /* whose request is kept */
     char *request;
@@ -283,6 +285,7 @@ struct pool_member {
     struct dr_bell heartbeat;
     struct dr_heartbeat_reply reply; /* the last one; under the pool's mutex */
     bool is_reply_new;
+    dr_mono_ms turn_at;    /* the keeper's: when it next looks for a policy that waits */
     uint32_t checked_term; /* the cleaner's: when it last looked for lost wishes */
     dr_mono_ms recover_at; /* and when it may try again */
 };
@@ -304,6 +307,8 @@ struct pool {
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */
+    struct dr_pace
+        paces[POOL_PACES_MAX]; /* of steps that were given back, by operation; under the mutex */
     struct worker worker[WORKER_THREADS_MAX];
 };
 

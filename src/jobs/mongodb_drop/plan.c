@@ -178,7 +178,7 @@ static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collec
 {
     const enum dr_strategy strategy = DR_BY_FULL_SCAN;
     char rows[40];
-    if (p->request->allow_scan) {
+    if (p->request->allow_scan || (c->rows_total == 0 && c->is_counted && c->rows_matched == 0)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -478,7 +478,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    if (!has_data) {
+    if (!has_data && !wants(p)->is_purge) { /* a purge has checked its names in the survey */
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
                        p->request->database);
     }

@@ -22,6 +22,9 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
         dr_plan_add_scope(p, "where", "%s: the chunks of the files selected in %s", name,
                           text_of(facts, "chunks_of"));
     }
+    if (text_of(facts, "warning") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", text_of(facts, "warning"));
+    }
     for (size_t i = 0; i < json_array_size(notes); i++) {
         dr_plan_add_scope(p, "note", "%s.%s: %s", p->request->database, name,
                           json_string_value(json_array_get(notes, i)));

@@ -17,6 +17,7 @@ struct aging {
     const char *collection;
     struct dr_age *age;
     enum dr_time_type type;
+    bool is_policy, lacks_field;
     bool has_days; /* texts without a time of day */
 };
 
@@ -102,6 +103,14 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     if (rc == DR_OK && seen == 0 && age->type == DR_TIME_UNKNOWN) {
         rc = find_point(a, json_object(), &point, err);
     }
+    if (point != NULL && a->is_policy) { /* it may have deleted all points that had a value */
+        json_decref(point);
+        rc = find_point(a,
+                        json_pack("{s:{s:[{s:{s:s}}, {s:s, s:{s:i}}]}}", "filter", "must_not",
+                                  "is_empty", "key", field, "key", field, "range", "lte", 0),
+                        &point, err);
+        a->lacks_field = point == NULL;
+    }
     if (point != NULL) {
         json_decref(point);
         return dr_fail(err, DR_REFUSED,
@@ -153,8 +162,10 @@ static void find_oldest(const struct aging *a, json_t *filter)
 static enum dr_code settle_age(const struct dr_request *r, struct dr_store *store,
                                struct dr_err *err)
 {
-    const struct dr_qdrant_purge *d = r->details;
-    struct aging a = {.collection = d->collection, .age = r->age};
+    struct dr_qdrant_purge *d = r->details;
+    struct aging a = {.collection = d->collection,
+                      .age = r->age,
+                      .is_policy = json_is_true(json_object_get(r->json, "is_policy"))};
     dr_age_fix(r->age, r->planned_at, 0);
     enum dr_code rc = dr_qdrant_open(r->store_url, &a.client, err);
     if (rc == DR_OK) {
@@ -166,6 +177,7 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     }
     if (rc == DR_OK) {
         r->age->reading = dr_time_type_words(a.type);
+        d->lacks_field = a.lacks_field;
     }
     if (rc == DR_OK && !dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
         find_oldest(&a, filter);

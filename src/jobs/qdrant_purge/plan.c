@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "engine/plan/walk.h"
+#include "engine/request/age.h"
 #include "jobs/qdrant_purge/kind.h"
 
 enum { SCANNED_POINTS_MAX = 100000 }; /* without a payload index and without allow_scan */
@@ -96,6 +97,10 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_select_by(p, selecting);
     if (strcmp(d->collection, d->resolved) != 0) {
         dr_plan_add_scope(p, "alias of", "%s", d->resolved);
+    }
+    if (d->lacks_field) {
+        dr_plan_add_scope(p, "warning", "no point has a value in %s; check the name",
+                          p->request->age->column);
     }
     json_t *filter = json_object_get(p->request->json, "filter");
     if (filter != NULL) {

@@ -328,9 +328,13 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
         age->reading =
             dr_age_zone_words(age, age->reading, dr_age_offset_here_s(age->now), r->arena);
     }
-    return json_object_set_new(r->json, "planned_age", planned_age(age->now)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    if (json_object_set_new(r->json, "planned_age", planned_age(age->now)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return json_is_true(json_object_get(found, "lacks_times"))
+               ? dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
+                                 age->column != NULL ? age->column : "its value")
+               : DR_OK;
 }
 
 /* Expiries count from the servers' clock, which is the one that ends them. */

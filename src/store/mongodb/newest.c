@@ -40,9 +40,9 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
         struct mongodb_sample sample;
         rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
         if (rc == DR_OK && sample.total == 0 && !sample.is_empty && !sample.is_partial) {
-            rc = dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
-                         coll->ns, field);
+            rc = mongodb_scope_lacks(c, field, err);
         }
+        is_indexed = is_indexed || sample.is_empty;
         if (rc == DR_OK && !is_indexed && (i < rule->per_count || i == 0)) {
             rc = mongodb_is_indexed(c->s, field, &is_indexed, err);
         }

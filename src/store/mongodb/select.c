@@ -47,6 +47,23 @@ enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr
     return append_to(c->facts, "notes", text, err);
 }
 
+static bool is_policy(const json_t *job)
+{
+    return json_is_true(json_object_get(job, "is_policy"));
+}
+
+enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, struct dr_err *err)
+{
+    struct dr_err why = {0};
+    (void)dr_fail(&why, DR_REFUSED, "%s: no document has a value in %s; check the name",
+                  c->s->coll.ns, field);
+    if (!is_policy(c->job)) {
+        return dr_fail(err, why.code, "%s", why.msg);
+    }
+    return json_object_set_new(c->facts, "warning", json_string(why.msg)) == 0 ? DR_OK
+                                                                               : dr_fail_nomem(err);
+}
+
 /* An array matches if one element does, which says nothing about the document as a whole. */
 enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, json_t *condition,
                                    struct dr_err *err)
@@ -205,6 +222,11 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     if (!is_named) {
         return DR_OK;
     }
+    if (!c->is_there && is_policy(w->job)) { /* the first write creates it */
+        json_t *facts = json_pack("{s:s+}", "warning", ns, " does not exist yet; check the name");
+        w->fitting++;
+        return json_object_set_new(w->facts, name, facts) == 0 ? DR_OK : dr_fail_nomem(err);
+    }
     return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns)
                         : dr_fail(err, DR_REFUSED, "%s is %s and cannot be purged", ns,
                                   c->kind == MONGODB_VIEW ? "a view" : "a system collection");
@@ -259,7 +281,8 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
     if (w->names == NULL) {
         return mongodb_fail(w->s, &e, NULL, false, "list collections", err);
     }
-    return w->names[0] != NULL
+    return w->names[0] != NULL ||
+                   (is_policy(w->job) && json_object_get(w->job, "collections") != NULL)
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND,
                          "mongodb: there is no database %s, or it has no collections", w->database);

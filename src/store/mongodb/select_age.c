@@ -73,7 +73,7 @@ static bool may_hold(const struct mongodb_sample *sample, enum dr_time_type type
            (type == DR_TIME_OBJECT_ID && n[MONGODB_IS_RANDOM_ID] > 0);
 }
 
-static enum dr_code settle(const struct mongodb_scope *c, const struct mongodb_sample *sample,
+static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample *sample,
                            enum dr_time_type *out, struct dr_err *err)
 {
     char seen[256];
@@ -81,9 +81,15 @@ static enum dr_code settle(const struct mongodb_scope *c, const struct mongodb_s
     const char *field = c->age->column;
     const bool is_separate = json_object_get(c->job, "field") != NULL;
     const char *key = is_separate ? "field_type" : "older_than.type";
+    const bool is_policy = json_is_true(json_object_get(c->job, "is_policy"));
     bool is_id = strcmp(field, "_id") == 0;
     mongodb_sample_print(sample, seen, sizeof seen);
     *out = c->age->type;
+    if (is_policy && sample->total == sample->count[MONGODB_IS_ZERO] && !sample->is_empty &&
+        !sample->is_partial && *out != DR_TIME_JULIAN) {
+        *out = *out != DR_TIME_UNKNOWN ? *out : DR_TIME_DATE; /* any type selects nothing */
+        return sample->total == 0 ? mongodb_scope_lacks(c, field, err) : DR_OK;
+    }
     if (*out != DR_TIME_UNKNOWN) {
         return *out != DR_TIME_JULIAN && may_hold(sample, *out)
                    ? DR_OK
@@ -283,6 +289,11 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
     struct mongodb_sample sample;
     enum dr_time_type type = DR_TIME_UNKNOWN;
     enum dr_code rc = mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err);
+    if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "is_policy")) &&
+        (json_is_true(json_object_get(c->job, "allow_scan")) ||
+         json_is_true(json_object_get(c->job, "temp_index")))) {
+        rc = mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err);
+    }
     if (rc == DR_OK) {
         rc = settle(c, &sample, &type, err);
     }

@@ -41,11 +41,14 @@ struct mongodb_scope {
     int64_t now_s;
     bool is_named;         /* the job names the collection */
     json_t *query;         /* grows by each condition */
-    json_t *facts;         /* for the plan: "where", "age", "notes", "among" */
+    json_t *facts;         /* for the plan: "where", "age", "notes", "among", "warning" */
     const json_t *unshown; /* a term of its $and that is too long for the plan, or NULL */
     bool is_left_out;      /* it lacks the tenant's field */
     bool is_misfit;        /* the tenant's value cannot have the type of its field */
 };
+/* No document has the field. That is refused, except for a policy, which may have deleted them. */
+DR_MUST enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field,
+                                         struct dr_err *err);
 
 /* ---- select.c ---- */
 /* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Reads only. */

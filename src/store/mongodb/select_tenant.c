@@ -80,9 +80,9 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     if (sample.total == 0 && !c->is_named) {
         return leave_out(c, field, &sample, err);
     }
-    if (sample.total == 0 && !sample.is_empty && !sample.is_partial) {
-        return dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
-                       c->s->coll.ns, field);
+    if (sample.total == 0 && !sample.is_empty && !sample.is_partial &&
+        (rc = mongodb_scope_lacks(c, field, err)) != DR_OK) {
+        return rc;
     }
     rc = mongodb_scope_compare(
         c, field, json_pack("{s:o}", "$in", mongodb_tenant_values(text, &sample, &fitting)), err);

@@ -102,7 +102,7 @@ static enum dr_code list_collections(struct work *w, struct dr_err *err)
     }
     if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
         rc = mongodb_fail(w->s, &e, reply, false, "list collections", err);
-    } else if (rc == DR_OK && !is_any) {
+    } else if (rc == DR_OK && !is_any && w->selection == NULL) {
         rc =
             dr_fail(err, DR_NOT_FOUND, "mongodb: there is no database %s, or it has no collections",
                     w->survey->database);

@@ -15,6 +15,7 @@ enum { PREFIXES_MAX = 10000, PREFIX_PARTS_MAX = 3 };
 enum { MEASURED_MAX = 1000 };
 
 struct census {
+    bool is_policy;
     struct redis_store *s;
     struct dr_range range;
     struct dr_batch *batch;
@@ -216,11 +217,18 @@ static dr_wall_ms read_clock(struct redis_store *s)
     return now != 0 ? now : dr_wall_now();
 }
 
-static json_t *describe_age(const struct dr_age *age)
+static bool lacks_times(const struct redis_spec *p)
 {
-    return age == NULL ? json_null()
-                       : json_pack("{s:I, s:I}", "now_ms", (json_int_t)age->now, "oldest_ms",
-                                   (json_int_t)age->oldest_overdue);
+    return p->times_asked > 0 && p->forms_seen == 0 && !p->has_placeholder;
+}
+
+static json_t *describe_age(const struct redis_spec *p)
+{
+    const struct dr_age *age = p->age;
+    return age == NULL
+               ? json_null()
+               : json_pack("{s:b, s:I, s:I}", "lacks_times", lacks_times(p), "now_ms",
+                           (json_int_t)age->now, "oldest_ms", (json_int_t)age->oldest_overdue);
 }
 
 static enum dr_code count_servers(struct census *c, const struct dr_collection *all,
@@ -240,7 +248,10 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
             rc = DR_OK;
         }
     }
-    return rc == DR_OK && c->s->spec->age != NULL ? redis_age_guard(c->s->spec, err) : rc;
+    /* A policy may have deleted all keys that had the field. */
+    return rc == DR_OK && p->age != NULL && !(c->is_policy && lacks_times(p))
+               ? redis_age_guard(p, err)
+               : rc;
 }
 
 enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
@@ -256,6 +267,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                                  .length = json_array_size(listed)},
                        .wants_names = json_is_true(json_object_get(wish, "names")),
                        .is_exact = true,
+                       .is_policy = json_is_true(json_object_get(job, "is_policy")),
                        .by_server = json_object(),
                        .largest = json_array(),
                        .prefixes = json_object(),
@@ -273,7 +285,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                       "keys", (json_int_t)c.keys, "bytes", (json_int_t)c.bytes, "asked",
                       (json_int_t)c.range.length, "share", c.shares / (double)servers, "by_server",
                       c.by_server, "largest", c.largest, "prefixes", commonest_prefixes(&c),
-                      "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec->age));
+                      "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_batch_destroy(c.batch);

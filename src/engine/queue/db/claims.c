@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <text/engine/queue/db/sql/daemon_turns.sql.h>
 #include <text/engine/queue/db/sql/daemon_unable.sql.h>
 #include <unistd.h>
 
@@ -82,6 +83,49 @@ enum dr_code dr_queue_claim(struct dr_queue *q, enum dr_claim what, int64_t *op_
     struct claim_work w = {.what = what};
     enum dr_code rc = dr_q_commit(q, run_claim, &w, err);
     *op_id_out = rc == DR_OK ? w.op_id : 0;
+    return rc;
+}
+
+struct turn_work {
+    bool (*is_chosen)(void *arg, int64_t op_id);
+    void *arg;
+    int64_t op_id;
+    bool is_free;
+};
+
+static void take_turn(struct queue_statement *st, void *arg)
+{
+    struct turn_work *w = arg;
+    if (w->op_id == 0 && (w->is_chosen == NULL || w->is_chosen(w->arg, dr_q_number(st, 0)))) {
+        w->op_id = dr_q_number(st, 0);
+        w->is_free = dr_q_number(st, 1) != 0;
+    }
+}
+
+static enum dr_code find_turn(struct queue_conn *c, struct turn_work *w, struct dr_err *err)
+{
+    w->op_id = 0;
+    w->is_free = false;
+    return dr_q_each(c, take_turn, w, err, daemon_turns_sql, "ii", atomic_load(&c->queue->owner),
+                     (int64_t)(w->is_chosen != NULL));
+}
+
+static enum dr_code run_claim_turn(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    struct turn_work *w = job->arg;
+    const enum dr_code rc = find_turn(&q->w, w, err);
+    return rc == DR_OK && w->is_free ? set_owner(q, w->op_id, atomic_load(&q->owner), err) : rc;
+}
+
+enum dr_code dr_queue_claim_turn(struct dr_queue *q, bool (*is_chosen)(void *arg, int64_t op_id),
+                                 void *arg, int64_t *op_id_out, struct dr_err *err)
+{
+    struct turn_work w = {.is_chosen = is_chosen, .arg = arg};
+    enum dr_code rc = find_turn(&q->r, &w, err); /* a write would take every daemon's lock */
+    if (rc == DR_OK && w.is_free) {
+        rc = dr_q_commit(q, run_claim_turn, &w, err);
+    }
+    *op_id_out = rc == DR_OK && w.is_free ? w.op_id : 0;
     return rc;
 }
 

@@ -8,11 +8,13 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/policies.h"
 
 enum { ACTIVE_MAX = 64, LANES_MAX = 256 };
 
 struct active_op {
     int64_t id;
+    int64_t run_id; /* of a policy, or 0 */
     bool is_undo;
     bool is_store_busy; /* some operation runs a step on its store */
     int32_t priority;
@@ -30,7 +32,7 @@ struct lease_work {
     uint32_t count;
     dr_wall_ms now;
     const struct dr_lease *rival; /* only count steps that should replace this one; lease none */
-    bool is_any_node;
+    bool is_any_node, is_turn_over;
 };
 
 void dr_lease_fini(struct dr_lease *l)
@@ -173,6 +175,9 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
         " next_attempt_at=?, updated_at=? WHERE id=?";
     static const char start[] =
         "UPDATE operations SET started_at=?, is_uid_used=1 WHERE id=? AND started_at=0";
+    /* Later than every other turn, also if the clock was set back. */
+    static const char turn[] = "UPDATE policy_runs SET seen_at=greatest(?, (SELECT max(seen_at)+1"
+                               " FROM policy_runs WHERE ended_at=0 AND op_id<>0)) WHERE id=?";
     struct dr_lease *l = &w->lease[w->count];
     enum dr_step_status from = DR_S_CREATED;
     enum dr_step_status to = DR_S_LEASED;
@@ -198,6 +203,9 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
     }
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, start, "ii", w->now, op->id);
+    }
+    if (rc == DR_OK && op->run_id != 0) {
+        rc = dr_q_run(&q->w, err, turn, "ii", w->now, op->run_id);
     }
     if (rc != DR_OK) {
         dr_lease_fini(l);
@@ -238,9 +246,13 @@ static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
                                 const struct active_op *op, const char *node, bool has_room,
                                 struct dr_err *err)
 {
-    /* Among equals, an operation with several threads gives one to a store that has none. */
+    /* Among equals, an operation with several threads gives one to a store that has none, and a
+     * policy gives its thread to another policy after its turn. */
     static const char sql[] =
-        "SELECT priority<? OR (priority=? AND steps_leased>1 AND ?=0) FROM operations WHERE id=?";
+        "SELECT priority<?1 OR (priority=?1 AND ((steps_leased>1 AND ?2=0) OR (?3=1 AND"
+        " wish={wish_run} AND EXISTS(SELECT 1 FROM policy_runs WHERE op_id=?4))))"
+        " FROM operations WHERE id=?4";
+    const bool has_turn = w->is_turn_over && op->run_id != 0 && op->id != w->rival->op_id;
     int64_t must_yield = 0;
     int64_t step_id = 0;
     bool is_same =
@@ -249,7 +261,7 @@ static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
         return DR_OK;
     }
     enum dr_code rc = dr_q_int(&q->w, &must_yield, 0, err, sql, "iiii", (int64_t)op->priority,
-                               (int64_t)op->priority, (int64_t)op->is_store_busy, w->rival->op_id);
+                               (int64_t)op->is_store_busy, (int64_t)has_turn, w->rival->op_id);
     if (rc == DR_OK && must_yield != 0) {
         rc = next_of_lane(q, w, op, node, &step_id, err);
     }
@@ -337,6 +349,7 @@ static enum dr_code find_active(struct dr_queue *q, int64_t only_op, unsigned sk
         int64_t lanes = dr_q_number(st, 5);
         o->give_up_s = dr_q_number(st, 7);
         o->is_store_busy = dr_q_number(st, 8) != 0;
+        o->run_id = dr_q_number(st, 9);
         o->room = lanes > 0 ? lanes - dr_q_number(st, 6) : INT64_MAX;
     }
     dr_q_reset(st);
@@ -371,14 +384,29 @@ static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct 
     return rc;
 }
 
+static enum dr_code find_rival(struct dr_queue *q, struct lease_work *w, bool *is_out,
+                               struct dr_err *err)
+{
+    enum dr_code rc = dr_q_commit(q, run_lease, w, err);
+    *is_out = rc == DR_OK && w->count > 0;
+    return rc;
+}
+
 enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
                                    const struct dr_lease *l, bool is_any_node, bool *is_out,
                                    struct dr_err *err)
 {
     struct lease_work w = {.rules = rules, .max = 1, .rival = l, .is_any_node = is_any_node};
-    enum dr_code rc = dr_q_commit(q, run_lease, &w, err);
-    *is_out = rc == DR_OK && w.count > 0;
-    return rc;
+    return find_rival(q, &w, is_out, err);
+}
+
+enum dr_code dr_queue_is_turn_wanted(struct dr_queue *q, const struct dr_lease_rules *rules,
+                                     const struct dr_lease *l, bool is_any_node, bool *is_out,
+                                     struct dr_err *err)
+{
+    struct lease_work w = {
+        .rules = rules, .max = 1, .rival = l, .is_any_node = is_any_node, .is_turn_over = true};
+    return find_rival(q, &w, is_out, err);
 }
 
 enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_rules *rules,

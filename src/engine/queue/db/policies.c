@@ -144,7 +144,9 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
                                   struct dr_arena *a, struct dr_policy_run_list *out,
                                   struct dr_err *err)
 {
-#define REST " AND id<?2 AND started_at>=?3 AND is_success>=?4 ORDER BY id DESC LIMIT ?5"
+#define REST                                                                                       \
+    " AND id<?2 AND started_at>=?3 AND (is_success>=?4 OR cause='" DR_RUN_OUT_OF_TIME "')"         \
+    " ORDER BY id DESC LIMIT ?5"
     static const char of_one[] = SELECT_RUN "WHERE lineage=?1" REST;
     static const char of_all[] = SELECT_RUN "WHERE ?1=0" REST;
 #undef REST

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the job of a policy. Any thread. */
+#include "care/policy/runner.h"
+#include "engine/operation/job.h"
+
+/* The survey reads "is_policy". It is not a key of jobs, so it must not be stored. */
+enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
+                               json_t *job, bool is_dry_run, struct dr_prepared *out,
+                               enum dr_place *place_out, struct dr_err *err)
+{
+    *place_out = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(rules, job, "policy", out, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    out->request->is_dry_run = is_dry_run;
+    rc = json_object_set_new(out->request->json, "is_policy", json_true()) != 0
+             ? dr_fail_nomem(err)
+             : dr_job_plan(rules, context, out, place_out, err);
+    (void)json_object_del(out->request->json, "is_policy");
+    return rc;
+}
