@@ -37,6 +37,14 @@ def keep_state_in_folder(site):
     (site.data / "drover.json").write_text(json.dumps({"stores": {"shop": site.url}}))
 
 
+def running_steps(site):
+    query = "SELECT count(*) FROM {}steps_view WHERE status = 'leased'"
+    if site.kind == "postgres":
+        return site.number(query.format(site.schema + "."))
+    shell = "sqlite3", "-cmd", ".timeout 120000", site.data / "queue.db"
+    return int(subprocess.check_output([*shell, query.format("")]))
+
+
 def expect_turn(site, start_backlog, run_small):
     prepare(site)
     site.write(a=BACKLOG, p={"schedule": "0 12 * * *"})
@@ -87,11 +95,9 @@ def backlogs_take_turns_one_at_a_time(site):
     site.write(p={}, **{f"a{n}": {**BACKLOG, "where": f"id % 4 = {n}"} for n in range(3)})
     site.listed()
     site.at("2031-01-02T03:16")
-    leased = "SELECT count(*) FROM {}steps_view WHERE status = 'leased'"
     with command(site, "--due"):
         for _ in iter(are_all_served, True):
-            assert int(site.number(leased.format(site.schema + ".")) if site.kind == "postgres" else subprocess.check_output(
-                ["sqlite3", "-cmd", ".timeout 120000", site.data / "queue.db", leased.format("")])) <= 1
+            assert running_steps(site) <= 1
             assert site.runs("a0") == [] or site.runs("a0")[0]["items"] < 400, "one policy keeps the database"
 
 
@@ -218,7 +224,7 @@ def looking_at_a_draft_changes_nothing(site):
     draft.write_text(site.text(p={"where": "id <= 50"}, same={"where": "id < 0"}, idea={}))
     look()
     assert [path.name for path in site.data.iterdir()] == ["drover.json"]
-    assert site.kind == "sqlite" or site.number(f"SELECT count(*) FROM pg_namespace WHERE nspname = '{site.schema}'") == 0
+    assert site.kind == "sqlite" or site.rows("pg_namespace", f"nspname = '{site.schema}'") == []
     site.write(p={}, same={"where": "id < 0"})
     site.run("same")
     before = site.policy("list"), site.drover("--json", "audit")
