@@ -20,7 +20,7 @@ static bool plan_variant(const struct policy_verdict *v, const struct dr_prepare
     }
     out->request->planned_at = like->request->planned_at;
     out->request->is_dry_run = is_dry_run;
-    return dr_job_plan(v->rules, v->context, out, &place, &ignored) == DR_OK;
+    return dr_policy_plan_parsed(v->rules, v->context, out, &place, &ignored) == DR_OK;
 }
 
 /* An upper bound, such as the size of a Redis database, says nothing about what is due. Such a plan

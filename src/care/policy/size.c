@@ -13,7 +13,7 @@ enum { LATE_MS = 2 * DR_DAY_MS }; /* a day without a time or a zone is due up to
 struct history {
     const struct dr_policy *policy;
     struct dr_policy_run_list runs;   /* newest first */
-    const struct dr_policy_run *last; /* the newest success, or NULL */
+    const struct dr_policy_run *last; /* the newest success or end of a run_time, or NULL */
     struct dr_cron cron;              /* its schedule, so that a new one raises no limit */
     double usual, usual_items;        /* the most that a run has planned or deleted; deleted */
 };
@@ -41,7 +41,7 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
             break;
         }
         filter.before = h->runs.at[i].id;
-        if (h->runs.at[i].is_success) {
+        if (h->runs.at[i].is_success || strcmp(h->runs.at[i].cause, DR_RUN_OUT_OF_TIME) == 0) {
             newest = successes++ == 0 ? i : newest;
             take_success(h, &h->runs.at[successes == 1 ? i : oldest]);
             oldest = i;

@@ -144,14 +144,14 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
                                   struct dr_arena *a, struct dr_policy_run_list *out,
                                   struct dr_err *err)
 {
-#define REST " AND id<?2 AND started_at>=?3 AND is_success>=?4 ORDER BY id DESC LIMIT ?5"
+#define REST " AND id<?2 AND started_at>=?3 ORDER BY id DESC LIMIT ?4"
     static const char of_one[] = SELECT_RUN "WHERE lineage=?1" REST;
     static const char of_all[] = SELECT_RUN "WHERE ?1=0" REST;
 #undef REST
     struct reading r = {.arena = a, .runs = out};
-    enum dr_code rc = dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all,
-                                "iiiii", f->lineage, f->before != 0 ? f->before : INT64_MAX,
-                                f->since, (int64_t)f->is_success_only, f->limit);
+    enum dr_code rc =
+        dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all, "iiii", f->lineage,
+                  f->before != 0 ? f->before : INT64_MAX, f->since, f->limit);
     return finish_reading(rc, &r, err);
 }
 

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the job of a policy. Any thread. */
+#include "care/policy/policy_private.h"
+#include "engine/operation/job.h"
+
+/* The survey reads "is_policy". It is not a key of jobs, so it must not be stored. */
+enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
+                                   const struct dr_context *context, struct dr_prepared *p,
+                                   enum dr_place *place_out, struct dr_err *err)
+{
+    enum dr_code rc = json_object_set_new(p->request->json, "is_policy", json_true()) != 0
+                          ? dr_fail_nomem(err)
+                          : dr_job_plan(rules, context, p, place_out, err);
+    (void)json_object_del(p->request->json, "is_policy");
+    return rc;
+}
+
+enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
+                               json_t *job, bool is_dry_run, struct dr_prepared *out,
+                               enum dr_place *place_out, struct dr_err *err)
+{
+    *place_out = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(rules, job, "policy", out, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    out->request->is_dry_run = is_dry_run;
+    return dr_policy_plan_parsed(rules, context, out, place_out, err);
+}
