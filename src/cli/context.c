@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/secret.h"
 #include "cli/served.h"
+#include "engine/queue/legal_holds.h"
 #include "obs/log.h"
 
 enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
@@ -23,6 +24,9 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     }
     enum dr_code rc = dr_queue_open(c->data_dir, must_exist, &c->queue, err);
     c->context.queue = c->queue;
+    if (rc == DR_OK) {
+        dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
+    }
     if (rc == DR_NOT_FOUND && must_exist && c->context.archive_url != NULL) {
         return dr_fail(err, rc,
                        "no operations in %s: nothing was run there yet; drover archive import %s "

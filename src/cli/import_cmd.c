@@ -7,6 +7,7 @@
 
 #include "archive/bare.h"
 #include "engine/custody/import.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 
 enum { TARGET_WIDTH_MAX = 40, DAY_BYTES = 10 };
@@ -126,9 +127,10 @@ static enum dr_code open_queue(struct dr_cli *c, struct dr_import *request, stru
     const char *path = request->path != NULL ? request->path : c->data_dir;
     enum dr_code rc = dr_bare_archives_find(path, &found, err);
     dr_bare_archives_fini(&found);
-    if (rc != DR_OK) {
+    if (rc != DR_OK && (rc != DR_NOT_FOUND || !dr_legal_hold_has_copies(path))) {
         return rc;
     }
+    dr_err_clear(err);
     rc = dr_cli_queue(c, request->is_dry_run, err);
     if (rc == DR_NOT_FOUND && request->is_dry_run) {
         request->path = path;

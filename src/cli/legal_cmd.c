@@ -8,6 +8,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/paths.h"
 #include "engine/plan/columns.h"
+#include "engine/queue/shared.h"
 #include "store/connection/sqldb_url.h"
 
 const struct dr_option dr_cli_legal_add_options[] = {
@@ -76,6 +77,19 @@ static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct d
     return dr_cli_put_text(&out, err);
 }
 
+static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
+{
+    const bool is_new = dr_cli_queue(c, true, &(struct dr_err){0}) == DR_NOT_FOUND;
+    const enum dr_code rc = dr_cli_queue(c, false, err);
+    if (rc == DR_OK && is_new) {
+        dr_cli_say(c,
+                   "warning: this command has created the state in %s; jobs with another --data "
+                   "or --state do not obey its holds",
+                   dr_queue_place(c->queue));
+    }
+    return rc;
+}
+
 enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *record = NULL;
@@ -87,7 +101,7 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
         rc = dr_cli_add_options(c, request, err);
     }
     if (rc == DR_OK) {
-        rc = dr_cli_queue(c, false, err);
+        rc = open_state(c, err);
     }
     if (rc == DR_OK) {
         c->place = DR_AT_STORE;
@@ -95,6 +109,8 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     }
     if (rc == DR_OK) {
         rc = c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record, err);
+        (void)fflush(stdout);
+        dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
     }
     json_decref(record);
     json_decref(request);

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cli/cli_private.h"
 #include "engine/operation/migrate.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/queue/migrate.h"
 #include "engine/queue/shared.h"
 
@@ -55,6 +56,9 @@ enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err 
     }
     dr_text_wipe(resolved);
     c->context.queue = c->queue;
+    if (rc == DR_OK) {
+        dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
+    }
     if (rc == DR_UNSUPPORTED) {
         c->place = DR_AT_DATA;
     }

@@ -47,7 +47,7 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
                            const char *by, uint64_t *bytes_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_legal_hold_guard_archive(q, op, err);
+    enum dr_code rc = dr_legal_hold_guard_expiry(q, op, err);
     if (rc == DR_OK && !op->is_archive_expired) {
         rc = dr_erasure_trace(q, err);
     }

@@ -18,6 +18,7 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "engine/custody/past_private.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/show.h"
 #include "engine/queue/archives.h"
@@ -478,6 +479,29 @@ static enum dr_code find_own(struct import *x, struct dr_err *err)
     return rc;
 }
 
+/* Finds the archives at the request's path, and takes over the legal holds that are kept there. */
+static enum dr_code find_given(const struct import *x, struct dr_bare_archives *out,
+                               struct dr_err *err)
+{
+    const char *path = x->request->path;
+    enum dr_code rc = dr_bare_archives_find(path, out, err);
+    if (rc == DR_NOT_FOUND && dr_legal_hold_has_copies(path)) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (rc != DR_OK || x->request->is_dry_run) {
+        return rc;
+    }
+    rc = dr_legal_hold_adopt(x->queue, path, "", err);
+    if (rc == DR_OK && out->count > 0 && dr_remote_is_url(path)) { /* it may be below the prefix */
+        rc =
+            dr_legal_hold_adopt(x->queue, out->at->repository.location, out->at->installation, err);
+    }
+    const enum dr_code ignored = dr_legal_hold_version(x->queue, &(int64_t){0}, NULL);
+    (void)ignored; /* it only writes this installation's own copies early */
+    return rc;
+}
+
 enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *request, json_t **out,
                                struct dr_err *err)
 {
@@ -490,7 +514,7 @@ enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *reque
         rc = find_own(&x, err);
     }
     if (rc == DR_OK && request->path != NULL) {
-        rc = dr_bare_archives_find(request->path, &given, err);
+        rc = find_given(&x, &given, err);
     }
     if (rc == DR_OK) {
         rc = import_all(&x, request->path != NULL ? &given : &x.own, out, err);

@@ -65,6 +65,12 @@ struct removal {
     uint64_t bytes;
 };
 
+static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, DR_UNUSED void *arg,
+                                 struct dr_err *err)
+{
+    return op->has_children ? DR_OK : dr_legal_hold_guard_expiry(q, op, err);
+}
+
 static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void *arg,
                                 struct dr_err *err)
 {
@@ -103,7 +109,7 @@ static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct d
 static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
                                    struct removal *r, struct dr_err *err)
 {
-    enum dr_code rc = each_of_family(q, e->op_id, guard_archive, NULL, err);
+    enum dr_code rc = each_of_family(q, e->op_id, guard_expiry, NULL, err);
     if (rc == DR_OK && !e->is_closing) {
         rc = erasure_trace_now(q, err); /* needs the erasure's own archives */
     }

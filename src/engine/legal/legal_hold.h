@@ -34,8 +34,17 @@ DR_MUST enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, 
  * The engine does this for every plan and every step. After a failure nothing may be deleted. */
 DR_MUST enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url,
                                          struct dr_store *store, struct dr_err *err);
-/* A number that changes with the holds. 0 if there has never been one, or `q` is NULL. */
+/* A number that changes with the holds. 0 if there has never been one, or `q` is NULL. It first
+ * calls dr_legal_hold_compare if the holds or the state's history are new to this process. */
 DR_MUST enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, struct dr_err *err);
+/* Puts lost holds back from their copies, and writes missing copies. `q` may be NULL. After a
+ * failure nothing may be deleted. */
+DR_MUST enum dr_code dr_legal_hold_compare(struct dr_queue *q, struct dr_err *err);
+/* Takes over the active holds of an installation, or ("") of all, from the bucket's prefix or the
+ * folder that has their archives. */
+DR_MUST enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *place,
+                                         const char *installation, struct dr_err *err);
+bool dr_legal_hold_has_copies(const char *place);
 /* After dr_legal_hold_apply: DR_REFUSED if the session's runner or store cannot obey its holds. */
 DR_MUST enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_err *err);
 /* Adds the store's holds to a new plan, and refuses commands that would destroy held items. `store`
@@ -55,6 +64,9 @@ DR_MUST enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const cha
  * the archive and its key must stay. */
 DR_MUST enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
                                                  struct dr_err *err);
+/* The same just before the removal. It first takes over the holds of the archive's writer. */
+DR_MUST enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *op,
+                                                struct dr_err *err);
 /* How many selected items an operation has left because of holds: as its verification has counted,
  * or until then as its plan has. */
 DR_MUST enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,

@@ -17,4 +17,10 @@ bool legal_is_same_kind(const char *hold_url, const char *url);
 DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
                                     json_t **out, struct dr_err *err);
 
+/* Compares the state with the copies of its holds, unless this process has done so for the state as
+ * it is. `confirmed` may name a hold: then it also fails unless that is active and has its copies.
+ */
+DR_MUST enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
+                                   int64_t *version_out, struct dr_err *err);
+
 #endif

@@ -155,14 +155,25 @@ enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *ide
     return rc;
 }
 
-enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, struct dr_err *err)
+static enum dr_code read_version(struct dr_queue *q, bool is_forced, int64_t *out,
+                                 struct dr_err *err)
 {
     *out = 0;
-    enum dr_code rc = q == NULL ? DR_OK : dr_queue_legal_version(q, out, err);
+    enum dr_code rc = q == NULL ? DR_OK : legal_compare(q, is_forced, NULL, out, err);
     if (rc != DR_OK) {
         dr_wrap(err, "the legal holds cannot be read, so nothing is deleted");
     }
     return rc;
+}
+
+enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, struct dr_err *err)
+{
+    return read_version(q, false, out, err);
+}
+
+enum dr_code dr_legal_hold_compare(struct dr_queue *q, struct dr_err *err)
+{
+    return read_version(q, true, &(int64_t){0}, err);
 }
 
 enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_store *store,
@@ -194,7 +205,9 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
                                        struct dr_err *err)
 {
     json_t *list = NULL;
-    enum dr_code rc = q == NULL ? DR_OK : legal_holds_on(q, url, "", &list, err);
+    int64_t version = 0;
+    enum dr_code rc = dr_legal_hold_version(q, &version, err);
+    rc = rc != DR_OK || version == 0 ? rc : legal_holds_on(q, url, "", &list, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *hold = json_array_get(list, i);
         if (dr_legal_names(hold, NULL, table)) {

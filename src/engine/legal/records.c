@@ -92,9 +92,17 @@ static void take_record(void *arg, const struct dr_legal_row *row)
     json_decref(selection);
 }
 
+/* Holds can be listed, stored and released while their copies are out of reach. */
+static void try_compare(struct dr_queue *q)
+{
+    const enum dr_code ignored = dr_legal_hold_version(q, &(int64_t){0}, NULL);
+    (void)ignored;
+}
+
 enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t **out,
                                 struct dr_err *err)
 {
+    try_compare(q);
     *out = json_array();
     enum dr_code rc = dr_queue_legal_holds(q, with_released, take_record, out, err);
     if (rc != DR_OK) {
@@ -142,6 +150,7 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
                                        : DR_OK;
     *out = NULL;
     if (rc == DR_OK) {
+        try_compare(q);
         rc = dr_queue_release_legal_hold(q, &row, line, err);
     }
     dr_free(line);
@@ -378,7 +387,11 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
         rc = examine(&a, err);
     }
     if (rc == DR_OK) {
+        try_compare(q);
         rc = keep(q, &a, err);
+    }
+    if (rc == DR_OK && (rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err)) != DR_OK) {
+        dr_wrap(err, "legal hold %s is stored, but has no copy yet; add it again", a.row.name);
     }
     if (rc == DR_OK) {
         rc = await_batches(q, &a, err);

@@ -81,6 +81,9 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
 {
     const struct dr_request *r = p->request;
     enum dr_code rc = dr_session_open(context, r->kind->runner, r->store_url, &p->session, err);
+    if (rc == DR_OK && context != NULL) {
+        rc = dr_legal_hold_compare(context->queue, err);
+    }
     if (rc == DR_OK && context != NULL && p->session.store != NULL) {
         rc = dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err);
     }

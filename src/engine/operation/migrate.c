@@ -10,9 +10,11 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "engine/custody/custody.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/queue/migrate.h"
 
 struct stock {
@@ -123,7 +125,9 @@ static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
     if (dr_queue_is_closed(from)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_custody_record(from, err);
+    dr_queue_legal_watch(from)->archive_url = s->migration->archive_url;
+    enum dr_code rc = dr_legal_hold_compare(from, err);
+    rc = rc == DR_OK ? dr_custody_record(from, err) : rc;
     return rc == DR_OK ? dr_each_op(from, upload, s, err) : rc;
 }
 
@@ -162,8 +166,11 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
         rc = dr_each_op(m->from, take_stock, s, err);
     }
     moved->is_dry_run = false;
-
-    return rc == DR_OK && !m->is_dry_run ? dr_queue_migrate(m->from, m->to, moved, err) : rc;
+    if (rc != DR_OK || m->is_dry_run) {
+        return rc;
+    }
+    rc = dr_queue_migrate(m->from, m->to, moved, err);
+    return rc == DR_OK ? dr_legal_hold_compare(m->to, err) : rc;
 }
 
 enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)

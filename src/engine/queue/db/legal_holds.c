@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
@@ -62,6 +63,42 @@ enum dr_code dr_queue_release_legal_hold(struct dr_queue *q, const struct dr_leg
     return dr_q_commit(q, run_release, &w, err);
 }
 
+#define SAME_HOLD "added_at=?2 AND name IN (?1, ?1 || '~' || CAST(?2 AS TEXT))"
+
+static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char add[] =
+        "INSERT INTO legal_holds(name, added_at, store_url, identity_words, selection, reason,"
+        " items, added_by) SELECT ?1 || coalesce((SELECT '~' || CAST(?2 AS TEXT) FROM legal_holds"
+        " WHERE name=?1 AND released_at=0 AND ?9=0 LIMIT 1), ''),?2,?3,?4,?5,?6,?7,?8"
+        " WHERE NOT EXISTS(SELECT 1 FROM legal_holds WHERE " SAME_HOLD ")";
+    static const char release[] = "UPDATE legal_holds SET released_at=?3, released_by=?4,"
+                                  " release_reason=?5 WHERE ?3>0 AND released_at=0 AND " SAME_HOLD;
+    const struct hold_work *w = job->arg;
+    const struct dr_legal_row *r = w->row;
+    char name[DR_ERR_BYTES];
+    char line[2 * DR_ERR_BYTES];
+    uint64_t changed = 0;
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(r->name, "~"), r->name);
+    (void)snprintf(line, sizeof line, "restored %slegal hold %s from %s",
+                   r->released_at > 0 ? "the release of " : "", name, w->line);
+    enum dr_code rc = dr_q_change(&q->w, &changed, err, add, "sissssisi", name, r->added_at,
+                                  r->store_url, r->identity, r->selection, r->reason,
+                                  (int64_t)r->items, r->added_by, r->released_at);
+    if (rc == DR_OK) {
+        rc = dr_q_change(&q->w, &changed, err, release, "siiss", name, r->added_at, r->released_at,
+                         r->released_by, r->release_reason);
+    }
+    return rc == DR_OK && changed > 0 ? dr_q_audit(q, 0, DR_BY_GUARD, line, err) : rc;
+}
+
+enum dr_code dr_queue_restore_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
+                                         const char *place, struct dr_err *err)
+{
+    struct hold_work w = {row, place};
+    return dr_q_commit(q, run_restore, &w, err);
+}
+
 struct listing {
     void (*take)(void *arg, const struct dr_legal_row *row);
     void *arg;
@@ -96,10 +133,43 @@ enum dr_code dr_queue_legal_holds(struct dr_queue *q, bool with_released,
     return dr_q_each(&q->r, take_hold, &l, err, sql, "i", (int64_t)with_released);
 }
 
-enum dr_code dr_queue_legal_version(struct dr_queue *q, int64_t *out, struct dr_err *err)
+static void take_marks(struct queue_statement *st, void *arg)
 {
-    static const char sql[] = "SELECT count(*) + count(nullif(released_at, 0)) FROM legal_holds";
-    return dr_q_int(&q->r, out, 0, err, sql, "");
+    *(struct dr_legal_marks *)arg = (struct dr_legal_marks){dr_q_number(st, 0), dr_q_number(st, 1)};
+}
+
+#define VERSION "SELECT CAST(sum(1 + added_at + released_at) AS bigint), "
+
+/* The server is asked, because a pooler keeps the connection through a failover. */
+enum dr_code dr_queue_legal_marks(struct dr_queue *q, struct dr_legal_marks *out,
+                                  struct dr_err *err)
+{
+    static const char shared[] =
+        VERSION "CAST(extract(epoch from pg_postmaster_start_time()) * 1000000 AS bigint) +"
+                " CAST(pg_relation_filenode(to_regclass(? || '.legal_holds')) AS bigint)"
+                " FROM legal_holds";
+    return dr_queue_is_shared(q)
+               ? dr_q_each(&q->r, take_marks, out, err, shared, "s", q->schema)
+               : dr_q_each(&q->r, take_marks, out, err, VERSION "0 FROM legal_holds", "");
+}
+
+static void take_url(struct queue_statement *st, void *arg)
+{
+    dr_copy_text(arg, DR_ERR_BYTES, dr_q_text(st, 0));
+}
+
+enum dr_code dr_queue_legal_bucket(struct dr_queue *q, char url_out[DR_ERR_BYTES],
+                                   struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT coalesce((SELECT value FROM policy_facts WHERE name='legal_bucket'),"
+        " (SELECT max(archive_url) FROM operations WHERE ended_at=0))";
+    return dr_q_each(&q->r, take_url, url_out, err, sql, "");
+}
+
+struct dr_legal_watch *dr_queue_legal_watch(struct dr_queue *q)
+{
+    return &q->legal;
 }
 
 static void take_step(struct queue_statement *st, void *arg)

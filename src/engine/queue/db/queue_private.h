@@ -9,6 +9,7 @@
 
 #include "engine/queue/db/member_private.h"
 #include "engine/queue/db/statement_private.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
 
@@ -64,6 +65,7 @@ struct dr_queue {
      */
     _Atomic int64_t owner;
     struct queue_member member;
+    struct dr_legal_watch legal;
     int owner_fd; /* -1: not the owner */
     struct queue_conn w;
     struct queue_conn r;

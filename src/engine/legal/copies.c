@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a copy of each hold beside the archives, and puts back those that the state has lost. Any
+ * thread; several may do the same work at once.
+ *
+ * A copy is the object legal-holds/INSTALLATION.ADDED_AT.NAME.added, or .released. The part after
+ * the installation is its id. It is never changed, so a listing is enough to compare. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "archive/remote.h"
+#include "base/json_build.h"
+#include "engine/legal/legal_private.h"
+#include "engine/queue/policies.h"
+
+enum { ID_AT = DR_ARCHIVE_ID_BYTES, COPY_BYTES_MAX = 1 << 30 };
+
+#define FOLDER "legal-holds/"
+#define COPY_FORMAT "{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:I, s:s, s:I, s:s}"
+#define COPY_MEMBERS(r)                                                                            \
+    "name", r name, "store", r store_url, "identity", r identity, "selection", r selection,        \
+        "reason", r reason, "items", r items, "added_by", r added_by, "added_ms", r added_at,      \
+        "released_by", r released_by, "released_ms", r released_at, "release_reason",              \
+        r release_reason
+
+struct shelf {
+    struct dr_repository repository;
+    const char *installation; /* whose copies to read; "": those of all */
+    bool is_own_folder;       /* so all are its own, also those of an earlier queue.db */
+    const char *confirmed;    /* NULL, or a hold that must be active and have a copy in the end */
+    bool is_listed;
+    json_t *sizes; /* of the copies, by name */
+    json_t *rows;  /* of the state, by id */
+};
+
+static struct dr_repository bucket_repository(const char *url)
+{
+    struct dr_repository r = dr_remote_repository(url, &(struct dr_archive_place){0});
+    (void)snprintf(r.folder, sizeof r.folder, "legal-holds");
+    return r;
+}
+
+static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
+                               struct dr_err *err)
+{
+    struct shelf *s = arg;
+    const char *name = entry->name + strlen(FOLDER);
+    if (strlen(name) > ID_AT && strncmp(name, s->installation, strlen(s->installation)) == 0) {
+        dr_json_put(&s->sizes, name, json_integer((json_int_t)entry->bytes));
+    }
+    return s->sizes == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static void take_row(void *arg, const struct dr_legal_row *row)
+{
+    char id[DR_REPOSITORY_NAME_BYTES];
+    (void)snprintf(id, sizeof id, "%" PRId64 ".%.*s.%s", row->added_at,
+                   (int)strcspn(row->name, "~"), row->name,
+                   row->released_at == 0 ? "added" : "released");
+    dr_json_put(arg, id, json_pack(COPY_FORMAT, COPY_MEMBERS(row->)));
+}
+
+static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const char *name,
+                             struct dr_err *err)
+{
+    char path[DR_REPOSITORY_NAME_BYTES];
+    char shown[DR_REPOSITORY_PATH_BYTES];
+    const struct dr_repository *r = &s->repository;
+    struct dr_legal_row row = {0};
+    size_t bytes = (size_t)json_integer_value(json_object_get(s->sizes, name));
+    char *text = bytes > COPY_BYTES_MAX ? NULL : dr_malloc(bytes + 1);
+    (void)snprintf(path, sizeof path, FOLDER "%s", name);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err);
+    json_t *copy = rc == DR_OK ? json_loadb(text, bytes, 0, NULL) : NULL;
+    if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) == 0) {
+        rc =
+            dr_queue_restore_legal_hold(q, &row, r->ops->locate(r, path, shown, sizeof shown), err);
+    } else if (rc == DR_OK) {
+        rc = dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
+                     r->ops->locate(r, path, shown, sizeof shown));
+    }
+    json_decref(copy);
+    dr_free(text);
+    return rc;
+}
+
+/* Another installation's release is not one for this state; it only cancels its own copy. */
+static bool is_lost(const struct dr_queue *q, const struct shelf *s, const char *name,
+                    const char *ending)
+{
+    char release[DR_REPOSITORY_NAME_BYTES];
+    const char *dot = strrchr(name + ID_AT, '.');
+    if (dot == NULL || strcmp(dot, ending) != 0 || json_object_get(s->rows, name + ID_AT) != NULL) {
+        return false;
+    }
+    (void)snprintf(release, sizeof release, "%.*s.released", (int)(dot - name), name);
+    return strcmp(name, release) == 0
+               ? s->is_own_folder || strncmp(name, dr_queue_installation(q), ID_AT - 1) == 0
+               : json_object_get(s->sizes, release) == NULL &&
+                     json_object_get(s->rows, release + ID_AT) == NULL;
+}
+
+/* Releases come first, because they free names. */
+static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_err *err)
+{
+    static const char *const endings[] = {".released", ".added"};
+    const char *name;
+    json_t *size;
+    s->sizes = json_object();
+    s->rows = json_object();
+    enum dr_code rc = s->repository.ops->list(&s->repository, FOLDER, take_entry, s, err);
+    s->is_listed = rc == DR_OK;
+    if (rc != DR_OK || (rc = dr_queue_legal_holds(q, true, take_row, &s->rows, err)) != DR_OK) {
+        return rc;
+    }
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        json_object_foreach(s->sizes, name, size)
+        {
+            if (is_lost(q, s, name, endings[i]) && (rc = put_back(q, s, name, err)) != DR_OK) {
+                return rc;
+            }
+        }
+    }
+    return s->rows == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* A copy that cannot be written loses nothing yet, so that fails only an `add`. */
+static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, struct dr_err *err)
+{
+    char path[DR_REPOSITORY_NAME_BYTES];
+    const char *id;
+    json_t *row;
+    bool is_confirmed = s->confirmed == NULL;
+    json_object_foreach(s->rows, id, row)
+    {
+        (void)snprintf(path, sizeof path, FOLDER "%s.%s", dr_queue_installation(q), id);
+        if (json_object_get(s->sizes, path + strlen(FOLDER)) == NULL) {
+            char *text = dr_json_text_in_order(row);
+            const enum dr_code rc =
+                text == NULL ? dr_fail_nomem(err)
+                             : s->repository.ops->put(&s->repository, path, text, strlen(text),
+                                                      s->confirmed == NULL ? NULL : err);
+            dr_free(text);
+            if (rc != DR_OK) {
+                return s->confirmed == NULL ? DR_OK : rc;
+            }
+        }
+        is_confirmed = is_confirmed || (strcmp(dr_legal_text(row, "name"), s->confirmed) == 0 &&
+                                        strcmp(strrchr(id, '.'), ".added") == 0);
+    }
+    return is_confirmed ? DR_OK : dr_fail(err, DR_BUSY, "it was released or lost meanwhile");
+}
+
+static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home, struct dr_err *err)
+{
+    enum dr_code rc = read_shelf(q, s, err);
+    rc = rc == DR_OK && is_home ? fill_shelf(q, s, err) : rc;
+    json_decref(s->sizes);
+    json_decref(s->rows);
+    return rc;
+}
+
+/* A state without holds may do without its bucket, unless it could have lost one: it has worked
+ * with a bucket, and has been copied or restarted since it was last compared. */
+static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_marks *marks,
+                                   const char *confirmed, struct dr_err *err)
+{
+    char known[DR_ERR_BYTES];
+    char before[DR_ERR_BYTES];
+    char now[DR_ERR_BYTES];
+    struct dr_policy_marks state = {0};
+    const char *url = dr_queue_legal_watch(q)->archive_url;
+    if (url == NULL && !dr_queue_is_shared(q)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_legal_bucket(q, known, err);
+    if (rc != DR_OK || (url = url != NULL ? url : known)[0] == '\0' ||
+        (rc = dr_queue_policy_marks(q, &state, err)) != DR_OK ||
+        (rc = dr_queue_policy_fact(q, "legal_compared", before, err)) != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(now, sizeof now, "%s %" PRId64, state.copy, marks->history);
+    struct shelf s = {bucket_repository(url), dr_queue_installation(q), .confirmed = confirmed};
+    rc = use_shelf(q, &s, true, err);
+    if (!s.is_listed && marks->version == 0 && (known[0] == '\0' || strcmp(before, now) == 0)) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_OK && dr_queue_set_policy_fact(q, "legal_bucket", url, NULL) == DR_OK) {
+        const enum dr_code ignored = dr_queue_set_policy_fact(q, "legal_compared", now, NULL);
+        (void)ignored; /* a plan may have only the right to read */
+    }
+    return rc;
+}
+
+enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
+                           int64_t *version_out, struct dr_err *err)
+{
+    struct dr_legal_watch *watch = dr_queue_legal_watch(q);
+    struct dr_legal_marks before = {0};
+    struct dr_legal_marks after = {0};
+    struct shelf s = {dr_repository_folder(dr_queue_data_dir(q)), "", true, .confirmed = confirmed};
+    enum dr_code rc = dr_queue_legal_marks(q, &before, err);
+    const int64_t stamp = 1 + before.version + before.history;
+    *version_out = before.version;
+    if (rc != DR_OK || (!is_forced && watch->compared == stamp)) {
+        return rc;
+    }
+    if ((!dr_queue_is_shared(q) && (rc = use_shelf(q, &s, true, err)) != DR_OK) ||
+        (rc = compare_bucket(q, &before, confirmed, err)) != DR_OK ||
+        (rc = dr_queue_legal_marks(q, &after, err)) != DR_OK) {
+        watch->compared = 0;
+        return rc;
+    }
+    *version_out = after.version;
+    watch->compared = after.version == before.version ? stamp : 0;
+    return after.history == before.history
+               ? DR_OK
+               : dr_fail(err, DR_UNREACHABLE, "the shared state has restarted meanwhile");
+}
+
+/* `path` is what the repository borrows. */
+static struct dr_repository repository_at(const char *place, char path[DR_REPOSITORY_PATH_BYTES])
+{
+    if (dr_remote_parse_url(place, path, NULL) == DR_OK) {
+        return bucket_repository(path);
+    }
+    (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/archive/legal-holds", place);
+    if (access(path, F_OK) != 0 && errno != EACCES) {
+        (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/legal-holds", place);
+    }
+    return dr_repository_single(path);
+}
+
+enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *place, const char *installation,
+                                 struct dr_err *err)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct shelf s = {repository_at(place, path), .installation = installation};
+    return use_shelf(q, &s, false, err);
+}
+
+bool dr_legal_hold_has_copies(const char *place)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct shelf s = {repository_at(place, path), "", .sizes = json_object()};
+    const bool has = s.repository.ops->list(&s.repository, FOLDER, take_entry, &s, NULL) == DR_OK &&
+                     json_object_size(s.sizes) > 0;
+    json_decref(s.sizes);
+    return has;
+}
+
+enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *op,
+                                        struct dr_err *err)
+{
+    const struct dr_origin *from = &op->origin;
+    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_legal_hold_compare(q, err);
+    if (rc == DR_OK && !op->is_archive_expired && from->archive_url[0] != '\0') {
+        const char *writer =
+            from->installation[0] != '\0' ? from->installation : dr_queue_installation(q);
+        rc = dr_legal_hold_adopt(q, from->archive_url, writer, err);
+    }
+    return rc == DR_OK ? dr_legal_hold_guard_archive(q, op, err) : rc;
+}
