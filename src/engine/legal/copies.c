@@ -156,7 +156,9 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
 static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home, struct dr_err *err)
 {
     enum dr_code rc = read_shelf(q, s, err);
-    rc = rc == DR_OK && is_home ? fill_shelf(q, s, err) : rc;
+    if (rc == DR_OK && is_home) {
+        rc = fill_shelf(q, s, err);
+    }
     json_decref(s->sizes);
     json_decref(s->rows);
     return rc;

@@ -207,7 +207,9 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
     json_t *list = NULL;
     int64_t version = 0;
     enum dr_code rc = dr_legal_hold_version(q, &version, err);
-    rc = rc != DR_OK || version == 0 ? rc : legal_holds_on(q, url, "", &list, err);
+    if (rc == DR_OK && version > 0) {
+        rc = legal_holds_on(q, url, "", &list, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *hold = json_array_get(list, i);
         if (dr_legal_names(hold, NULL, table)) {

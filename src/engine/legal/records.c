@@ -390,11 +390,11 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
         try_compare(q);
         rc = keep(q, &a, err);
     }
+    if (rc == DR_OK) {
+        rc = await_batches(q, &a, err); /* at once: later leases would be awaited in vain */
+    }
     if (rc == DR_OK && (rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err)) != DR_OK) {
         dr_wrap(err, "legal hold %s is stored, but has no copy yet; add it again", a.row.name);
-    }
-    if (rc == DR_OK) {
-        rc = await_batches(q, &a, err);
     }
     if (rc == DR_OK) {
         rc = find_record(q, a.row.name, out, err);

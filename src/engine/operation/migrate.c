@@ -127,7 +127,10 @@ static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
     }
     dr_queue_legal_watch(from)->archive_url = s->migration->archive_url;
     enum dr_code rc = dr_legal_hold_compare(from, err);
-    rc = rc == DR_OK ? dr_custody_record(from, err) : rc;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_custody_record(from, err);
     return rc == DR_OK ? dr_each_op(from, upload, s, err) : rc;
 }
 
