@@ -20,4 +20,10 @@ DR_MUST enum dr_code legal_list_archived(struct dr_queue *q, const char *url, js
 DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
                                     json_t **out, struct dr_err *err);
 
+/* Compares the state with the copies of its holds, unless this process has done so for the state as
+ * it is. `confirmed` may name a hold: then it also fails unless that is active and has its copies.
+ */
+DR_MUST enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
+                                   int64_t *version_out, struct dr_err *err);
+
 #endif
