@@ -62,16 +62,32 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
                            key, s->shown_url, s->ops->legal->keys);
         }
     }
-    return s->ops->legal->examine(s->impl, selection, out, err);
+    const enum dr_code rc = s->ops->legal->examine(s->impl, selection, out, err);
+    /* Later counts can be compared with this one. Holds of version 0.3 lack the key. */
+    return rc == DR_OK && json_object_set_new(selection, "is_exact", json_true()) != 0
+               ? dr_fail_nomem(err)
+               : rc;
 }
 
-enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold, uint64_t *out,
-                                  struct dr_err *err)
+enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
+                                  struct dr_legal_count *out, struct dr_err *err)
 {
-    *out = 0;
-    return s->ops->legal != NULL && s->ops->legal->count != NULL
-               ? s->ops->legal->count(s->impl, hold, out, err)
+    const struct dr_legal_ops *ops = s->ops->legal;
+    out->items = 0;
+    if (ops != NULL && ops->count_and_warn != NULL) {
+        return ops->count_and_warn(s->impl, hold, out, err);
+    }
+    return ops != NULL && ops->count != NULL
+               ? ops->count(s->impl, hold, &out->items, err)
                : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
+}
+
+enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err)
+{
+    dr_err_clear(err);
+    return json_is_true(json_object_get(hold, "certain"))
+               ? DR_OK
+               : dr_fail(err, DR_NOT_FOUND, "this store does not have what the hold names");
 }
 
 enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *range, uint64_t *out,

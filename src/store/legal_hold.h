@@ -36,6 +36,10 @@ struct dr_legal_ops {
                             struct dr_err *err);
     /* The items that one hold of the list has now, wherever they have moved. */
     enum dr_code (*count)(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err);
+    /* In place of `count`. Unless out->warnings is NULL, it gets a text for each way in which the
+     * store may remove held items by itself, and no other. */
+    enum dr_code (*count_and_warn)(void *impl, const json_t *hold, struct dr_legal_count *out,
+                                   struct dr_err *err);
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
@@ -62,8 +66,8 @@ DR_MUST enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_ran
 DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
                                             struct dr_legal_count *out, struct dr_err *err);
 /* See dr_legal_ops.count. DR_UNSUPPORTED if this store cannot count that hold. */
-DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold, uint64_t *out,
-                                          struct dr_err *err);
+DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
+                                          struct dr_legal_count *out, struct dr_err *err);
 
 /* ---- for adapters; pure ---- */
 
@@ -78,6 +82,8 @@ static inline const char *dr_legal_text(const json_t *hold, const char *key)
     return json_string_value(json_object_get(hold, key));
 }
 
+/* For a count whose table is missing: it has no items, if this is certainly the hold's store. */
+DR_MUST enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err);
 /* Whether the hold's names include the table. A NULL name stands for any. */
 bool dr_legal_names(const json_t *hold, const char *database, const char *table);
 /* Whether a hold in `database` selects the item of this name. `holds` may be NULL. */

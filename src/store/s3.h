@@ -94,6 +94,8 @@ enum dr_s3_versioning {
 };
 DR_MUST enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out,
                                       struct dr_err *err);
+/* Appends the prefix of each lifecycle rule that removes objects or their versions. */
+DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err);
 
 /* A piece of an object, and what else a copy of the object needs. */
 struct dr_s3_piece {

@@ -203,23 +203,42 @@ enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *c
     return rc == DR_OK ? list_entries(&first, range->length, add_count, count_out, err) : rc;
 }
 
-/* A hold's prefixes become folders, as a job's do. */
-enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
-                             struct dr_err *err)
+/* Rules that also ask for tags or sizes are taken to apply. */
+static void warn_of_rules(const struct objects_store *s, json_t *warnings)
+{
+    json_t *rules = json_array();
+    struct dr_err why = {0};
+    if (dr_s3_expiring_prefixes(s->s3, rules, &why) != DR_OK) {
+        (void)json_array_append_new(
+            warnings,
+            json_sprintf("check that no lifecycle rule removes held objects: %s", why.msg));
+    }
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const char *prefix = json_string_value(json_array_get(rules, i));
+        bool overlaps = false;
+        for (size_t k = 0; !overlaps && k < s->selection.count; k++) {
+            const struct dr_objects_entry *e = &s->selection.entry[k];
+            overlaps = strncmp(e->text, prefix, strlen(prefix)) == 0 ||
+                       (e->is_prefix && strncmp(e->text, prefix, strlen(e->text)) == 0);
+        }
+        if (overlaps) {
+            (void)json_array_append_new(
+                warnings, json_sprintf("a lifecycle rule of the bucket removes objects that begin "
+                                       "with \"%s\", held or not; change that rule",
+                                       prefix));
+        }
+    }
+    json_decref(rules);
+}
+
+enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_count *out,
+                                struct dr_err *err)
 {
     struct objects_store *s = impl;
     struct dr_legal_holds *holds = s->holds;
-    json_t *prefixes = json_object_get(selection, "prefixes");
-    char *spec = dr_json_text(selection);
+    char *spec = dr_json_text(hold);
     enum dr_code rc = spec == NULL ? dr_fail_nomem(err) : objects_begin(s, spec, err);
     dr_free(spec);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(prefixes); i++) {
-        const char *text = json_string_value(json_array_get(prefixes, i));
-        if (text[strlen(text) - 1] != '/' &&
-            json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
-            rc = dr_fail_nomem(err);
-        }
-    }
     s->holds = NULL;
     for (struct listing first = {.store = s}; rc == DR_OK && first.entry < s->selection.count;
          first.entry += DR_OBJECTS_SLICE) {
@@ -228,6 +247,25 @@ enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_coun
                           &out->items, err);
     }
     s->holds = holds;
+    if (rc == DR_OK && out->warnings != NULL) {
+        warn_of_rules(s, out->warnings);
+    }
+    return rc;
+}
+
+/* A hold's prefixes become folders, as a job's do. */
+enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                             struct dr_err *err)
+{
+    json_t *prefixes = json_object_get(selection, "prefixes");
+    enum dr_code rc = objects_count_hold(impl, selection, out, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(prefixes); i++) {
+        const char *text = json_string_value(json_array_get(prefixes, i));
+        if (text[strlen(text) - 1] != '/' &&
+            json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
     return rc;
 }
 

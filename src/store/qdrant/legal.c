@@ -72,6 +72,43 @@ enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
     return rc;
 }
 
+static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,
+                             const char *collection, uint64_t *out, struct dr_err *err)
+{
+    const json_t *filter = json_object_get(hold, "filter");
+    char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
+    const enum dr_code rc =
+        filter != NULL && text == NULL
+            ? dr_fail_nomem(err)
+            : dr_qdrant_count(s->client, collection,
+                              (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
+                              (struct dr_json_span){0}, out, err);
+    dr_free(text);
+    return rc;
+}
+
+/* The old collection's name may have become an alias too. */
+static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+{
+    const struct qdrant_store *s = impl;
+    const char *name[] = {dr_legal_text(hold, "table"),
+                          json_string_value(json_array_get(json_object_get(hold, "kin"), 0))};
+    char *collection[] = {NULL, NULL};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < 2 && name[i] != NULL; i++) {
+        uint64_t points = 0;
+        rc = dr_qdrant_resolve(s->client, name[i], &collection[i], err);
+        if (rc == DR_OK && (i == 0 || strcmp(collection[0], collection[1]) != 0)) {
+            rc = count_in(s, hold, collection[i], &points, err);
+            rc = rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc;
+        }
+        *out += points;
+    }
+    dr_free(collection[0]);
+    dr_free(collection[1]);
+    return rc;
+}
+
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err)
 {
@@ -79,24 +116,19 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     const json_t *filter = json_object_get(selection, "filter");
     const char *name = dr_legal_text(selection, "table");
     char *resolved = NULL;
-    char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
     enum dr_code rc = name == NULL ? dr_fail(err, DR_INPUT, "name the collection with --collection")
                       : filter == NULL ? DR_OK
-                      : text == NULL   ? dr_fail_nomem(err)
                                        : dr_qdrant_filter_check(filter, "filter", NULL, err);
     if (rc == DR_OK) {
         rc = dr_qdrant_resolve(s->client, name, &resolved, err);
     }
     if (rc == DR_OK) {
-        rc = dr_qdrant_count(s->client, resolved,
-                             (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
-                             (struct dr_json_span){0}, &out->items, err);
+        rc = count_in(s, selection, resolved, &out->items, err);
     }
     if (rc == DR_OK && json_object_set_new(selection, "kin", json_pack("[s]", resolved)) != 0) {
         rc = dr_fail_nomem(err);
     }
     dr_free(resolved);
-    dr_free(text);
     return rc;
 }
 
@@ -106,4 +138,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
 }
 
 const struct dr_legal_ops qdrant_legal_ops = {
-    .keys = "table filter", .examine = examine, .use = use};
+    .keys = "table filter", .examine = examine, .count = count, .use = use};

@@ -332,3 +332,37 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
     }
     return rc;
 }
+
+enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
+{
+    struct dr_str query = {0};
+    struct s3_reply reply;
+    s3_query_add(&query, "lifecycle", "");
+    const struct s3_request request = {
+        .action = "read the lifecycle rules of", .method = "GET", .query = &query};
+    enum dr_code rc = s3_send(s3, &request, &reply, err);
+    for (const struct s3_xml *rule = rc == DR_OK ? s3_xml_child(reply.xml, "Rule") : NULL;
+         rule != NULL; rule = rule->next) {
+        const struct s3_xml *expiry = s3_xml_child(rule, "Expiration"),
+                            *filter = s3_xml_child(rule, "Filter");
+        const struct s3_xml *terms = s3_xml_child(filter, "And");
+        const char *prefix = s3_xml_text(terms != NULL                            ? terms
+                                         : s3_xml_child(filter, "Prefix") != NULL ? filter
+                                                                                  : rule,
+                                         "Prefix");
+        if (strcmp(s3_xml_text(rule, "Status"), "Enabled") == 0 &&
+            (s3_xml_child(expiry, "Days") != NULL || s3_xml_child(expiry, "Date") != NULL ||
+             s3_xml_child(rule, "NoncurrentVersionExpiration") != NULL) &&
+            json_array_append_new(list, json_string(prefix)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    if (rc == DR_UNSUPPORTED ||
+        (rc == DR_INPUT && strcmp(reply.error_code, "NoSuchLifecycleConfiguration") == 0)) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    s3_reply_fini(&reply);
+    dr_str_fini(&query);
+    return rc;
+}
