@@ -86,6 +86,7 @@ WITH_LONG_FORM = {"test_ages_sql", "test_archive_outcomes", "test_bucket", "test
                   "test_daemons", "test_drafts", "test_encryption", "test_erasure_final", "test_export",
                   "test_export_readers", "test_import", "test_legal_holds_daemons", "test_legal_holds_redis",
                   "test_legal_holds_sql", "test_look", "test_mongodb_purge", "test_named_stores", "test_nights",
+                  "test_legal_holds_counts",
                   "test_passwords", "test_peers", "test_policies", "test_redis", "test_redis_archive",
                   "test_redis_production", "test_redis_purge", "test_redis_rollback", "test_released", "test_restore",
                   "test_rollback_model", "test_shared_state", "test_sql", "test_sql_family", "test_sql_guards",

@@ -118,6 +118,11 @@ static const struct dr_metric_family stuck = {
     .help = "Operations that have made no progress for too long.",
     .type = DR_METRIC_GAUGE,
 };
+static const struct dr_metric_family shrunken = {
+    .name = "drover_shrunken_holds",
+    .help = "Legal holds that had lost items when they were last counted.",
+    .type = DR_METRIC_GAUGE,
+};
 static const struct dr_metric_family failed = {
     .name = "drover_failed_last_hour",
     .help = "Operations with a step that was quarantined in the last hour.",
@@ -361,7 +366,7 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
     struct dr_queue *q = api->serve->queue;
     const struct dr_config *config = api->serve->config;
     enum dr_code rc = dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err);
-    rules.asks_nodes = false;
+    rules.asks_nodes = rules.counts_holds = false;
     rules.archive_bytes = 0;
     if (rc == DR_OK) {
         rc = dr_health_look(q, NULL, &rules, &r, err);
@@ -380,6 +385,7 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
         set_gauge(api->metrics, &stuck, NULL,
                   count_of(&r, "stuck_operations") + count_of(&r, "owner_missing"));
         set_gauge(api->metrics, &dead, NULL, count_of(&r, "dead_workers"));
+        set_gauge(api->metrics, &shrunken, NULL, count_of(&r, "shrunken_holds"));
     }
     dr_health_report_fini(&r);
     return rc;

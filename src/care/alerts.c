@@ -36,6 +36,7 @@ static const struct policy_alert {
      "drover_policy_suspended", "warning", "Policy {{ $labels.policy }} is suspended"},
 };
 enum { POLICY_ALERTS = sizeof policy_alerts / sizeof policy_alerts[0] };
+enum { HOLD_ALERT = DR_ALERT_COUNT - 1, FIRST_POLICY_ALERT = HOLD_ALERT - POLICY_ALERTS };
 
 void dr_alert_rules_default(struct dr_alert_rules *r)
 {
@@ -119,19 +120,16 @@ static struct dr_alert judge_finding(const char *name, const struct dr_health_re
     return alert;
 }
 
-/* The text names as many policies as fit. */
-static struct dr_alert judge_policies(const struct policy_alert *p,
-                                      const struct dr_health_report *r, uint64_t limit)
+/* The text names the `key` of as many details as fit. */
+static struct dr_alert judge_named(const char *type, const char *key, const char *text,
+                                   const struct dr_health_report *r, uint64_t limit)
 {
-    const bool is_file = p == policy_alerts;
-    struct dr_alert alert =
-        judge_finding(p->name, r, p->name, is_file ? limit > 0 : limit, p->text);
+    struct dr_alert alert = judge_finding(type, r, type, limit, text);
     for (uint32_t i = 0; i < r->count; i++) {
         const json_t *details =
-            strcmp(r->finding[i].type, p->name) == 0 ? r->finding[i].details : NULL;
+            strcmp(r->finding[i].type, type) == 0 ? r->finding[i].details : NULL;
         for (size_t k = 0; k < json_array_size(details); k++) {
-            const char *name = json_string_value(
-                json_object_get(json_array_get(details, k), is_file ? "error" : "policy"));
+            const char *name = json_string_value(json_object_get(json_array_get(details, k), key));
             const size_t used = strlen(alert.text);
             if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert.text) {
                 (void)snprintf(alert.text + used, sizeof alert.text - used, "%c %s",
@@ -142,12 +140,11 @@ static struct dr_alert judge_policies(const struct policy_alert *p,
     return alert;
 }
 
-static void doubt_unless_firing(struct dr_alert *alert)
+static void doubt_unless_firing(struct dr_alert *alert, const char *text)
 {
     if (!alert->is_firing && alert->limit > 0) {
         alert->is_unknown = true;
-        dr_copy_text(alert->text, sizeof alert->text,
-                     "the nodes of sharded tables were not checked");
+        dr_copy_text(alert->text, sizeof alert->text, text);
     }
 }
 
@@ -191,12 +188,20 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
                    "%" PRIu64 " operations failed within the last hour (limit %" PRIu64 ")",
                    n->failed_last_hour, rules->failed_last_hour);
     for (int i = 0; i < POLICY_ALERTS; i++) {
-        alert[DR_ALERT_COUNT - POLICY_ALERTS + i] =
-            judge_policies(&policy_alerts[i], r, rules->policies);
+        const bool is_file = i == 0;
+        alert[FIRST_POLICY_ALERT + i] =
+            judge_named(policy_alerts[i].name, is_file ? "error" : "policy", policy_alerts[i].text,
+                        r, is_file ? rules->policies > 0 : rules->policies);
+    }
+    alert[HOLD_ALERT] = judge_named("shrunken_holds", "hold", "legal holds have lost items", r, 1);
+    const struct dr_alert uncounted =
+        judge_named("uncounted_holds", "hold", "legal holds could not be counted", r, 1);
+    if (uncounted.is_firing) {
+        doubt_unless_firing(&alert[HOLD_ALERT], uncounted.text);
     }
     if (r->lacks_tables) {
-        doubt_unless_firing(&alert[2]);
-        doubt_unless_firing(&alert[6]);
+        doubt_unless_firing(&alert[2], "the nodes of sharded tables were not checked");
+        doubt_unless_firing(&alert[6], "the nodes of sharded tables were not checked");
     }
 }
 
@@ -268,6 +273,8 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
         add_rule(out, "DroverLostArchives", "drover_alert_firing{alert=\"lost_archives\"} > 0",
                  "critical", "The archive of an operation is damaged or missing");
     }
+    add_rule(out, "DroverShrunkenHolds", "drover_shrunken_holds > 0", "critical",
+             "A legal hold has lost items");
     for (int i = 0; rules->policies > 0 && i < POLICY_ALERTS; i++) {
         const struct policy_alert *p = &policy_alerts[i];
         (void)snprintf(expr, sizeof expr, "%s > 0", p->metric);

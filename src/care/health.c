@@ -21,6 +21,7 @@ void dr_health_rules_default(struct dr_health_rules *r)
                                   .queue_depth = 1000,
                                   .dead_ms = 30000,
                                   .asks_nodes = true,
+                                  .counts_holds = true,
                                   .node_wait_ms = 5000,
                                   .archive_bytes = 16ULL * 1024 * 1024};
 }
@@ -418,6 +419,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
     }
     if (rc == DR_OK) {
         rc = dr_findings_of_policies(q, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_findings_of_holds(q, rules->counts_holds, out, err);
     }
     out->is_healthy = true;
     for (uint32_t i = 0; i < out->count; i++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health checks, recovery, cleanup and alerts for a data folder. A check reads the queue and the
- * archives, and asks the nodes of sharded tables. It only records how far it has read. */
+ * archives, and asks the nodes of sharded tables and the stores of legal holds. It only records how
+ * far it has read, and the sizes of the holds. */
 #ifndef DR_CARE_HEALTH_H
 #define DR_CARE_HEALTH_H
 
@@ -20,6 +21,7 @@ struct dr_health_rules {
     uint64_t queue_depth;   /* steps waiting: 1000 */
     uint64_t dead_ms;       /* a worker silent for this long is dead: 30,000 */
     bool asks_nodes;        /* look at the nodes of sharded tables as well */
+    bool counts_holds;      /* in their stores; otherwise their last counts are reported */
     uint32_t node_wait_ms;  /* for all nodes together; late ones are reported */
     uint64_t archive_bytes; /* of the archives to read at least: 16 MiB; 0 skips their checks */
 };
@@ -37,7 +39,7 @@ struct dr_finding {
                       "locked_tables" "non_primary_clusters" "incomplete_rollbacks"
                       "damaged_archives" "overdue_archives" "orphaned_archives" "outdated_queue"
                       "locked_archives" "unreachable_archives" "low_disk_space", and
-                      those of health_policies.c */
+                      those of health_policies.c and health_holds.c */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */
@@ -123,7 +125,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 14 };
+enum { DR_ALERT_COUNT = 15 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;

@@ -13,6 +13,7 @@
 #include "care/health_private.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
@@ -210,7 +211,10 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
 {
     char when[WHEN_BYTES];
     const bool is_kept = op->archive_until != 0 && !op->is_archive_expired;
-    const bool is_late = op->is_archive_expired || dr_custody_is_due(op, l->now - grace_ms);
+    const bool is_due = dr_custody_is_due(op, l->now) &&
+                        dr_legal_hold_guard_archive(l->queue, op, NULL) != DR_REFUSED;
+    const bool is_late =
+        op->is_archive_expired || (is_due && dr_custody_is_due(op, l->now - grace_ms));
     if (v->strangers > 0 || (!is_kept && v->found.count > 0 && !has_own_segment(v))) {
         add_detail(l, ORPHANED, describe_folder(&v->place));
     }
@@ -222,7 +226,7 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
                     json_string(dr_wall_text(op->archive_until, when, sizeof when)));
         add_detail(l, OVERDUE, detail);
     }
-    return is_kept && !dr_custody_is_due(op, l->now) ? check_contents(l, op, v, err) : DR_OK;
+    return is_kept && !is_due ? check_contents(l, op, v, err) : DR_OK;
 }
 
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)

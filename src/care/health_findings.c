@@ -120,7 +120,7 @@ static const char *const all_types[] = {
     "overdue_archives",   "orphaned_archives",    "outdated_queue",       "low_disk_space",
     "locked_archives",    "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
     "wrong_policy_file",  "failed_policies",      "silent_policies",      "overdue_policies",
-    "waiting_policies",   "suspended_policies",
+    "waiting_policies",   "suspended_policies",   "shrunken_holds",       "uncounted_holds",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

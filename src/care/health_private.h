@@ -26,6 +26,9 @@ DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);
+/* health_holds.c */
+DR_MUST enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores,
+                                          struct dr_health_report *r, struct dr_err *err);
 /* health_policies.c */
 DR_MUST enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);

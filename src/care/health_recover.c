@@ -240,7 +240,8 @@ static const struct answer {
     {"unfinalized_erasures", TELL},   {"wrong_policy_file", TELL},
     {"failed_policies", TELL},        {"silent_policies", TELL},
     {"overdue_policies", TELL},       {"waiting_policies", TELL},
-    {"suspended_policies", TELL},
+    {"suspended_policies", TELL},     {"shrunken_holds", TELL},
+    {"uncounted_holds", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

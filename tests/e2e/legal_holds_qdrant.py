@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 from qdrant_cases import INPUT, REFUSED, Site, case, main  # noqa: E402
 
+UNHEALTHY = 13
 ACME = json.dumps({"must": [{"key": "tenant", "match": {"value": "acme"}}]})
 LOW = json.dumps({"must": [{"key": "n", "range": {"lt": 10}}]})
 
@@ -30,6 +31,26 @@ def held_points_stay_under_any_name(s):
     s.drover(*hold)
     again = s.json(*purge)
     assert (again["nothing_due"], again["held"], len(s.points())) == (True, 4, 64), again
+
+
+@case
+def a_count_covers_both_collections_of_a_moved_alias(s):
+    def shrunken():
+        (issue,) = s.json("health", code=UNHEALTHY)["issues"]
+        return [(one["most"], one["now"]) for one in issue["details"]]
+
+    s.create()
+    s.alias("counted_alias", s.name)
+    s.drover("legal-hold", "add", "low", "--url", s.server.url, "--reason", "case 17", "--collection", "counted_alias",
+             "--filter", LOW)
+    s.create(name="counted_copy")
+    s.server.call("POST", "/collections/aliases", {"actions": [{"delete_alias": {"alias_name": "counted_alias"}}]})
+    s.alias("counted_alias", "counted_copy")
+    assert s.json("health")["warnings"] == []
+    s.server.call("DELETE", f"/collections/{s.name}")
+    assert shrunken() == [(20, 10)]
+    s.server.call("DELETE", "/collections/counted_copy")
+    assert shrunken() == [(20, 0)]
 
 
 sys.exit(main(Site))

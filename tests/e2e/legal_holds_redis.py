@@ -6,6 +6,8 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 from redis_cases import REDIS, case, main  # noqa: E402
 
+BLOCKED, UNHEALTHY, KILLED = 9, 13, -9
+
 
 def hold(site, name, url, *words):
     return site.run("legal-hold", "add", name, "--url", url, "--reason", "case 17", *words)["items"]
@@ -59,6 +61,47 @@ def a_rollback_overwrites_no_held_key(site):
     site.run("legal-hold", "release", "metric", "--reason", "settled")
     site.rollback()
     assert server("GET", keys[1]) == b"1"
+
+
+def shrunken(site, code=UNHEALTHY):
+    report = site.run("health", code=code)
+    assert report["checks"]["uncounted_holds"]["count"] == 0, report
+    return {one["hold"]: (one["most"], one["now"]) for issue in report["issues"] for one in issue["details"]
+            if issue["type"] == "shrunken_holds"}
+
+
+@case(REDIS)
+def each_key_of_a_cluster_counts_once(site):
+    first, second, _ = site.cluster()
+    for node, tag in ((first, "b"), (second, "a")):
+        node.many(("SET", f"user:{{{tag}}}:{n}", n) for n in range(1500))
+    assert hold(site, "all", first.url, "--match", "user:*") == 3000
+    keys = "user:{a}:1", "user:{b}:1", "user:{b}:1", "missing"
+    assert hold(site, "some", first.url, *(word for key in keys for word in ("--key", key))) == 2
+    assert shrunken(site, code=0) == {}
+    second("DEL", "user:{a}:1")
+    assert shrunken(site) == {"all": (3000, 2999), "some": (2, 1)}
+
+
+@case(REDIS)
+def keys_that_expire_are_warned_of_and_left_to_health(site):
+    def warnings(name, *words):
+        return site.run("legal-hold", "add", name, "--url", server.url, "--reason", "case 17", *words)["warnings"]
+
+    server = site.server("maxmemory 1gb", "maxmemory-policy volatile-lru")
+    server.many(("SET", f"{kind}:{n}", n) for kind in ("user", "session", "junk") for n in range(10))
+    server("EXPIRE", "session:1", 10**6)
+    assert (len(warnings("users", "--match", "user:*")), len(warnings("sessions", "--match", "session:*"))) == (0, 1)
+    site.run("redis", "purge", "--url", server.url, "--match", "junk:*", "--allow-scan", "--yes", code=KILLED,
+             DROVER_FAULT="erase.before=kill")
+    server("DEL", "session:1", "user:1")
+    site.run("run", 1, "--yes", code=BLOCKED)
+    server("SET", "user:1", 1)
+    site.run("quarantine", "retry", 1)
+    assert site.run("run", 1, "--yes")["status"] == "done"
+    assert shrunken(site) == {"sessions": (10, 9)}
+    server("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    assert "maxmemory-policy" in warnings("one", "--key", "user:2")[0]
 
 
 sys.exit(main())

@@ -17,7 +17,7 @@ from s3_client import send  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 SERVER = str(pathlib.Path(__file__).resolve().parent.parent / "support/s3_server.sh")
-REFUSED, INPUT, BLOCKED, KILLED = 3, 4, 9, -9
+REFUSED, INPUT, BLOCKED, UNHEALTHY, KILLED = 3, 4, 9, 13, -9
 COPIED = ("content-type", "cache-control", "content-disposition", "content-encoding", "x-amz-meta-")
 cases = []
 case = cases.append
@@ -166,6 +166,28 @@ def a_hold_that_comes_in_mid_run_keeps_its_objects(s):
     s.drover("legal-hold", "release", "case", "--yes")
     s.purge()
     assert s.objects() == {}
+
+
+@case
+def a_hold_is_counted_and_a_lifecycle_rule_on_it_is_warned_of(s):
+    def warnings(name, *words):
+        return s.json("legal-hold", "add", name, "--url", "s3://files", "--reason", "a test", *words)["warnings"]
+
+    for name in ("4/a", "4/logs/b", "5/a"):
+        s.put(name)
+    assert warnings("before", "--prefix", s.top + "4") == []
+    send("PUT", "/files", f"<LifecycleConfiguration><Rule><ID>logs</ID><Status>Enabled</Status><Filter><Prefix>{s.top}"
+         "4/logs/</Prefix></Filter><Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>".encode(),
+         lifecycle="")
+    try:
+        assert s.top + "4/logs/" in warnings("folder", "--prefix", s.top + "4")[0]
+        assert len(warnings("inside", "--key", s.top + "4/logs/b")) == 1
+        assert warnings("beside", "--prefix", s.top + "5", "--key", s.top + "4/a") == []
+    finally:
+        send("DELETE", "/files", lifecycle="")
+    send("DELETE", f"/files/{s.top}5/a")
+    (issue,) = s.json("health", code=UNHEALTHY)["issues"]
+    assert [(one["hold"], one["most"], one["now"]) for one in issue["details"]] == [("beside", 2, 1)], issue
 
 
 @case

@@ -9,6 +9,7 @@
 
 #define DR_DOCUMENTS_OF_OP "archive/op-%lld/"
 #define DR_DOCUMENT_ALERTS "alerts.json"
+#define DR_DOCUMENT_LEGAL_HOLDS "legal-hold-counts.json"
 #define DR_DOCUMENT_NOTIFICATIONS "notifications.json"
 
 /* *out is NULL if there is none. Release it with json_decref. */

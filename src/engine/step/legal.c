@@ -3,7 +3,7 @@
  * change, so that nothing it has read or cached outlives them. Runs on the step's thread. */
 #include <string.h>
 
-#include "engine/legal/legal_hold.h"
+#include "engine/legal/counts.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/step/step_private.h"
 
@@ -22,7 +22,10 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
     }
     enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
     run->legal_version = dr_store_legal_holds(s->store)->version;
-    return rc == DR_OK ? dr_legal_hold_guard_session(s, err) : rc;
+    if (rc != DR_OK || (rc = dr_legal_hold_guard_session(s, err)) != DR_OK) {
+        return rc;
+    }
+    return dr_legal_count_before(q, run->lease, s->store, err);
 }
 
 enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err)

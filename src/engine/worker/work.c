@@ -8,6 +8,7 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/custody/secrecy.h"
+#include "engine/legal/counts.h"
 #include "engine/undo/address.h"
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
@@ -493,6 +494,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     } else {
         dr_store_rest(s->session.store);
     }
+    rc = dr_legal_count_after(w->pool->config->queue, l, s->session.store, rc, err);
     if (ask.has_waited) {
         dr_control_lane_clear(w->pool->control, l);
     }

@@ -292,7 +292,8 @@ static enum dr_code copy_folder(const struct document_copy *c, const char *folde
 enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, int64_t op_shift,
                                      struct dr_err *err)
 {
-    static const char *const own[] = {DR_DOCUMENT_ALERTS, DR_DOCUMENT_NOTIFICATIONS};
+    static const char *const own[] = {DR_DOCUMENT_ALERTS, DR_DOCUMENT_NOTIFICATIONS,
+                                      DR_DOCUMENT_LEGAL_HOLDS};
     const struct document_copy c = {.data_dir = data_dir, .to = to, .op_shift = op_shift};
     enum dr_code rc = copy_folder(&c, "certificates", err);
     /* A state that is already in use has its own. */

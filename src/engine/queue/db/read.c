@@ -23,8 +23,9 @@ static void fill_causes(struct queue_statement *st, struct dr_op *op)
     const enum dr_cause limit = dr_cause_of_name(dr_q_text(st, CAUSES_AT));
     if (op->wish == DR_WISH_PAUSE) {
         op->pause_cause = limit == DR_CAUSE_NONE ? DR_CAUSE_USER : limit;
-    } else if (op->wish == DR_WISH_STOP && limit == DR_CAUSE_RUN_TIME) {
-        op->pause_cause = limit;
+    } else if (op->wish == DR_WISH_STOP && limit == DR_CAUSE_RUN_TIME &&
+               op->count[DR_S_FAILED] == 0) {
+        op->pause_cause = limit; /* this makes the stop a success */
     }
     op->waiting_cause = dr_cause_of_name(dr_q_text(st, CAUSES_AT + 1));
     if (op->waiting_cause == DR_CAUSE_BRAKE) {

@@ -48,7 +48,12 @@ static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct d
         rc = dr_q_settle(q, w->op_id, wish, err);
     }
     (void)snprintf(what, sizeof what, "quarantine retry: %" PRIu64 " steps", w->count);
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+    static const char audit[] = "INSERT INTO audit(op_id, at, by, what, event, step_id)"
+                                " VALUES(?,?,?,?,?,?)"; /* see DR_HOLD_RETRIED */
+    return rc != DR_OK ? rc
+                       : dr_q_run(&q->w, err, audit, "iisssi", w->op_id, dr_queue_now(q),
+                                  w->by == NULL ? "" : w->by, what, w->count > 0 ? "retried" : "",
+                                  w->step_id);
 }
 
 enum dr_code dr_q_redrive_parent(struct dr_queue *q, const struct dr_op *child, const char *by,

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds legal holds that have shrunk, or cannot be counted. Any thread. */
+#include "base/json_build.h"
+#include "care/health_private.h"
+#include "engine/legal/counts.h"
+
+/* A failed count leaves the last result standing, so it never ends an issue. */
+enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct dr_health_report *r,
+                                  struct dr_err *err)
+{
+    json_t *holds = NULL, *h = NULL, *shrunken = json_array(), *uncounted = json_array();
+    const char *mark = NULL;
+    enum dr_code rc = dr_legal_recount(q, asks_stores, &holds, err);
+    json_object_foreach(holds, mark, h)
+    {
+        json_t *name = json_object_get(h, "hold"), *reason = json_object_get(h, "reason");
+        json_t *most = json_object_get(h, "most"), *now = json_object_get(h, "now");
+        if (json_integer_value(now) < json_integer_value(most)) {
+            dr_json_push(&shrunken,
+                         json_pack("{s:O, s:O, s:O?, s:O?}", "hold", name, "most", most, "now", now,
+                                   "counted_at", json_object_get(h, "counted_at")));
+        }
+        if (reason != NULL) {
+            dr_json_push(&uncounted, json_pack("{s:O, s:O}", "hold", name, "reason", reason));
+        }
+    }
+    if (rc == DR_OK) {
+        rc = dr_finding_add(r, "shrunken_holds", true, json_array_size(shrunken),
+                            json_incref(shrunken),
+                            "find out what removed or changed the items, and bring them back; to "
+                            "accept the loss, add the hold under a new name and release this one",
+                            err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_finding_add(r, "uncounted_holds", false, json_array_size(uncounted),
+                            json_incref(uncounted),
+                            "a loss of their items would go unnoticed; fix the cause", err);
+    }
+    json_decref(holds);
+    json_decref(shrunken);
+    json_decref(uncounted);
+    return rc;
+}
