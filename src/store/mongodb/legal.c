@@ -293,8 +293,10 @@ enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
         bson_t *held = join(query, "$or", &t.held);
         rc = count(s, t.database, t.name, held, NULL, &c->rows_held, err);
         bson_destroy(held);
-        held = join(NULL, "$or", &t.held);
-        rc = rc == DR_OK ? check_collation(s, &t.entry, held, DR_REFUSED, err) : rc;
+    }
+    if (rc == DR_OK && !bson_empty(&t.held)) {
+        bson_t *held = join(NULL, "$or", &t.held);
+        rc = check_collation(s, &t.entry, held, DR_REFUSED, err);
         bson_destroy(held);
     }
     bson_destroy(&t.held);

@@ -60,7 +60,7 @@ static enum dr_code take_keys(struct census *c, const struct redis_node *n,
                           "with PERSIST"
                         : "this login may not run PTTL, so check that no held key has an expiry");
         }
-        if (!is_known && !is_scanned) {
+        if (ttl != NULL && !is_known && !is_scanned) {
             rc = redis_fail_reply(call[i].to, ttl, "PTTL", err);
         } else if (!DR_ARRAY_GROW(c->hash, c->count, c->room)) {
             rc = dr_fail_nomem(err);
