@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Legal holds are counted around each operation and by health. usage: legal_holds_counts.py BUILD [--long] [NAME...]"""
 import contextlib
-import glob
 import json
 import os
 import pathlib
 import shutil
 import sqlite3
-import subprocess
 import sys
 
 from client_lib import Folder, ask
@@ -243,16 +241,11 @@ def a_sharded_table_is_counted_on_every_shard(s):
 
 @case("sqlite")
 def an_archive_that_a_hold_keeps_is_not_overdue(s):
-    def overdue():
-        run = subprocess.run([DROVER, "--data", s.data, "health", "--json"], capture_output=True, check=False, env={
-            **os.environ, "LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": "+100d",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"})
-        return json.loads(run.stdout)["checks"]["overdue_archives"]["count"]
-
     s.purge("evidence", "id < 10")
-    assert overdue() == 1
+    s.queue("UPDATE operations SET archive_until = ended_at - 86400000")
+    assert list(s.findings(0)) == ["overdue_archives"]
     s.hold()
-    assert overdue() == 0
+    assert s.findings(0) == {}
 
 
 def open_site(kind, folder):
