@@ -86,6 +86,11 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
     return CALL(dr_s3_versioning)(s3, out, err);
 }
 
+enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
+{
+    return CALL(dr_s3_expiring_prefixes)(s3, list, err);
+}
+
 enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
 {
     return CALL(dr_s3_read)(s3, piece, err);
