@@ -74,12 +74,8 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
 {
     const struct dr_legal_ops *ops = s->ops->legal;
     out->items = 0;
-    if (ops != NULL && ops->count_and_warn != NULL) {
-        return ops->count_and_warn(s->impl, hold, out, err);
-    }
-    return ops != NULL && ops->count != NULL
-               ? ops->count(s->impl, hold, &out->items, err)
-               : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
+    return ops != NULL ? ops->count(s->impl, hold, out, err)
+                       : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
 
 enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err)

@@ -36,12 +36,10 @@ struct dr_legal_ops {
      * tables in "kin" and "archive_names" stay like those of "table". */
     enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err);
-    /* The items that one hold of the list has now, wherever they have moved. */
-    enum dr_code (*count)(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err);
-    /* In place of `count`. Unless out->warnings is NULL, it gets a text for each way in which the
-     * store may remove held items by itself, and no other. */
-    enum dr_code (*count_and_warn)(void *impl, const json_t *hold, struct dr_legal_count *out,
-                                   struct dr_err *err);
+    /* The items that one hold of the list has now, wherever they have moved. Unless out->warnings
+     * is NULL, it gets a text for each way in which the store may remove them by itself. */
+    enum dr_code (*count)(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err);
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */

@@ -36,9 +36,12 @@ DR_MUST enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql
                                         const struct dr_sql_table *t, unsigned events,
                                         struct dr_err *err);
 
-/* Checks an expression (NULL: all rows), and adds the rows that a hold on it would keep. */
+/* For a shard: records in a new hold what its condition means, as far as that is the same on every
+ * node; and adds the rows that a hold has there. */
+DR_MUST enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
+                                         json_t *hold, struct dr_err *err);
 DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
-                                        const char *where, struct dr_legal_count *sum,
+                                        const json_t *hold, struct dr_legal_count *sum,
                                         struct dr_err *err);
 /* As in struct dr_legal_ops. */
 DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,

@@ -524,4 +524,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
 }
 
 const struct dr_legal_ops mongodb_legal_ops = {
-    .keys = "database table filter", .examine = examine, .count_and_warn = count_hold, .use = use};
+    .keys = "database table filter", .examine = examine, .count = count_hold, .use = use};

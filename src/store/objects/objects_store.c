@@ -158,7 +158,7 @@ const struct dr_store_ops *dr_store_objects_ops(void)
 {
     static const struct dr_legal_ops legal = {.keys = "keys prefixes",
                                               .examine = objects_examine,
-                                              .count_and_warn = objects_count_hold,
+                                              .count = objects_count_hold,
                                               .use = use_holds};
     static const struct dr_store_ops ops = {
         .scheme = "s3",

@@ -88,7 +88,8 @@ static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,
 }
 
 /* The old collection's name may have become an alias too. */
-static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
     const char *name[] = {dr_legal_text(hold, "table"),
@@ -102,7 +103,7 @@ static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct 
             rc = count_in(s, hold, collection[i], &points, err);
             rc = rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc;
         }
-        *out += points;
+        out->items += points;
     }
     dr_free(collection[0]);
     dr_free(collection[1]);

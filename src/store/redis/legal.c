@@ -198,5 +198,5 @@ static void use(void *impl, struct dr_legal_holds *holds)
 const struct dr_legal_ops redis_legal_ops = {.keys = "match keys",
                                              .restore_can_replace = true,
                                              .examine = examine,
-                                             .count_and_warn = count,
+                                             .count = count,
                                              .use = use};

@@ -4,30 +4,31 @@
 #include "store/sharded/sharded_private.h"
 #include "store/sql_legal.h"
 
-static enum dr_code count_shards(struct sharded_store *s, const json_t *hold,
+/* `added` is the hold once more if it is new, and otherwise NULL. */
+static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, json_t *added,
                                  struct dr_legal_count *out, struct dr_err *err)
 {
     enum dr_code rc = sharded_begin(s, dr_legal_text(hold, "table"), err);
     for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
         struct sharded_copy copy;
         rc = sharded_open(s, i, 0, NULL, &copy, err);
+        if (rc == DR_OK && added != NULL && i == 0) {
+            rc = dr_sql_legal_settle(copy.node->db, copy.schema, copy.table, added, err);
+        }
         if (rc == DR_OK) {
-            rc = dr_sql_legal_count(copy.node->db, copy.schema, copy.table,
-                                    dr_legal_text(hold, "where"), out, err);
+            rc = dr_sql_legal_count(copy.node->db, copy.schema, copy.table, hold, out, err);
         }
     }
     return sharded_end(s, rc == DR_OK ? sharded_check_map(s, err) : rc, err);
 }
 
 /* Every SQL hold may concern a sharded table, but only these can be counted here. */
-static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
 {
-    struct dr_legal_count sum = {0};
-    const enum dr_code rc = json_is_true(json_object_get(hold, "sharded"))
-                                ? count_shards(impl, hold, &sum, err)
-                                : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
-    *out = sum.items;
-    return rc;
+    return json_is_true(json_object_get(hold, "sharded"))
+               ? count_shards(impl, hold, NULL, out, err)
+               : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
 }
 
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
@@ -36,7 +37,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     struct sharded_store *s = impl;
     enum dr_code rc = dr_legal_text(selection, "table") == NULL
                           ? dr_fail(err, DR_INPUT, "name the table with --table")
-                          : count_shards(s, selection, out, err);
+                          : count_shards(s, selection, selection, out, err);
     if (rc == DR_OK && json_object_update_new(selection, json_pack("{s:s, s:b}", "table", s->table,
                                                                    "sharded", true)) != 0) {
         rc = dr_fail_nomem(err);

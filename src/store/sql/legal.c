@@ -12,10 +12,11 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     return dr_sql_legal_examine(s->db, selection, out, err);
 }
 
-static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
 {
     const struct sql_store *s = impl;
-    return dr_sql_legal_recount(s->db, hold, out, err);
+    return dr_sql_legal_recount(s->db, hold, &out->items, err);
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)

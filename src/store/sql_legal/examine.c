@@ -42,10 +42,11 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED u
     return DR_OK;
 }
 
-static enum dr_code count_rows(struct dr_sqldb *db, const char *schema, const char *table,
-                               const char *where, const char *zone, struct dr_legal_count *sum,
-                               struct dr_err *err)
+enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
+                                const json_t *hold, struct dr_legal_count *sum, struct dr_err *err)
 {
+    const char *where = hold_own_condition(hold);
+    const char *zone = dr_legal_text(hold, "zone");
     struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT count(*), count(CASE WHEN ");
     dr_sql_add_where(&sql, where);
@@ -59,15 +60,6 @@ static enum dr_code count_rows(struct dr_sqldb *db, const char *schema, const ch
                           : dr_sql_query_in(db, zone, NULL, sql.data, take_counts, sum, err);
     dr_str_fini(&sql);
     return hold_is_rejection(rc) && rc != DR_DENIED ? (err->code = DR_INPUT) : rc;
-}
-
-enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
-                                const char *where, struct dr_legal_count *sum, struct dr_err *err)
-{
-    where = where != NULL ? where : "1 = 1";
-    enum dr_code rc =
-        dr_sql_check_where("where", where, dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES, err);
-    return rc == DR_OK ? count_rows(db, schema, table, where, NULL, sum, err) : rc;
 }
 
 /* ---- the condition ---- */
@@ -130,6 +122,24 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
         return dr_fail_nomem(err);
     }
     return t->dialect == DR_SQL_POSTGRES ? record_path(x, t, hold, err) : DR_OK;
+}
+
+/* The nodes may have other names for the tables that a condition reads. */
+enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
+                                 json_t *hold, struct dr_err *err)
+{
+    const char *where = dr_legal_text(hold, "where");
+    if (where != NULL && dr_sql_has_name(where, "select")) {
+        return dr_sql_check_where("where", where, dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES,
+                                  err);
+    }
+    struct dr_sql_table *t = NULL;
+    enum dr_code rc = dr_sql_table_describe(db, schema, table, &t, err);
+    if (rc == DR_OK) {
+        rc = record_condition(&(struct examining){db, t->arena, NULL}, t, hold, err);
+    }
+    dr_sql_table_destroy(t);
+    return rc;
 }
 
 /* ---- keys ---- */
@@ -243,9 +253,8 @@ static enum dr_code record_table(const struct dr_sql_table *t, json_t *hold, str
 static enum dr_code record_rows(const struct examining *x, json_t *hold, struct dr_err *err)
 {
     struct dr_legal_count own = {0};
-    enum dr_code rc =
-        count_rows(x->db, dr_legal_text(hold, "database"), dr_legal_text(hold, "table"),
-                   hold_own_condition(hold), dr_legal_text(hold, "zone"), &own, err);
+    enum dr_code rc = dr_sql_legal_count(x->db, dr_legal_text(hold, "database"),
+                                         dr_legal_text(hold, "table"), hold, &own, err);
     x->count->items += own.items;
     x->count->undecided += own.undecided;
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK ||

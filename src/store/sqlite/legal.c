@@ -20,11 +20,12 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     return rc == DR_OK && n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : rc;
 }
 
-static enum dr_code count(void *impl, const json_t *hold, uint64_t *out, struct dr_err *err)
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
     enum dr_code rc = open_main(impl, &n, err);
-    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : rc;
+    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, &out->items, err) : rc;
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
