@@ -17,8 +17,8 @@ struct dr_sql_legal {
     const char *name;                   /* of one hold behind `held` */
     const char *refusal;                /* why no row may go at all, or NULL */
     const char *reader;                 /* a hold that looks up rows of the table, or NULL */
-    bool is_guessed;                    /* `held` only because it may have been a held table */
-    bool has_other_path;                /* in this session `held` may find other operators */
+    const char *at_risk; /* the holds for which `held` is not enough, between spaces; or NULL */
+    bool is_guessed;     /* `held` only because it may have been a held table */
     bool may_miss_triggers;
 };
 
@@ -46,8 +46,8 @@ DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema,
 /* As in struct dr_legal_ops. */
 DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
                                           struct dr_legal_count *out, struct dr_err *err);
-DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold, uint64_t *out,
-                                          struct dr_err *err);
+DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
+                                          struct dr_legal_count *out, struct dr_err *err);
 DR_MUST enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
                                        const char *schema, const char *table, const char **name_out,
                                        struct dr_err *err);

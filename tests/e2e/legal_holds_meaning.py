@@ -139,6 +139,45 @@ def a_trigger_cannot_reach_held_rows(s):
 
 
 @case("postgres", long=SERVERS)
+def a_trigger_cannot_hide_what_it_deletes(s):
+    s.schema("evidence")
+    s.accounts("evidence.papers", 5)
+    s.sql("CREATE TABLE evidence.log (id INT);")
+    home = "public" if s.kind == "postgres" else "drover"
+    s.fill("stubs", "id INT PRIMARY KEY", "n", 5)
+    s.trigger(f"{home}.shred", "DELETE", f"{home}.stubs", "DELETE FROM evidence.papers WHERE id = OLD.id")
+    s.trigger("evidence.note", "DELETE", "evidence.papers", "INSERT INTO evidence.log VALUES (OLD.id)")
+
+    def refused(*selection):
+        s.reset()
+        s.hold("h", *selection, "--database", "evidence")
+        s.sql("UPDATE evidence.papers SET account = NULL WHERE id = 1;")
+        assert "legal hold h" in s.purge("stubs", "id = 1", "--allow-triggers", "--irreversible", code=BLOCKED)
+        assert len(s.ids("evidence.papers")) == 5
+        s.sql("UPDATE evidence.papers SET account = 1 WHERE id = 1;")
+    refused(None, None)
+    refused("papers", "account = 4")
+    if s.kind in INNODB:
+        s.sql("ALTER TABLE evidence.papers ENGINE = MyISAM;")
+        refused(None, None)
+
+
+@case("postgres", long=ALL)
+def many_rows_are_pinned_too(s):
+    s.fill("owners", "id INT PRIMARY KEY, is_watched INT", "n, n % 2", 4)
+    s.fill("digits", "d INT", "n - 1", 90)
+    s.sql("CREATE TABLE rows_of (id INT PRIMARY KEY, who INT); INSERT INTO rows_of SELECT a.d * 90 + b.d,"
+          " CASE WHEN a.d = 0 THEN 1 ELSE 2 + a.d % 2 END FROM digits a, digits b;"
+          "CREATE VIEW watched_owners AS SELECT id FROM owners WHERE is_watched = 1;")
+    meant = s.ids("rows_of", "who <> 2")
+    s.hold("h", "rows_of", "who IN (SELECT id FROM watched_owners)")
+    s.sql("DELETE FROM owners WHERE id = 1;")
+    s.purge("owners", "id = 3", "--irreversible", code=0 if s.kind == "sqlite" else BLOCKED)
+    s.purge("rows_of", "id > 0", batch=5000)
+    assert s.ids("rows_of") == meant
+
+
+@case("postgres", long=SERVERS)
 def rows_stay_held_when_their_partition_leaves(s):
     if s.kind == "postgres":
         def add(n):
@@ -164,6 +203,8 @@ def rows_stay_held_when_their_partition_leaves(s):
     s.sql("INSERT INTO stays VALUES (201, 4), (202, 5), (301, 5);")
     for n in 1, 2, 3:
         detach(n)
+    s.fill("unlike", "id INT PRIMARY KEY", "n", 3)
+    s.purge("unlike", "id < 3")
     s.drop("left_1", code=REFUSED)
     s.drop("left_2", code=REFUSED)
     s.drop("left_3")

@@ -498,6 +498,11 @@ void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *st
     }
 }
 
+json_t *dr_sqldb_watched(const struct dr_sqldb *db)
+{
+    return db->watched;
+}
+
 enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
 {
     return db == NULL || db->watched == NULL ? DR_OK : db->watch(db, db->watched, is_end, err);

@@ -23,6 +23,7 @@ typedef enum dr_code (*dr_sqldb_watch_fn)(struct dr_sqldb *db, json_t *state, bo
                                           struct dr_err *err);
 /* For the connection's further transactions. Takes the reference to `state`; NULL ends it. */
 void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state);
+json_t *dr_sqldb_watched(const struct dr_sqldb *db); /* that state, or NULL */
 /* Calls the watch, if there is one. For transactions that do not use dr_sqldb_begin. */
 DR_MUST enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err);
 

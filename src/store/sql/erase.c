@@ -355,7 +355,8 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
     }
     if (rc == DR_OK && c->range->before_commit != NULL) {
         mark_stayers(c);
-        rc = c->range->before_commit(c->range->arg, err);
+        rc = dr_sqldb_watch(c->store->db, true, err); /* before anything commits elsewhere */
+        rc = rc == DR_OK ? c->range->before_commit(c->range->arg, err) : rc;
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.erase.deleted", err);

@@ -16,7 +16,7 @@ static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count 
                           struct dr_err *err)
 {
     const struct sql_store *s = impl;
-    return dr_sql_legal_recount(s->db, hold, &out->items, err);
+    return dr_sql_legal_recount(s->db, hold, out, err);
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)

@@ -34,10 +34,9 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
                                    struct dr_err *err)
 {
     struct dr_str sql = {0};
-    dr_str_add(&sql, "SELECT 1 FROM ");
     hold_add_table(&sql, dr_legal_text(hold, "database"), dr_legal_text(hold, "table"));
-    dr_str_add(&sql, " LIMIT 0");
-    const enum dr_code rc = hold_count(db, NULL, &sql, &(uint64_t){0}, err);
+    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : hold_probe(db, sql.data, err);
+    dr_str_fini(&sql);
     r->is_missing = hold_is_rejection(rc);
     r->is_hidden = rc == DR_DENIED;
     if (rc != DR_OK && !r->is_missing) {
@@ -140,20 +139,55 @@ static void add_reader(struct reading *g, const json_t *hold)
     *(is_parent ? &g->out->name : &g->reader) = dr_legal_text(hold, "name");
 }
 
+static enum dr_code note_risk(struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    const char *before = g->out->at_risk;
+    g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
+                                      before != NULL ? " " : "", dr_legal_text(hold, "name"));
+    return g->out->at_risk == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* With another search path, the condition may find other operators. */
 static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct dr_err *err)
 {
     const char *own = dr_legal_text(hold, "path");
     const char *path = NULL;
     enum dr_code rc = own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err);
-    g->out->has_other_path |= path != NULL && strcmp(path, own) != 0;
-    return rc;
+    return rc == DR_OK && path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : rc;
+}
+
+/* Of many keys, only those slices are added in which the condition has lost a row. The others would
+ * make every statement slow. */
+static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    const json_t *pinned = json_object_get(hold, "pinned");
+    for (size_t i = 0; i < json_array_size(pinned); i++) {
+        const char *slice = json_string_value(json_array_get(pinned, i));
+        uint64_t lost = !hold_has_many_pins(g->db, hold);
+        if (lost == 0) {
+            struct dr_str sql = {0};
+            dr_str_addf(&sql, "SELECT count(*) FROM %s WHERE ", g->table->quoted);
+            dr_sql_add_where(&sql, slice);
+            dr_str_add(&sql, " AND NOT ");
+            add_held(hold, &sql);
+            const enum dr_code rc = hold_count(g->db, NULL, &sql, &lost, err);
+            if (rc != DR_OK) {
+                return rc;
+            }
+        }
+        if (lost > 0) {
+            dr_str_add(&g->terms, " OR ");
+            dr_sql_add_where(&g->terms, slice);
+            dr_str_add(&g->terms, " IS TRUE");
+        }
+    }
+    return DR_OK;
 }
 
 static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
                              struct dr_err *err)
 {
     const char *name = dr_legal_text(hold, "name");
-    const char *pinned = dr_legal_text(hold, "pinned");
     struct dr_str sql = {0};
     dr_str_add(&g->terms, g->terms.len > 0 ? " OR " : "");
     const size_t from = g->terms.len;
@@ -162,18 +196,16 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     }
     dr_str_addc(&g->terms, '(');
     add_held(hold, &g->terms);
-    if (pinned != NULL) {
-        dr_str_add(&g->terms, " OR ");
-        dr_sql_add_where(&g->terms, pinned);
-        dr_str_add(&g->terms, " IS TRUE");
-    }
+    enum dr_code rc = add_pins(g, hold, err);
     dr_str_addc(&g->terms, ')');
     g->out->name = name;
     g->is_covered = true;
     g->is_named = g->is_named || r->is_named;
-    dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
-                g->terms.is_short ? "1 = 1" : g->terms.data + from);
-    const enum dr_code rc = hold_count(g->db, NULL, &sql, &(uint64_t){0}, err);
+    if (rc == DR_OK) {
+        dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
+                    g->terms.is_short ? "1 = 1" : g->terms.data + from);
+        rc = hold_count(g->db, NULL, &sql, &(uint64_t){0}, err);
+    }
     if (!hold_is_rejection(rc)) {
         return rc == DR_OK ? compare_paths(g, hold, err) : rc;
     }
@@ -208,11 +240,11 @@ static enum dr_code add_related(struct reading *g, const json_t *hold, const str
         add_reader(g, hold);
     }
     /* Children only look up their parents, which are held themselves. */
-    if (rc == DR_OK && g->out->reader == NULL && dr_legal_text(hold, "where") != NULL) {
+    if (rc == DR_OK && dr_legal_text(hold, "where") != NULL) {
         rc = hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err);
-        g->out->reader = is_read ? name : NULL;
     }
-    return rc;
+    g->out->reader = is_read ? name : g->out->reader;
+    return rc == DR_OK && is_read ? note_risk(g, hold, err) : rc;
 }
 
 static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_err *err)
@@ -269,6 +301,7 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     }
     const bool is_all = out->refusal != NULL || (!g.is_covered && g.reader != NULL);
     out->name = out->name != NULL ? out->name : g.reader;
+    out->at_risk = is_all ? NULL : out->at_risk;
     out->is_guessed = g.is_covered && !g.is_named;
     if (rc == DR_OK && (is_all || g.terms.len > 0 || g.terms.is_short)) {
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));

@@ -9,7 +9,7 @@
 #include "store/sql_legal/sql_legal_private.h"
 
 enum {
-    PINNED_ROWS_MAX = 100000, /* every statement on the table carries them */
+    PINNED_ROWS_MAX = 100000,
     PINNED_BYTES_MAX = 4 * 1024 * 1024,
     SAMPLE_ROWS = 200,
     NAMES_SHOWN_MAX = 20,
@@ -118,7 +118,8 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     const char *both =
         moving == NULL ? own : dr_arena_printf(x->arena, "(%s) OR (%s)", own, moving);
     const char *held = both == NULL ? NULL : dr_sql_in_any_zone(t, both, m.clock.zone, x->arena);
-    if (json_object_update_new(hold, json_pack("{s:s, s:s}", "own", own, "held", held)) != 0) {
+    if (json_object_update_new(hold, json_pack("{s:s, s:s, s:s*}", "own", own, "held", held,
+                                               "moving", moving == NULL ? NULL : both)) != 0) {
         return dr_fail_nomem(err);
     }
     return t->dialect == DR_SQL_POSTGRES ? record_path(x, t, hold, err) : DR_OK;
@@ -144,36 +145,39 @@ enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const 
 
 /* ---- keys ---- */
 
-/* Records a condition that names the first held rows by their keys. It stays unset if there are
- * none, or if the keys cannot be written. */
+/* Records conditions that name the first held rows by their keys: all of them for "pinned", and
+ * otherwise the first. The key stays unset if there are none, or if they cannot be written. */
 static enum dr_code record_keys(const struct examining *x, json_t *hold, const char *key,
                                 uint64_t rows_max, bool with_values, struct dr_err *err)
 {
-    const char *zone = dr_legal_text(hold, "zone");
     const struct dr_sql_selection s = {
         .schema = dr_legal_text(hold, "database"),
         .table = dr_legal_text(hold, "table"),
         .where = dr_arena_printf(x->arena, "(%s) IS NOT FALSE", hold_own_condition(hold)),
-        .zone = zone,
+        .zone = dr_legal_text(hold, "zone"),
         .pinned_max = rows_max,
         .pins_values = with_values};
     struct dr_spool *slices = dr_spool_create();
     struct dr_sql_fixed fixed;
-    struct dr_str text = {0};
+    json_t *texts = json_array();
+    size_t bytes = 0;
     enum dr_code rc = slices == NULL || s.where == NULL
                           ? dr_fail_nomem(err)
                           : dr_sql_selection_fix(x->db, &s, slices, x->arena, &fixed, err);
-    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(slices); n++) {
+    for (uint64_t n = 0; rc == DR_OK && bytes <= PINNED_BYTES_MAX && n < dr_spool_count(slices);
+         n++) {
         char *slice = NULL;
-        if (text.len <= PINNED_BYTES_MAX && (rc = dr_spool_read(slices, n, &slice, err)) == DR_OK) {
-            dr_str_addf(&text, "%s(%s)", n > 0 ? " OR " : "", slice);
+        if ((rc = dr_spool_read(slices, n, &slice, err)) == DR_OK) {
+            bytes += strlen(slice);
+            dr_json_push(&texts, json_string(slice));
         }
         dr_free(slice);
     }
-    if (rc == DR_OK && text.len > 0 && text.len <= PINNED_BYTES_MAX) {
-        rc = put(hold, key, text.is_short ? NULL : json_string(text.data), err);
+    if (rc == DR_OK && bytes > 0 && bytes <= PINNED_BYTES_MAX) {
+        rc = put(hold, key, json_incref(rows_max > SAMPLE_ROWS ? texts : json_array_get(texts, 0)),
+                 err);
     }
-    dr_str_fini(&text);
+    json_decref(texts);
     dr_spool_destroy(slices);
     return rc == DR_REFUSED ? DR_OK : rc; /* SQLite allows NULL in a key */
 }
@@ -241,16 +245,34 @@ static enum dr_code record_table(const struct dr_sql_table *t, json_t *hold, str
         dr_json_push(&columns, json_string_nocheck(t->column[i].name));
     }
     return json_object_update_new(hold,
-                                  json_pack("{s:s, s:s, s:o, s:[], s:b, s:b}", "database",
-                                            t->schema, "table", t->listed_name, "columns", columns,
-                                            "kin", "is_partitioned", t->partitions.count > 0,
-                                            "lacks_rollback", !t->is_transactional)) == 0
+                                  json_pack("{s:s, s:s, s:o, s:[], s:b}", "database", t->schema,
+                                            "table", t->listed_name, "columns", columns, "kin",
+                                            "is_partitioned", t->partitions.count > 0)) == 0
                ? DR_OK
                : dr_fail_nomem(err);
 }
 
+/* The rows among which the condition can be NULL. That is any row if it reads JSON, or is NULL
+ * for some already. */
+static enum dr_code record_nulls(const struct examining *x, const struct dr_sql_table *t,
+                                 json_t *hold, uint64_t undecided, struct dr_err *err)
+{
+    const char *condition = hold_own_condition(hold);
+    const char *nulls = "1 = 0";
+    bool is_plain = undecided == 0;
+    for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+        const bool is_named = dr_sql_has_name(condition, c->name);
+        is_plain = is_plain && !(is_named && c->logical == DR_LOGICAL_JSON);
+        if (is_named && c->is_nullable && nulls != NULL) {
+            nulls = dr_arena_printf(x->arena, "%s OR %s IS NULL", nulls, c->quoted);
+        }
+    }
+    return is_plain ? put(hold, "nulls", json_string(nulls), err) : DR_OK;
+}
+
 /* Counts the rows of a recorded table and condition, and notes how to find them again. */
-static enum dr_code record_rows(const struct examining *x, json_t *hold, struct dr_err *err)
+static enum dr_code record_rows(const struct examining *x, const struct dr_sql_table *t,
+                                json_t *hold, struct dr_err *err)
 {
     struct dr_legal_count own = {0};
     enum dr_code rc = dr_sql_legal_count(x->db, dr_legal_text(hold, "database"),
@@ -258,8 +280,8 @@ static enum dr_code record_rows(const struct examining *x, json_t *hold, struct 
     x->count->items += own.items;
     x->count->undecided += own.undecided;
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK ||
-        (rc = put(hold, "has_nulls", json_boolean(own.undecided > 0), err)) != DR_OK ||
-        own.items == 0 || (rc = pin(x, hold, own.items, err)) != DR_OK ||
+        (rc = record_nulls(x, t, hold, own.undecided, err)) != DR_OK || own.items == 0 ||
+        (rc = pin(x, hold, own.items, err)) != DR_OK ||
         dr_sqldb_info(x->db)->dialect == DR_SQL_POSTGRES) {
         return rc;
     }
@@ -298,13 +320,12 @@ static enum dr_code record_child(const struct examining *x, json_t *hold, json_t
     json_t *names = json_object_get(hold, "archive_names");
     enum dr_code rc = dr_sql_table_read(x->db, dr_legal_text(child, "database"),
                                         dr_legal_text(child, "table"), DR_SQL_STORAGE, &t, err);
-    if (rc == DR_OK) {
-        rc = record_table(t, child, err);
+    if (rc == DR_OK && (rc = record_table(t, child, err)) == DR_OK &&
+        (rc = put(child, "zone", json_incref(json_object_get(hold, "zone")), err)) == DR_OK) {
+        rc = record_rows(x, t, child, err);
     }
     dr_sql_table_destroy(t);
-    if (rc != DR_OK ||
-        (rc = put(child, "zone", json_incref(json_object_get(hold, "zone")), err)) != DR_OK ||
-        (rc = record_rows(x, child, err)) != DR_OK) {
+    if (rc != DR_OK) {
         return rc;
     }
     return json_array_append(names, json_object_get(child, "table")) != 0 ||
@@ -334,12 +355,12 @@ static enum dr_code warn_of_children(const struct examining *x, const json_t *ch
     return rc;
 }
 
-static enum dr_code record_family(const struct examining *x, json_t *hold, json_t *children,
-                                  struct dr_err *err)
+static enum dr_code record_family(const struct examining *x, const struct dr_sql_table *t,
+                                  json_t *hold, json_t *children, struct dr_err *err)
 {
     json_t *names = json_array();
     enum dr_code rc = put(hold, "archive_names", names, err);
-    if (rc != DR_OK || (rc = record_rows(x, hold, err)) != DR_OK ||
+    if (rc != DR_OK || (rc = record_rows(x, t, hold, err)) != DR_OK ||
         (rc = add_former_names(x, json_object_get(hold, "archived"), hold, names, err)) != DR_OK) {
         return rc;
     }
@@ -384,7 +405,7 @@ static enum dr_code examine_table(const struct examining *x, const struct dr_sql
     enum dr_code rc = record_table(t, hold, err);
     if (rc == DR_OK && (rc = record_condition(x, t, hold, err)) == DR_OK &&
         (rc = hold_find_children(x->db, hold, &children, err)) == DR_OK) {
-        rc = record_family(x, hold, children, err);
+        rc = record_family(x, t, hold, children, err);
     }
     json_decref(children);
     return rc;
@@ -404,7 +425,7 @@ static enum dr_code examine_schema(const struct examining *x, const char *schema
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK) {
         return rc;
     }
-    return dr_sql_legal_recount(x->db, hold, &x->count->items, err);
+    return dr_sql_legal_recount(x->db, hold, x->count, err);
 }
 
 enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,

@@ -53,6 +53,20 @@ enum dr_code hold_count(struct dr_sqldb *db, const json_t *hold, struct dr_str *
     return rc;
 }
 
+enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "SELECT 1 FROM %s LIMIT 0", table);
+    return hold_count(db, NULL, &sql, &(uint64_t){0}, err);
+}
+
+/* A handle of SQLite keeps what it knows of a table until the schema changes. */
+bool hold_has_many_pins(const struct dr_sqldb *db, const json_t *hold)
+{
+    return json_array_size(json_object_get(hold, "pinned")) > 1 &&
+           dr_sqldb_info(db)->dialect != DR_SQL_SQLITE;
+}
+
 const char *hold_own_condition(const json_t *hold)
 {
     const char *own = dr_legal_text(hold, "own");
@@ -94,8 +108,9 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
                               dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     const char *oid = hold_is(hold, "certain") ? dr_legal_text(hold, "oid") : NULL;
-    const json_t *names = json_object_get(hold, "kin");
-    char *kin = json_array_size(names) == 0 ? dr_strdup("[]") : dr_json_text(names);
+    json_t *names =
+        json_pack("[O?O?]", json_object_get(hold, "kin"), json_object_get(hold, "columns"));
+    char *kin = names == NULL ? NULL : dr_json_text(names);
     const struct dr_value param[] = {
         hold_parameter(dr_legal_text(hold, "database")),
         hold_parameter(dr_legal_text(hold, "table")),
@@ -109,6 +124,7 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
                                   : dr_sqldb_query(db, postgres_held_sql, param,
                                                    sizeof param / sizeof param[0], row, arg, err);
     dr_free(kin);
+    json_decref(names);
     return rc;
 }
 

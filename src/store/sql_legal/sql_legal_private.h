@@ -33,6 +33,10 @@ void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)
  * `hold` may be NULL. */
 enum dr_code hold_count(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql, uint64_t *sum,
                         struct dr_err *err);
+/* Fails if the table, given as SQL, cannot be read. */
+enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *err);
+/* Whether the hold has more pinned keys than every statement can carry. */
+bool hold_has_many_pins(const struct dr_sqldb *db, const json_t *hold);
 /* The condition for a session with the hold's settings. It may be NULL for a row. */
 const char *hold_own_condition(const json_t *hold);
 /* The holds and their children, each with the hold's "name" and "certain". NULL if memory is short.

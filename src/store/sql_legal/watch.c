@@ -8,35 +8,58 @@
 
 /* ---- counting ---- */
 
-/* No index finds the rows for which a condition is NULL. A quick count leaves them out, unless the
- * hold began with such rows. */
-static enum dr_code count_table(struct dr_sqldb *db, const json_t *hold, const char *table,
-                                bool is_quick, uint64_t *sum, struct dr_err *err)
+enum counting {
+    COUNT_LASTING,  /* the rows that stay held as time passes */
+    COUNT_NOW,      /* all held rows, in a way that indexes can serve */
+    COUNT_SELECTED, /* the same without those that only their pinned keys hold */
+};
+
+static void add_count(const json_t *hold, const char *table, const char *among,
+                      const char *condition, const char *test, struct dr_str *sql)
 {
-    const char *pinned = dr_legal_text(hold, "pinned");
-    const bool has_nulls = !is_quick || !json_is_false(json_object_get(hold, "has_nulls"));
-    struct dr_str sql = {0};
-    dr_str_addf(&sql, "SELECT count(*) FROM %s WHERE ", table);
-    dr_sql_add_where(&sql, hold_own_condition(hold));
-    dr_str_add(&sql, has_nulls ? " IS NOT FALSE" : "");
-    if (pinned != NULL) {
-        dr_str_addf(&sql, " UNION ALL SELECT count(*) FROM %s WHERE ", table);
-        dr_sql_add_where(&sql, pinned);
-        dr_str_add(&sql, " AND ");
-        dr_sql_add_where(&sql, hold_own_condition(hold));
-        dr_str_add(&sql, has_nulls ? " IS FALSE" : " IS NOT TRUE");
+    const char *name = dr_legal_text(hold, "table");
+    dr_str_addf(sql, "%sSELECT count(*) FROM %s ", sql->len > 0 ? " UNION ALL " : "", table);
+    dr_sql_quote_name(sql, name != NULL ? name : "drover_held");
+    dr_str_add(sql, " WHERE ");
+    if (among != NULL) {
+        dr_sql_add_where(sql, among);
+        dr_str_add(sql, " AND ");
     }
-    return hold_count(db, hold, &sql, sum, err);
+    dr_sql_add_where(sql, condition);
+    dr_str_add(sql, test);
 }
 
-/* Whether a failed count was of a table that is gone, rather than of a condition that fails. */
-static bool is_gone(struct dr_sqldb *db, const char *table)
+/* No index finds the rows for which a condition is NULL, but one finds those with a NULL column. */
+static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum counting how,
+                                uint64_t *sum, struct dr_err *err)
 {
+    const json_t *hold = json_array_get(place, 0);
+    const char *table = json_string_value(json_array_get(place, 1));
+    const json_t *pinned = how == COUNT_SELECTED ? NULL : json_object_get(hold, "pinned");
+    const char *nulls = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "nulls");
+    const char *moving = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "moving");
+    const char *condition = moving != NULL ? moving : hold_own_condition(hold);
     struct dr_str sql = {0};
-    dr_str_addf(&sql, "SELECT 1 FROM %s LIMIT 0", table);
-    const enum dr_code rc = hold_count(db, NULL, &sql, &(uint64_t){0}, NULL);
-    return dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES && hold_is_rejection(rc) &&
-           rc != DR_DENIED;
+    struct dr_str keys = {0};
+    add_count(hold, table, NULL, condition, nulls != NULL ? "" : " IS NOT FALSE", &sql);
+    if (nulls != NULL) {
+        add_count(hold, table, nulls, condition, " IS NULL", &sql);
+    }
+    for (size_t i = 0; i < json_array_size(pinned); i++) {
+        dr_str_addf(&keys, "%s%s", i > 0 ? " OR " : "",
+                    json_string_value(json_array_get(pinned, i)));
+    }
+    if (keys.len > 0) {
+        add_count(hold, table, keys.data, condition, " IS FALSE", &sql);
+    }
+    sql.is_short = sql.is_short || keys.is_short;
+    dr_str_fini(&keys);
+    const enum dr_code rc = hold_count(db, hold, &sql, sum, err);
+    if (!hold_is_rejection(rc) || dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
+        return rc;
+    }
+    const enum dr_code found = hold_probe(db, table, NULL);
+    return hold_is_rejection(found) && found != DR_DENIED ? DR_OK : rc; /* it is gone */
 }
 
 /* Appends [ENTRY, TABLE] for each table that has rows of the hold. */
@@ -61,83 +84,129 @@ static enum dr_code locate(struct dr_sqldb *db, const json_t *hold, json_t *out,
     return rc;
 }
 
-static enum dr_code count_places(struct dr_sqldb *db, const json_t *places, bool is_quick,
-                                 uint64_t *out, struct dr_err *err)
+/* Version 0.3 did not fix the clock. */
+static bool may_age(const json_t *hold)
 {
-    enum dr_code rc = DR_OK;
-    *out = 0;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i);
-        const char *table = json_string_value(json_array_get(place, 1));
-        rc = count_table(db, json_array_get(place, 0), table, is_quick, out, err);
-        rc = hold_is_rejection(rc) && is_gone(db, table) ? DR_OK : rc;
+    static const char clocks[] = "now 'now' 'today' current_timestamp current_date curdate sysdate "
+                                 "localtimestamp utc_timestamp unix_timestamp unixepoch age";
+    struct dr_sql_token t = {hold_own_condition(hold), 0};
+    while ((t = dr_sql_token_after(t)).len > 0 && !dr_sql_token_is(t, clocks)) {
     }
-    return rc;
+    return t.len > 0 && json_object_get(hold, "own") == NULL;
 }
 
-enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold, uint64_t *out,
-                                  struct dr_err *err)
+enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
+                                  struct dr_legal_count *out, struct dr_err *err)
 {
     if (hold_is(hold, "sharded")) {
         return dr_fail(err, DR_UNSUPPORTED, "a sharded table is counted through its catalog");
     }
     json_t *places = json_array();
     enum dr_code rc = locate(db, hold, places, err);
-    if (rc == DR_OK) {
-        rc = count_places(db, places, false, out, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
+        rc = count_place(db, json_array_get(places, i), COUNT_LASTING, &out->items, err);
+    }
+    if (may_age(hold)) {
+        (void)json_array_append_new(out->warnings, json_string("its condition reads the clock"));
     }
     json_decref(places);
     return rc;
 }
 
-/* ---- transactions ---- */
+/* ---- transactions ----
+ *
+ * The state has "holds": {"hold", "table", "fires", "is_known"} by name. From the beginning of a
+ * transaction it has "before": {"name", "table", "place", "how", "rows"} for each count. Tables are
+ * not added up, because a trigger may write to one what it deletes from another. */
 
-/* The state has "holds", "table" and "is_lenient". This adds "before": {"name", "places", "rows"}
- * for each hold that has rows. */
-static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_err *err)
+static enum dr_code guard_engine(struct dr_sqldb *db, const json_t *hold, struct dr_err *err)
 {
-    const json_t *holds = json_object_get(state, "holds");
-    json_t *counts = json_array();
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds); i++) {
-        const json_t *hold = json_array_get(holds, i);
-        const char *name = dr_legal_text(hold, "name");
-        json_t *places = json_array();
-        uint64_t rows = 0;
-        if ((rc = locate(db, hold, places, err)) == DR_OK &&
-            (rc = count_places(db, places, true, &rows, err)) == DR_OK && rows > 0) {
-            dr_json_push(&counts, json_pack("{s:s, s:O, s:I}", "name", name, "places", places,
-                                            "rows", (json_int_t)rows));
-        }
-        json_decref(places);
-        if (hold_is_rejection(rc) && (hold_is(state, "is_lenient") || !hold_is(hold, "certain"))) {
-            rc = DR_OK;
-        } else if (rc != DR_OK) {
-            dr_wrap(err,
-                    "changing %s could reach the rows of legal hold %s, which cannot be counted",
-                    dr_legal_text(state, "table"), name);
-            rc = hold_is_rejection(rc) && err != NULL ? (err->code = DR_REFUSED) : rc;
+    static const char sql[] =
+        "SELECT TABLE_NAME FROM information_schema.TABLES JOIN information_schema.ENGINES USING "
+        "(ENGINE) WHERE TABLE_SCHEMA = ? AND ? IN ('', TABLE_NAME) AND TRANSACTIONS = 'NO'";
+    const struct dr_value param[] = {hold_parameter(dr_legal_text(hold, "database")),
+                                     hold_parameter(dr_legal_text(hold, "table"))};
+    json_t *names = json_array();
+    enum dr_code rc = dr_sqldb_query(db, sql, param, 2, hold_take_name, names, err);
+    if (rc == DR_OK && json_array_size(names) > 0) {
+        rc = dr_fail(err, DR_REFUSED, "the engine of %s cannot roll back",
+                     json_string_value(json_array_get(names, 0)));
+    }
+    json_decref(names);
+    return rc;
+}
+
+/* Jobs do not look at many pinned keys in every batch, so such a hold's own rows must stay too. */
+static enum dr_code count_hold(struct dr_sqldb *db, const json_t *watched, json_t **counts,
+                               struct dr_err *err)
+{
+    const json_t *hold = json_object_get(watched, "hold");
+    json_t *places = json_array();
+    enum dr_code rc = hold_is(watched, "fires") && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB
+                          ? guard_engine(db, hold, err)
+                          : DR_OK;
+    if (rc == DR_OK) {
+        rc = locate(db, hold, places, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
+        json_t *place = json_array_get(places, i);
+        const bool is_large = hold_has_many_pins(db, json_array_get(place, 0));
+        const enum counting first =
+            is_large && !hold_is(watched, "fires") ? COUNT_SELECTED : COUNT_NOW;
+        for (enum counting how = first; rc == DR_OK && how <= (is_large ? COUNT_SELECTED : first);
+             how++) {
+            uint64_t rows = 0;
+            if ((rc = count_place(db, place, how, &rows, err)) == DR_OK && rows > 0) {
+                dr_json_push(counts, json_pack("{s:s, s:s, s:O, s:i, s:I}", "name",
+                                               dr_legal_text(hold, "name"), "table",
+                                               dr_legal_text(watched, "table"), "place", place,
+                                               "how", (int)how, "rows", (json_int_t)rows));
+            }
         }
     }
-    return json_object_set_new(state, "before", counts) != 0 && rc == DR_OK ? dr_fail_nomem(err)
-                                                                            : rc;
+    json_decref(places);
+    return rc;
+}
+
+static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_err *err)
+{
+    json_t *counts = json_array();
+    const char *name;
+    json_t *watched;
+    json_object_foreach(json_object_get(state, "holds"), name, watched)
+    {
+        struct dr_err why = {0};
+        const enum dr_code rc = count_hold(db, watched, &counts, &why);
+        const bool is_sure =
+            hold_is(watched, "is_known") &&
+            (rc == DR_REFUSED || hold_is(json_object_get(watched, "hold"), "certain"));
+        if (rc != DR_OK && (is_sure || !hold_is_rejection(rc))) {
+            json_decref(counts);
+            return dr_fail(err, hold_is_rejection(rc) ? DR_REFUSED : rc,
+                           "changing %s could reach the rows of legal hold %s, and that cannot be "
+                           "checked: %s",
+                           dr_legal_text(watched, "table"), name, why.msg);
+        }
+    }
+    return json_object_set_new(state, "before", counts) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 /* The application may have deleted rows meanwhile. Then they are still missing after a rollback. */
-static enum dr_code count_after(struct dr_sqldb *db, const char *table, const json_t *counted,
-                                struct dr_err *err)
+static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, struct dr_err *err)
 {
-    const json_t *places = json_object_get(counted, "places");
+    const json_t *place = json_object_get(counted, "place");
+    const enum counting how = (enum counting)json_integer_value(json_object_get(counted, "how"));
     const uint64_t before = (uint64_t)json_integer_value(json_object_get(counted, "rows"));
     uint64_t after = 0;
     uint64_t again = before;
-    enum dr_code rc = count_places(db, places, true, &after, err);
+    enum dr_code rc = count_place(db, place, how, &after, err);
     if (rc != DR_OK || after >= before) {
         return rc;
     }
     if (dr_sqldb_in_transaction(db)) {
         dr_sqldb_rollback(db);
-        if ((rc = count_places(db, places, true, &again, err)) != DR_OK) {
+        again = 0;
+        if ((rc = count_place(db, place, how, &again, err)) != DR_OK) {
             return rc;
         }
     }
@@ -147,24 +216,28 @@ static enum dr_code count_after(struct dr_sqldb *db, const char *table, const js
     }
     return dr_fail(err, DR_REFUSED,
                    "a batch of %s was rolled back, because legal hold %s would have had %" PRIu64
-                   " rows instead of %" PRIu64 "; a trigger, a rule or the hold's own condition "
-                   "connects the two, so leave those rows out of the job",
-                   table, dr_legal_text(counted, "name"), after, before);
+                   " rows in %s instead of %" PRIu64
+                   "; a trigger, a rule or the hold's own condition connects the two, so leave "
+                   "those rows out of the job",
+                   dr_legal_text(counted, "table"), dr_legal_text(counted, "name"), after,
+                   json_string_value(json_array_get(place, 1)), before);
 }
 
+/* A second call at the end does nothing. */
 static enum dr_code compare(struct dr_sqldb *db, json_t *state, bool is_end, struct dr_err *err)
 {
-    const json_t *counts = json_object_get(state, "before");
+    json_t *counts = json_object_get(state, "before");
     if (!is_end) {
         return count_before(db, state, err);
     }
     /* Deferred triggers would run after the count. */
-    enum dr_code rc = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES
+    enum dr_code rc = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && json_array_size(counts) > 0
                           ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, NULL, err)
                           : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(counts); i++) {
-        rc = count_after(db, dr_legal_text(state, "table"), json_array_get(counts, i), err);
+        rc = count_after(db, json_array_get(counts, i), err);
     }
+    (void)json_array_clear(counts);
     return rc;
 }
 
@@ -172,29 +245,31 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
                                 const struct dr_sql_table *t, unsigned events, struct dr_err *err)
 {
     const bool fires = dr_sql_table_fires_users(t, events);
-    const bool is_read =
-        l->reader != NULL && strcmp(l->held != NULL ? l->held : "", "(1 = 1)") != 0;
-    const bool is_known = fires || is_read || l->has_other_path;
-    if (l->holds == NULL || (!is_known && !l->may_miss_triggers)) {
-        return DR_OK;
-    }
-    json_t *holds = json_array();
-    for (size_t i = 0; i < json_array_size(l->holds->list); i++) {
+    for (size_t i = 0; l->holds != NULL && i < json_array_size(l->holds->list); i++) {
         json_t *hold = json_array_get(l->holds->list, i);
-        const bool is_lasting = !t->is_transactional || (fires && hold_is(hold, "lacks_rollback"));
-        if (is_known && is_lasting) {
-            json_decref(holds);
-            return dr_fail(err, DR_REFUSED,
-                           "changing %s could reach the rows of legal hold %s, and the engine "
-                           "could not roll that back",
-                           t->name, dr_legal_text(hold, "name"));
+        const char *name = dr_legal_text(hold, "name");
+        const bool is_known = fires || (l->at_risk != NULL && dr_sql_is_listed(name, l->at_risk));
+        if (hold_is(hold, "sharded") ||
+            (!is_known && !(l->may_miss_triggers && hold_is(hold, "certain")))) {
+            continue;
         }
-        if (!hold_is(hold, "sharded")) {
-            dr_json_push(&holds, json_incref(hold));
+        if (is_known && !t->is_transactional) {
+            return dr_fail(err, DR_REFUSED,
+                           "changing %s could reach the rows of legal hold %s, and its engine "
+                           "cannot roll that back",
+                           t->name, name);
+        }
+        if (dr_sqldb_watched(db) == NULL) {
+            dr_sqldb_set_watch(db, compare, json_pack("{s:{}}", "holds"));
+        }
+        json_t *holds = json_object_get(dr_sqldb_watched(db), "holds");
+        const json_t *old = json_object_get(holds, name);
+        if (!hold_is(old, "fires") && (is_known || old == NULL) &&
+            json_object_set_new(holds, name,
+                                json_pack("{s:O, s:s, s:b, s:b}", "hold", hold, "table", t->name,
+                                          "fires", fires, "is_known", is_known)) != 0) {
+            return dr_fail_nomem(err);
         }
     }
-    json_t *state =
-        json_pack("{s:o, s:s, s:b}", "holds", holds, "table", t->name, "is_lenient", !fires);
-    dr_sqldb_set_watch(db, compare, state);
-    return state == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

@@ -25,7 +25,7 @@ static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count 
 {
     struct sqlite_node *n = NULL;
     enum dr_code rc = open_main(impl, &n, err);
-    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, &out->items, err) : rc;
+    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : rc;
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
