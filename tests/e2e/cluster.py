@@ -225,7 +225,7 @@ def case_five_peers_lose_two_and_change_members():
     before = routes(c.peers[0], "five", range(300))
     asker = c.peers[0]
     asker.kill()
-    asker.start(fault="cluster.promote.before_propose=delay:700")
+    asker.start(fault="cluster.promote.before_propose=stop")
     wait_for("the asked one is ready", asker.is_ready)
     leader = c.leader()
     victims = [p for p in c.peers if p not in (asker, leader)][:1] + [c.peers[4] if leader is asker else leader]

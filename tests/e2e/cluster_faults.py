@@ -10,6 +10,7 @@ import threading
 
 from cluster_lib import (Cluster, Lost, count, is_custom, in_parallel, promote, promote_until_done,
                          refuse_another_key, routes, same, skip, truth, upsert, wait_for, Asker)
+from frozen import is_frozen  # cluster_lib has put its folder on the path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 IS_LONG = False
@@ -209,9 +210,9 @@ def many_entries(c, count_wanted):
     same("entries are written", failures, [])
 
 
-def promote_behind_a_kill(asker, name, victims):
+def promote_behind_a_kill(asker, name, victims, is_delayed=False):
     """The asked peer has seen everybody well, then some die, and then it proposes. It was started
-    with a delay there."""
+    with a stop there, or with a delay, during which it lists the promotion."""
     got = []
     own = Asker(asker.host, asker.port)
     path = f"/collections/{name}/sharding/promote_to_custom?timeout=20"
@@ -223,9 +224,10 @@ def promote_behind_a_kill(asker, name, victims):
         listed = asker.get(f"/collections/{name}/sharding/promotions")["promotions"]
         return any(p["phase"] == "proposing" for p in listed)
     try:
-        wait_for(f"{asker} is about to propose", is_proposing)
+        wait_for(f"{asker} is about to propose", is_proposing if is_delayed else lambda: is_frozen(asker.process))
         victims()
     finally:
+        asker.process.send_signal(signal.SIGCONT)
         thread.join()
         own.close()
     truth("promoted although some are away", isinstance(got[0], tuple) and got[0][0] == 200, got)
@@ -253,10 +255,10 @@ def case_a_follower_comes_back_from_a_snapshot():
     same("points", upsert(c.peers[0], "behind", range(400))[0], 200)
     follower = c.followers()[-1]
     asker = next(p for p in c.peers if p is not follower)
-    restart(asker, fault="cluster.promote.before_propose=delay:600")
+    restart(asker, fault="cluster.promote.before_propose=delay:6000")
     before = routes(follower, "behind", range(400))
     files, points = shard_files(follower), points_here(follower, "behind")
-    promote_behind_a_kill(asker, "behind", follower.kill)
+    promote_behind_a_kill(asker, "behind", follower.kill, is_delayed=True)
     many_entries(c, 1400)
     applied = asker.state()[0]
     follower.start()
@@ -272,7 +274,7 @@ def case_a_follower_comes_back_from_a_snapshot():
     # Once more, with writes that it misses.
     c.create("missed", shards=4, replicas=3)
     same("points", upsert(c.peers[0], "missed", range(300))[0], 200)
-    restart(asker, fault="cluster.promote.before_propose=delay:600")
+    restart(asker, fault="cluster.promote.before_propose=stop")
     promote_behind_a_kill(asker, "missed", follower.kill)
     same("writes go on", upsert(asker, "missed", range(300, 500))[0], 200)
     many_entries(c, 1400)
@@ -400,7 +402,7 @@ def play_partition(make):
     same("points", upsert(c.peers[0], "cut", range(200))[0], 200)
     old = c.leader()
     asker = next(p for p in c.peers if p is not old)
-    restart(asker, fault="cluster.promote.before_propose=delay:600")
+    restart(asker, fault="cluster.promote.before_propose=stop")
     old = c.leader()
     truth("the asked one does not lead", old is not asker)
     rest = [p for p in c.peers if p is not old]

@@ -16,6 +16,7 @@ import sys
 
 from sql_site import DROVER, NOT_FOUND, REFUSED, SUPPORT, open_site, until
 import column_types  # sql_site has put its folder on the path
+from frozen import is_frozen
 from sql_cases import ALL, INNODB, case, run_cases
 
 sys.path.insert(0, str(SUPPORT.parent / "released"))
@@ -394,11 +395,13 @@ def an_interrupted_export_leaves_no_file(site):
     for number, code, left in ((signal.SIGINT, INTERRUPTED, 0), (signal.SIGKILL, -signal.SIGKILL, 1)):
         folder = scratch(site, "out")
         with subprocess.Popen([DROVER, "--data", site.data, "archive", "export", "1", "--output", folder],
-                              env=dict(os.environ, DROVER_FAULT="export.piece=delay:2000"),
+                              env=dict(os.environ, DROVER_FAULT="export.piece=stop"),
                               stderr=subprocess.DEVNULL) as process:
-            until(lambda: folder.exists() and any(path.stat().st_size for path in folder.iterdir()))
+            until(lambda: is_frozen(process))
+            has_begun = any(path.stat().st_size for path in folder.iterdir())
             process.send_signal(number)
-        assert process.returncode == code
+            process.send_signal(signal.SIGCONT)
+        assert has_begun and process.returncode == code
         assert len(os.listdir(folder)) == left and not (folder / "people.jsonl").exists()
     export(site, "--output", folder)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 SUPPORT = Path(__file__).resolve().parent.parent / "support"
 sys.path.insert(0, str(SUPPORT))
+from frozen import is_frozen  # noqa: E402
 from lost_folder import lose  # noqa: E402
 from peak import run_within  # noqa: E402
 from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
@@ -288,12 +289,9 @@ def a_big_key_that_changes_before_its_deletion_is_archived_again(site):
     server.many(("HSET", key("hash"), i, noise(100, i)) for i in range(4000))
     compared = "store.redis.erase.compared"
     for is_full, point in ((False, "erase.archived"), (False, compared), (True, compared)):
-        log = Path(site.folder, f"{point}.{is_full}")
-        run = site.start("run", site.job(server.url, layout=TYPES), "--yes", DROVER_FAULT=f"{point}=delay:1500",
-                         DROVER_FAULT_LOG=str(log))
-        wait_until(lambda: point in log.read_text())
-        run.send_signal(signal.SIGSTOP)
-        server("HSET", key("hash"), 7, log.name)
+        run = site.start("run", site.job(server.url, layout=TYPES), "--yes", DROVER_FAULT=f"{point}=stop")
+        wait_until(lambda: is_frozen(run))
+        server("HSET", key("hash"), 7, f"{point}.{is_full}")
         changed = server.contents()
         server("CONFIG", "SET", "maxmemory", int(is_full))
         run.send_signal(signal.SIGCONT)
@@ -393,11 +391,8 @@ def a_new_url_must_lead_to_the_same_database(site):
 
 def roll_back_across(site, server, disturb):
     """Calls `disturb` when a part of the keys is back."""
-    log = Path(site.folder, "points")
-    run = site.start("rollback", site.operation, "--yes", DROVER_FAULT="restore.after=delay:1500",
-                     DROVER_FAULT_LOG=str(log))
-    wait_until(lambda: "restore.after" in log.read_text())
-    run.send_signal(signal.SIGSTOP)
+    run = site.start("rollback", site.operation, "--yes", DROVER_FAULT="restore.after=stop")
+    wait_until(lambda: is_frozen(run))
     assert server("DBSIZE") > 0
     disturb()
     run.send_signal(signal.SIGCONT)

@@ -2,7 +2,6 @@
 """Cases of table_life.py about looking after fronts."""
 import contextlib
 import os
-import pathlib
 import re
 import signal
 import subprocess
@@ -13,6 +12,7 @@ from table_lib import HERE, REFUSED, ROLLED_BACK, UNHEALTHY
 from table_live import ask
 from table_moves import layout, must
 from table_steps import YES
+from frozen import is_frozen  # table_lib has put its folder on the path
 
 NUMBERED = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT DEFAULT 0",
             "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0"}
@@ -102,11 +102,8 @@ def no_shard_moves_out_of_reach(case, gateway):
 
 def a_frozen_drover_frees_the_front(case, gateway):
     """As when its host loses power inside a switch."""
-    passed = os.path.join(case.dir, "passed")
-    run = case.drover.start(*case.rebalance_args(add=(2,)),
-                            env={"DROVER_FAULT": "fleet.cutover.fenced=delay:1000", "DROVER_FAULT_LOG": passed})
-    case.until(lambda: os.path.exists(passed) and "fleet.cutover.fenced" in pathlib.Path(passed).read_text(), 120)
-    run.send_signal(signal.SIGSTOP)
+    run = case.drover.start(*case.rebalance_args(add=(2,)), env={"DROVER_FAULT": "fleet.cutover.fenced=stop"})
+    case.until(lambda: is_frozen(run), 120)
     try:
         ask(gateway, "f1", "SELECT count(*) FROM users")
     finally:
