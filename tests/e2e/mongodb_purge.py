@@ -352,13 +352,14 @@ class Application(threading.Thread):
             client = self.servers.primary()
 
 
-def purge_through_failover(site, words, count):
+def purge_through_failover(site, words, count, operation):
     """With three members the primary is killed; a single one is restarted."""
     before = site.run(count="events")["n"]
-    site.drover.start(*site.words(*words, "--rate", str(count // 3)))
+    site.drover.start(*site.words(*words, "--rate", str(count // 30)))
     wait_for("the first batch", lambda: site.run(count="events")["n"] < before - count // 10)
     assert site.drover.background.poll() is None, site.drover.ending()
     site.servers.kill(site.client.port)
+    site.drover.run("tune", str(operation), "--rate", "0")
     if IS_LONG:
         site.servers.primary()
     site.servers.start(site.client.port)
@@ -386,7 +387,7 @@ def seven_nights_equal_delete_many(site):
                 site.killed(FAULT, *words)
                 site.drover.run("run", "3", "--yes")
             elif night == 5:
-                purge_through_failover(site, words, count)
+                purge_through_failover(site, words, count, night)
             else:
                 same(site.purge(*words), count)
         finally:

@@ -31,11 +31,12 @@ passed = failed = 0
 
 
 class ProxyTrial(SqlTrial):
-    def __init__(self, bench, kind, proxy):
+    def __init__(self, bench, kind, proxy, is_silent):
         super().__init__(bench, kind)
         with open(self.job, encoding="utf-8") as f:
             job = json.load(f)
-        timeout = "?sslmode=disable&read_timeout=%d" % READ_SECONDS  # TLS would hide the statements
+        timeout = "?sslmode=disable"  # TLS would hide the statements
+        timeout += "&read_timeout=%d" % READ_SECONDS if is_silent else ""
         job["store"] = bench.db.url.replace(f":{bench.db.port}/", f":{proxy.port}/") + timeout
         with open(self.job, "w", encoding="utf-8") as f:
             json.dump(job, f)
@@ -57,7 +58,7 @@ class ProxyTrial(SqlTrial):
 def trial(bench, proxy, kind, do, of_run, of_rollback, nth):
     gone = bench.whole[kind].count("\n") - bench.purged[kind].count("\n")
     proxy.set()
-    t = ProxyTrial(bench, kind, proxy)
+    t = ProxyTrial(bench, kind, proxy, do == "hang")
     t.must("plan", t.job, "--save")  # its rehearsal deletes and inserts too
     rule = Rule(do, of_run, nth)
     proxy.set(rule)

@@ -40,6 +40,7 @@ STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a
                 "source lost", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
+HELD_JOIN = "hold:1:^JOIN CLUSTER"
 
 
 def ready(case, rf, numbers=(1, 2, 3), shards=SHARDS, avoid=()):
@@ -304,15 +305,26 @@ def most_are_dead(case):
 
 # --- control -------------------------------------------------------------------------------------
 
-def begin_slowly(case, rf, hold="0s"):
+def begin_slowly(case, rf, hold="0s", join=SLOW_JOIN):
     """A rebalance that is in the middle of its first JOIN."""
     ready(case, rf, shards=4)
-    case.node(4).hook(SLOW_JOIN)
+    case.node(4).hook(join)
     before = case.layout()
     run = case.drover.start(*case.rebalance_args(add=(4,), hold=hold))
     case.until(lambda: any("JOIN CLUSTER" in row[-1] for row in case.node(4).ask(SESSIONS).rows) or
                case.node(4).clusters())
     return run, before
+
+
+def ask_during_the_join(case, *args):
+    """Lets a HELD_JOIN go on only once the command's wish is stored."""
+    asker = case.drover.start(*args)
+    try:
+        case.until(lambda: case.drover.status(2) != "running")
+    finally:
+        case.node(4).hook()
+    code, out = case.drover.finish(asker)
+    must(code == DONE, f"{args}: exit {code}: {out[-300:]}")
 
 
 def steps_of(case):
@@ -321,8 +333,8 @@ def steps_of(case):
 
 
 def pause_and_resume(case, rf):
-    run, before = begin_slowly(case, rf)
-    case.drover.must("pause", 2)
+    run, before = begin_slowly(case, rf, join=HELD_JOIN)
+    ask_during_the_join(case, "pause", 2)
     case.until(lambda: case.drover.status(2) == "paused" and not steps_of(case)["leased"])
     done, layout = steps_of(case), case.layout()
     changes = [node.changes() for node in case.nodes.all]
@@ -337,8 +349,8 @@ def pause_and_resume(case, rf):
 
 
 def stop(case, rf, is_now):
-    run, before = begin_slowly(case, rf)
-    case.drover.must("stop", 2, *(("--now", "--yes") if is_now else ()))
+    run, before = begin_slowly(case, rf, join=HELD_JOIN)
+    ask_during_the_join(case, "stop", 2, *(("--now", "--yes") if is_now else ()))
     code, out = case.drover.finish(run)
     must(code in (EARLY, ROLLED_BACK), f"exit {code}: {out[-300:]}")
     if not is_now:
@@ -349,8 +361,8 @@ def stop(case, rf, is_now):
 
 
 def roll_back_before_the_switch(case, rf):
-    run, before = begin_slowly(case, rf)
-    case.drover.must("rollback", 2, "--yes", "--quiet")
+    run, before = begin_slowly(case, rf, join=HELD_JOIN)
+    ask_during_the_join(case, "rollback", 2, "--yes", "--quiet")
     case.drover.finish(run)
     must(case.settle(2) == "rolled back" and case.layout() == before, "not as before")
     case.written_more()
@@ -382,7 +394,7 @@ def long_join(case, is_undone):
     """A JOIN that outlasts the read timeout is sent once and waited for, also by its undo."""
     case.create(1, 2, (1, 2)).fill()
     new = case.node(4)
-    new.hook("hold:1:^JOIN CLUSTER")
+    new.hook(HELD_JOIN)
     runs = [case.drover.start(*case.rebalance_args("--add", f"n4=manticore://{new.sql}?read_timeout=2", remove=(1,)))]
     case.until(lambda: case.drover.has_step_error(2, "BRAKED", "JOIN CLUSTER"), 90)
     if is_undone:
@@ -408,9 +420,10 @@ def roll_back_too_late(case):
 # --- deaths --------------------------------------------------------------------------------------
 
 def drover_killed(case, rf):
-    run, before = begin_slowly(case, rf)
+    run, before = begin_slowly(case, rf, join=HELD_JOIN)
     run.kill()
     case.drover.finish(run)
+    case.node(4).hook()
     case.written_more()
     case.drover.must("run", 2, "--yes", "--quiet")
     must(case.layout() != before, "nothing was moved")

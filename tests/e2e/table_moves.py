@@ -2,8 +2,8 @@
 """The cases of table.py that move shards while writers write."""
 from table_lib import DONE, EARLY, REFUSED, ROLLED_BACK, Failed
 
-# Slow enough to be caught in the middle of a copy.
-SLOW = ("--rate", "400", "--batch-max", "50")
+# The copy of one shard takes more than half a minute.
+SLOW = ("--rate", "10", "--batch-max", "10")
 
 
 def ready(case, shards=4, rf=2, numbers=(1, 2, 3), rows=400):
@@ -93,7 +93,7 @@ def level(case):
 def copying(case, op):
     """Some rows have been copied, and not all."""
     items = case.drover.json("status", op)["items"]
-    return items["done"] > 50
+    return items["done"] > 10
 
 
 def pause_and_resume(case):

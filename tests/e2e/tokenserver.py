@@ -72,9 +72,13 @@ def case_defaults_are_those_of_the_table():
     p = begin("-v", "--metric_host", "127.0.0.1", "--metric_port", w.statsd.port)
     wait_for("the first run ends", lambda: "tokenserver.purge.run.success:1|c" in w.statsd.lines)
     wait_for("all due records go", lambda: w.left() == 2)
-    time.sleep(0.2)  # the sleep between two runs is only in the log, which is read at the end
+    log = ""
+    for line in p.stderr:  # the sleep between two runs is only in the log
+        log += line
+        if json.loads(line)["severity"] == "DEBUG" and "ms" in json.loads(line):
+            break
     p.terminate()
-    e = end(p)
+    e = end(p, log)
     same("a day's grace: the last two stay", w.db.sql(
         f"SELECT uid FROM users WHERE uid < {NEIGHBOURS[0]} ORDER BY uid;").split(), ["101", "102"])
     fetched = [line for line in w.statsd.lines if "batch.fetched" in line]

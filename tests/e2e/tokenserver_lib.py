@@ -66,13 +66,14 @@ def begin(*args, env=None, secret=SECRET, url=None):
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
-def end(process):
+def end(process, read_before=""):
     try:
         out, log = process.communicate(timeout=END_SECONDS_MAX)
     except subprocess.TimeoutExpired:
         process.kill()
         out, log = process.communicate()
         truth("the purge ends", False, log[-2000:])
+    log = read_before + log
     is_told = any(s in text for text in (out, log)
                   for s in (SECRET, w.db.password, w.db.password_url))
     truth("no secret and no password is told", not is_told, log[-2000:])

@@ -80,25 +80,25 @@ class Node:
 
     def hook(self, text=""):
         if not self.is_real:
-            ask_peer(self.binary, {"op": "hook", "text": text}, 5.0)
+            ask_peer(self.binary, {"op": "hook", "text": text}, STATEMENT_S)
 
     def configure(self, **settings):
-        ask_peer(self.binary, {"op": "configure", **settings}, 5.0)
+        ask_peer(self.binary, {"op": "configure", **settings}, STATEMENT_S)
 
     def changes(self, clear=False):
         """Statements that changed tables or clusters, since the last clear."""
-        return ask_peer(self.binary, {"op": "log", "clear": clear}, 5.0)["log"]
+        return ask_peer(self.binary, {"op": "log", "clear": clear}, STATEMENT_S)["log"]
 
     def reads(self):
         """How many questions it was asked so far."""
-        return ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["reads"]
+        return ask_peer(self.binary, {"op": "hook", "is_look": True}, STATEMENT_S)["reads"]
 
     def rows_looked_up(self):
         """How many rows have matched conditions on the id. A real node does not tell."""
-        return 0 if self.is_real else ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["rows_looked_up"]
+        return 0 if self.is_real else ask_peer(self.binary, {"op": "hook", "is_look": True}, 30.0)["rows_looked_up"]
 
     def is_hook_met(self):
-        return ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["waiting"] == 0
+        return ask_peer(self.binary, {"op": "hook", "is_look": True}, STATEMENT_S)["waiting"] == 0
 
     # --- looking ---------------------------------------------------------------------------------
 
