@@ -87,8 +87,10 @@ static DR_UNUSED void nodes_tell(struct nodes *n, const char *verb, int k, const
 static DR_UNUSED void nodes_hook(struct nodes *n, int k, const char *action, const char *match)
 {
     char text[512], address[MT_TEXT], answer[512];
-    int bytes = snprintf(text + 4, sizeof text - 4, "{\"op\":\"hook\",\"text\":\"%s:1:%s\"}",
-                         action, match);
+    int bytes = action == NULL /* clears all hooks */
+                    ? snprintf(text + 4, sizeof text - 4, "{\"op\":\"hook\"}")
+                    : snprintf(text + 4, sizeof text - 4, "{\"op\":\"hook\",\"text\":\"%s:1:%s\"}",
+                               action, match);
     const uint32_t length = (uint32_t)bytes;
     struct sockaddr_in to = {.sin_family = AF_INET};
     memcpy(address, n->binary[k], sizeof address);

@@ -411,21 +411,38 @@ static void *write_slowly(void *arg)
     return NULL;
 }
 
+static bool is_inserting(void *arg)
+{
+    const struct nodes *n = arg;
+    MYSQL *m = plain_open(n->sql[0]);
+    bool is_found = false;
+    assert_non_null(m);
+    assert_int_equal(mysql_query(m, "SELECT * FROM @@system.sessions LIMIT 1000"), 0);
+    MYSQL_RES *r = mysql_store_result(m);
+    for (MYSQL_ROW row; !is_found && (row = mysql_fetch_row(r)) != NULL;) {
+        is_found = strstr(row[mysql_num_fields(r) - 1], "INSERT") != NULL;
+    }
+    mysql_free_result(r);
+    mysql_close(m);
+    return is_found;
+}
+
 static void statements_on_the_old_wrapper_are_waited_for(void **state)
 {
     struct nodes *n = *state;
     pthread_t thread;
     make_pair(n);
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
-    nodes_hook(n, 0, "delay=3500", "^INSERT");
+    nodes_hook(n, 0, "hold", "^INSERT");
     assert_int_equal(pthread_create(&thread, NULL, write_slowly, n), 0);
-    dr_mono_ms start = dr_mono_now();
-    (void)dr_wait_ms(300, NULL, NULL);
+    assert_true(dr_wait_ms(60000, is_inserting, n));
     FAILS(DR_BUSY, " 1 *users", n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     /* Another table's name is not this one's, though it begins alike. */
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"user\"}");
+    FAILS(DR_BUSY, " 1 *users", n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
+    nodes_hook(n, 0, NULL, NULL);
     until_done(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
-    assert_true(dr_mono_now() - start > 3000);
+    assert_int_equal(count_of(n, 0, "users"), 1);
     (void)pthread_join(thread, NULL);
     assert_int_equal(count_of(n, 1, SHARD), 1);
 }

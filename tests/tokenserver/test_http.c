@@ -258,12 +258,13 @@ static void waiting_ends_in_time_without_answers(void **state)
     must(dr_http_wait(h, 50, &a, &has, &err));
     assert_false(has);
     assert_true(dr_mono_now() - start >= 45);
-    tell_node(0, "{\"slow_ms\": 400, \"data\": [1]}");
+    tell_node(0, "{\"held\": true, \"data\": [1]}");
     start_delete(0, 1, TIMEOUT_MS, NULL);
     must(dr_http_wait(h, 0, &a, &has, &err));
     assert_false(has);
     must(dr_http_wait(h, 50, &a, &has, &err));
     assert_false(has);
+    tell_node(0, "{\"held\": false}");
     assert_int_equal(wait_answer().status, 200);
 }
 

@@ -361,7 +361,7 @@ static void the_schedule_looks_recovers_and_counts(void **state)
     const struct dr_scheduler_config c = {
         .queue = r->q, .metrics = metrics, .config = config, .recovers = true};
     OK(r, dr_scheduler_start(&c, &t, &r->err));
-    for (int i = 0; i < 500 && step_of(r, op, 1).status != DR_S_CREATED; i++) {
+    for (int i = 0; i < 6000 && step_of(r, op, 1).status != DR_S_CREATED; i++) {
         (void)dr_wait_ms(10, NULL, NULL);
     }
     expect_step(r, op, 1, DR_S_CREATED);

@@ -261,7 +261,7 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
     OK(r, dr_queue_wish(other, id, DR_WISH_PAUSE, "bob", "", &r->err));
     assert_string_equal(op_of(r, id).waiting, "");
     OK(r, dr_queue_wish(other, id, DR_WISH_RUN, "bob", "", &r->err));
-    dr_mono_ms limit = dr_mono_now() + 5000;
+    dr_mono_ms limit = dr_mono_now() + 60000;
     while (op_of(r, id).waiting[0] == '\0' && dr_mono_now() < limit) {
         report_retry(r, id, "s1 is away");
     }

@@ -5,6 +5,8 @@
 /* Every read takes a while, every batch is small: an operation that is worth interrupting. */
 #define SLOW "scan=delay:20@1+1000000"
 #define SMALL ", \"tuning\": {\"batch_items_max\": 5}"
+/* The same, but it cannot end while the test is held up. */
+#define CRAWLING ", \"tuning\": {\"batch_items_max\": 5, \"rate\": 5}"
 
 /* --- running -------------------------------------------------------------------------------------
  */
@@ -49,13 +51,16 @@ static void test_nodes_work_at_once_but_each_does_one_step_at_a_time(void **stat
     uint32_t most = 0;
     (void)state;
     make_bed(&b, SLOW, 4, 12, 240);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, CRAWLING);
     make_run(&r, &b, op);
     r.config.threads = 8;
     start_run(&r);
     while (op_now(&b, op).status != DR_O_DONE) {
         struct dr_step s[16];
         uint32_t count = steps_now(&b, op, DR_S_LEASED, s, 16);
+        if (most < 2 && count >= 2) {
+            tune(&b, op, "{\"rate\": 0}", 0);
+        }
         most = count > most ? count : most;
         for (uint32_t i = 0; i < count; i++) {
             for (uint32_t k = 0; k < i; k++) {
@@ -76,13 +81,16 @@ static void test_per_node_lets_a_node_do_more_at_once(void **state)
     uint32_t most = 0;
     (void)state;
     make_bed(&b, SLOW, 1, 6, 120);
-    int64_t op = put_drop(&b, ", \"tuning\": {\"per_node\": 3}");
+    int64_t op = put_drop(&b, ", \"tuning\": {\"per_node\": 3, \"rate\": 3}");
     make_run(&r, &b, op);
     r.config.threads = 6;
     start_run(&r);
     while (op_now(&b, op).status != DR_O_DONE) {
         struct dr_step s[8];
         uint32_t count = steps_now(&b, op, DR_S_LEASED, s, 8);
+        if (most < 2 && count >= 2) {
+            tune(&b, op, "{\"per_node\": 3, \"rate\": 0}", 0);
+        }
         most = count > most ? count : most;
         (void)dr_wait_ms(2, NULL, NULL);
     }
@@ -169,19 +177,19 @@ static void test_higher_priority_goes_first_between_steps(void **state)
     struct bed b;
     struct pool_run r;
     (void)state;
-    make_bed(&b, SLOW, 1, 10, 100);
-    int64_t low = put_drop(&b, NULL);
+    make_bed(&b, SLOW, 1, 20, 1000);
+    int64_t low = put_drop(&b, ", \"tuning\": {\"batch_items_max\": 1}"); /* a second a step */
     make_run(&r, &b, 0);
     r.config.threads = 1;
     start_run(&r);
     await_done(&b, low, 10);
     int64_t high = put_job(&b, &(struct job){.wish = DR_WISH_RUN, .priority = 50});
-    (void)await_status(&b, high, DR_O_DONE);
-    struct dr_op o = op_now(&b, low);
-    assert_true(o.count[DR_S_CREATED] > 0); /* it had to wait */
     join_run(&r);
+    expect_status(&b, high, DR_O_DONE);
+    assert_true(op_now(&b, high).items_done > 0);
+    assert_true(op_now(&b, high).ended_at < op_now(&b, low).ended_at); /* it had to wait */
     expect_status(&b, low, DR_O_DONE);
-    assert_int_equal(op_now(&b, low).items_done + op_now(&b, high).items_done, 100);
+    assert_int_equal(op_now(&b, low).items_done + op_now(&b, high).items_done, 1000);
     free_bed(&b);
 }
 
@@ -264,6 +272,7 @@ static void test_the_rate_is_not_exceeded(void **state)
     make_run(&r, &b, op);
     dr_mono_ms begin = dr_mono_now();
     start_run(&r);
+    await_done(&b, op, 1);
     (void)dr_wait_ms(1500, NULL, NULL);
     stop_run(&r);
     double seconds = (double)(dr_mono_now() - begin) / 1000.0;
@@ -392,7 +401,8 @@ static void test_a_temporary_index_is_removed_however_the_operation_ends(void **
         struct dr_cleanup c[8];
         uint32_t count = 0;
         make_bed(&b, SLOW, 2, 2, 200);
-        int64_t op = put_job(&b, &(struct job){.more = SMALL, .wish = DR_WISH_RUN, .indexes = 20});
+        int64_t op =
+            put_job(&b, &(struct job){.more = CRAWLING, .wish = DR_WISH_RUN, .indexes = 20});
         make_run(&r, &b, op);
         start_run(&r);
         await_done(&b, op, 10);
@@ -400,6 +410,8 @@ static void test_a_temporary_index_is_removed_however_the_operation_ends(void **
         assert_true(dr_memory_has_index(b.name, "drover_20"));
         if (ends[i] != DR_WISH_RUN) {
             wish(&b, op, ends[i]);
+        } else {
+            tune(&b, op, "{\"rate\": 0}", 0);
         }
         join_run(&r);
         for (int k = 1; k <= 20; k++) {
@@ -421,7 +433,7 @@ static void test_a_stop_in_the_middle_can_be_rolled_back_completely(void **state
     struct pool_run r;
     (void)state;
     make_bed(&b, SLOW, 4, 8, 2000);
-    int64_t op = put_drop(&b, SMALL);
+    int64_t op = put_drop(&b, ", \"tuning\": {\"batch_items_max\": 5, \"rate\": 100}");
     make_run(&r, &b, op);
     start_run(&r);
     await_done(&b, op, 200);

@@ -34,7 +34,7 @@ static void test_why_it_is_being_retried_is_told(void **state)
     make_bed(&b, "scan=unreachable@1", 1, 1, 20);
     int64_t op = put_drop(&b, NULL);
     make_run(&r, &b, op);
-    r.config.retry_first_ms = r.config.retry_max_ms = 1500;
+    r.config.retry_first_ms = r.config.retry_max_ms = 12000; /* the time to look at it */
     start_run(&r);
     (void)await_op(&b, op, is_waiting_for, &(enum dr_cause){DR_CAUSE_RETRY});
     assert_has(op_now(&b, op).waiting, "s1");
