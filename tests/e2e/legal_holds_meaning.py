@@ -79,6 +79,30 @@ def an_operator_that_a_job_cannot_find_is_noticed(s):
     assert "legal hold h" in said and len(s.ids("mails", "mail = 'ann'")) == 5
 
 
+@case("postgres")
+def another_login_reads_the_condition_alike_or_is_refused(s):
+    s.fill("dated", "id INT PRIMARY KEY, day date", "n, date '2024-01-01' + n", 70)
+    s.fill("secrets", "id INT PRIMARY KEY", "n", 1)
+    s.hold("day", "dated", "day = '03/02/2024' OR day = to_date('05/01/2024', 'DD/MM/YYYY')")
+    s.admin("ALTER ROLE drover SET DateStyle = 'ISO, DMY';")
+    s.purge("dated", "id > 2")
+    s.admin("ALTER ROLE drover RESET DateStyle;")
+    assert s.ids("dated") == [1, 2, 4, 61]
+    s.hold("secret", "dated", "id IN (SELECT id FROM secrets)")
+    s.sql("ALTER TABLE secrets ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;")
+    assert "legal hold secret" in s.purge("dated", "id < 3", code=REFUSED)
+
+
+@case("sqlite")
+def rows_without_a_key_stay_held_after_a_vacuum(s):
+    s.fill("loose", "id INT, account INT", "n, n % 10", 30)
+    s.fill("wanted", "id INT PRIMARY KEY", "2", 1)
+    s.hold("h", "loose", "account IN (SELECT id FROM wanted)")
+    s.sql("DELETE FROM wanted; DELETE FROM loose WHERE account = 1; VACUUM;")
+    s.purge("loose", "id < 30", "--allow-no-key")
+    assert s.ids("loose") == [2, 12, 22, 30]
+
+
 @case(*QUICK, long=ALL)
 def a_condition_on_the_clock_does_not_move_away(s):
     now = {"sqlite": "(julianday('now') - 2440587.5) * 86400", "postgres": "extract(epoch FROM now())"}.get(
@@ -157,6 +181,11 @@ def a_trigger_cannot_hide_what_it_deletes(s):
         s.sql("UPDATE evidence.papers SET account = 1 WHERE id = 1;")
     refused(None, None)
     refused("papers", "account = 4")
+    s.fill("names", "id INT PRIMARY KEY, account INT", "n, n", 5)
+    s.trigger(f"{home}.copy", "UPDATE", f"{home}.names", "UPDATE evidence.papers SET id = 9 WHERE id = OLD.id")
+    s.drover("sql", "mask", "--url", s.url, "--table", "names", "--where", "id = 4", "--mask", "account=null",
+             "--allow-triggers", "--irreversible", "--yes", code=BLOCKED)
+    assert s.ids("evidence.papers") == [1, 2, 3, 4, 5]
     if s.kind in INNODB:
         s.sql("ALTER TABLE evidence.papers ENGINE = MyISAM;")
         refused(None, None)
@@ -197,7 +226,7 @@ def rows_stay_held_when_their_partition_leaves(s):
               " (PARTITION p VALUES LESS THAN (0));")
     add(1)
     s.sql("INSERT INTO stays VALUES (101, 4), (102, 5), (103, 5);")
-    s.hold("h", "stays", "account = 4")
+    s.hold("h", "stays", "stays.account = 4")
     add(2)
     add(3)
     s.sql("INSERT INTO stays VALUES (201, 4), (202, 5), (301, 5);")
@@ -206,7 +235,9 @@ def rows_stay_held_when_their_partition_leaves(s):
     s.fill("unlike", "id INT PRIMARY KEY", "n", 3)
     s.purge("unlike", "id < 3")
     s.drop("left_1", code=REFUSED)
-    s.drop("left_2", code=REFUSED)
+    assert "under legal hold" in s.drop("left_2", code=REFUSED)
+    s.sql("ALTER TABLE left_2 ADD note INT; ALTER TABLE left_2 RENAME TO stays_old;")
+    s.drop("stays_old", code=REFUSED)
     s.drop("left_3")
     s.purge("left_1", "id < 103")
     assert s.ids("left_1") == [101, 103]
@@ -242,6 +273,10 @@ def children_are_named_or_held(s):
     assert s.ids("c_orders") == list(range(3, 50, 10)) == s.ids("c_notes")
     assert s.ids("c_items") == [*range(2, 100, 10), 200] and s.ids("c_replies") == [1, 3, 5, 7]
     s.drop("c_replies", code=REFUSED)
+    s.fill("c_later", "id INT PRIMARY KEY, item INT, FOREIGN KEY (item) REFERENCES c_items(id)", "n, 200", 2)
+    s.sql("UPDATE c_later SET item = NULL WHERE id = 2;")
+    s.purge("c_later", "id > 0", "--whole-table")
+    assert s.ids("c_later") == [1]
 
 
 class History:

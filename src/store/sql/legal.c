@@ -41,6 +41,19 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
 const struct dr_legal_ops sql_store_legal_ops = {
     .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
 
+enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
+                                   bool is_mask, struct dr_err *err)
+{
+    const enum dr_code rc = dr_sql_legal_guard(&w->table->legal, err);
+    if (rc != DR_OK || dr_sqldb_in_transaction(s->db)) {
+        return rc;
+    }
+    dr_sqldb_set_watch(s->db, NULL, NULL);
+    return dr_sql_legal_watch(
+        s->db, &w->table->legal, w->table->described,
+        is_mask || w->spec.unmasked != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+}
+
 enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
                                   uint64_t *out, struct dr_err *err)
 {

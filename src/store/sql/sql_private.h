@@ -239,6 +239,9 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
                                                uint64_t epoch);
 
 /* ---- legal.c ---- */
+/* Refuses the walk, or has its transactions watched if they could reach held rows. */
+enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
+                                   bool is_mask, struct dr_err *err);
 extern const struct dr_legal_ops sql_store_legal_ops;
 /* How many rows the walk would select, were they not held. */
 enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,

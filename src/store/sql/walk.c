@@ -202,13 +202,7 @@ enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, 
         rc = sql_store_table_usable(out->table, out->spec.allow_no_key, err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_legal_guard(&out->table->legal, err);
-    }
-    if (rc == DR_OK && !dr_sqldb_in_transaction(s->db)) {
-        const bool is_mask = r->mask != NULL || out->spec.unmasked != NULL;
-        dr_sqldb_set_watch(s->db, NULL, NULL);
-        rc = dr_sql_legal_watch(s->db, &out->table->legal, out->table->described,
-                                is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+        rc = sql_store_guard_legal(s, out, r->mask != NULL, err);
     }
     if (rc == DR_OK) {
         rc = sql_store_filter_check(out->table, r->filter, err);

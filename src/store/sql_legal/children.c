@@ -3,15 +3,17 @@
  * Runs on the connection's thread. */
 #include <string.h>
 
+#include "base/clock.h"
 #include "store/sql_legal/sql_legal_private.h"
 
-enum { DEPTH_MAX = 32, FORMS = 2 };
+enum { DEPTH_MAX = 32, FORMS = 2, FRESH_MS = 2000 };
 
 static const char *const forms[FORMS] = {"own", "held"};
 
 struct descent {
     struct dr_sqldb *db;
     bool writes_conditions;
+    bool is_later; /* the hold exists, and this login may see less than the one that added it */
     json_t *found; /* by quoted name */
     const struct dr_sql_table *path[DEPTH_MAX];
     size_t depth;
@@ -152,7 +154,8 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
         return rc;
     }
     const struct dr_sql_foreign_key *const end = t->child + t->child_count;
-    const bool is_part = d->writes_conditions && json_object_get(rows, "own") != NULL;
+    const bool is_part = d->writes_conditions && json_object_get(rows, "own") != NULL &&
+                         !(d->is_later && d->depth == 0);
     d->path[d->depth++] = t;
     for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && is_part && k < end; k++) {
         json_t *before = k->is_self ? json_copy(rows) : NULL;
@@ -162,7 +165,8 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
         json_decref(before);
     }
     for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && k < end; k++) {
-        rc = k->is_self || is_repeated(t, k) ? DR_OK : follow(d, rows, t, k, err);
+        const bool is_hidden = d->is_later && (!k->is_readable || k->columns.count == 0);
+        rc = k->is_self || is_hidden || is_repeated(t, k) ? DR_OK : follow(d, rows, t, k, err);
     }
     d->depth--;
     dr_sql_table_destroy(t);
@@ -171,8 +175,10 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
 
 enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out, struct dr_err *err)
 {
-    struct descent d = {
-        .db = db, .writes_conditions = hold_is(hold, "with_children"), .found = json_object()};
+    struct descent d = {.db = db,
+                        .writes_conditions = hold_is(hold, "with_children"),
+                        .is_later = json_object_get(hold, "children") != NULL,
+                        .found = json_object()};
     enum dr_code rc = d.found == NULL ? dr_fail_nomem(err) : descend(&d, hold, err);
     const char *key;
     json_t *child;
@@ -183,4 +189,69 @@ enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
     }
     json_decref(d.found);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static bool is_recorded(const json_t *hold, const json_t *child)
+{
+    static const char *const keys[] = {"database", "table", "held"};
+    const json_t *children = json_object_get(hold, "children");
+    for (size_t i = 0; i < json_array_size(children); i++) {
+        bool is_same = true;
+        for (size_t k = 0; k < sizeof keys / sizeof keys[0]; k++) {
+            is_same = is_same && json_equal(json_object_get(json_array_get(children, i), keys[k]),
+                                            json_object_get(child, keys[k]));
+        }
+        if (is_same) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A purge with children asks for each of its tables, so the answer lasts for a moment. If the
+ * hold's table cannot be found, the recorded children are all that is known. */
+static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err *err)
+{
+    const json_int_t until = json_integer_value(json_object_get(hold, "later_until"));
+    json_t *found = NULL;
+    if (json_object_get(hold, "children") == NULL ||
+        ((json_int_t)dr_mono_now() < until && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE)) {
+        return DR_OK;
+    }
+    enum dr_code rc = hold_find_children(db, hold, &found, err);
+    for (size_t i = json_array_size(found); i-- > 0;) {
+        const json_t *child = json_array_get(found, i);
+        (void)((json_object_get(child, "held") == NULL || is_recorded(hold, child)) &&
+               json_array_remove(found, i));
+    }
+    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED) {
+        json_decref(found);
+        return rc;
+    }
+    return json_object_update_new(hold, json_pack("{s:o, s:I}", "later", found, "later_until",
+                                                  (json_int_t)dr_mono_now() + FRESH_MS)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}
+
+enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, struct dr_err *err)
+{
+    static const char *const lists[] = {"children", "later"};
+    const enum dr_code rc = find_later(db, hold, err);
+    int bad = rc == DR_OK ? json_array_append(out, hold) : 0;
+    for (size_t n = 0; rc == DR_OK && n < sizeof lists / sizeof lists[0]; n++) {
+        const json_t *children = json_object_get(hold, lists[n]);
+        for (size_t i = 0; i < json_array_size(children); i++) {
+            json_t *child = json_copy(json_array_get(children, i));
+            if (json_object_get(hold, "oid") == NULL) {
+                (void)json_object_del(child, "oid");
+            }
+            bad |= json_object_update_new(
+                child, json_pack("{s:O*, s:O*, s:b, s:b}", "name", json_object_get(hold, "name"),
+                                 "zone", json_object_get(hold, "zone"), "certain",
+                                 hold_is(hold, "certain"), "is_child", true));
+            bad |= json_array_append_new(out, child);
+        }
+    }
+    return bad == 0 ? rc : dr_fail_nomem(err);
 }

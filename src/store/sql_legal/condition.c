@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns legal holds into a condition on the rows of one table. Runs on the connection's thread. */
 #include <string.h>
+#include <strings.h>
 
 #include "store/sql_legal/sql_legal_private.h"
 
@@ -29,6 +30,12 @@ static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED ui
     return r->parts.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
+static bool is_alike(const json_t *hold, const struct dr_sql_table *t)
+{
+    return hold_has_columns(hold, t) &&
+           json_array_size(json_object_get(hold, "columns")) == t->column_count;
+}
+
 static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
                                    const struct dr_sql_table *t, struct relation *r,
                                    struct dr_err *err)
@@ -46,8 +53,9 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
         return DR_OK;
     }
     /* Any partition may have been exchanged with a table like it. */
-    r->covers = dr_legal_names(hold, t->schema, NULL) && hold_is(hold, "is_partitioned") &&
-                t->partitions.count == 0;
+    r->covers =
+        hold_is(hold, "is_partitioned") && t->partitions.count == 0 &&
+        (dr_legal_names(hold, t->schema, NULL) || (hold_is(hold, "certain") && is_alike(hold, t)));
     return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
 }
 
@@ -77,10 +85,8 @@ static bool may_be_renamed(const json_t *hold, const struct dr_sql_table *t,
 {
     const bool is_near = dr_legal_names(hold, t->schema, NULL);
     const bool is_certain = hold_is(hold, "certain");
-    const bool is_alike = hold_has_columns(hold, t) &&
-                          json_array_size(json_object_get(hold, "columns")) == t->column_count;
     return r->is_missing && !r->covers && (is_near || is_certain) &&
-           (is_alike || (is_near && is_certain && !r->is_hidden));
+           (is_alike(hold, t) || (is_near && is_certain && !r->is_hidden));
 }
 
 /* ---- the condition ---- */
@@ -103,12 +109,31 @@ static enum dr_code refuse(struct reading *g, const char *text, struct dr_err *e
     return text == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* For a session with any settings. Never NULL for a row. */
-static void add_held(const json_t *hold, struct dr_str *out)
+/* For a statement on `table` in a session with any settings. Never NULL for a row. The condition
+ * may have the name of the hold's table in front of its columns. */
+static void add_held(const json_t *hold, const char *table, struct dr_str *out)
 {
     const char *held = dr_legal_text(hold, "held");
-    dr_sql_add_where(out, held != NULL ? held : hold_own_condition(hold));
+    const char *text = held != NULL ? held : hold_own_condition(hold);
+    const char *own = dr_legal_text(hold, "table");
+    const bool is_renamed =
+        own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
+    struct dr_str renamed = {0};
+    for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
+         last = t) {
+        const size_t quotes = t.at[0] == '"';
+        dr_str_addn(&renamed, last.at + last.len, (size_t)(t.at - last.at) - last.len);
+        if (is_renamed && t.len == strlen(own) + 2 * quotes && t.at[t.len] == '.' &&
+            strncasecmp(t.at + quotes, own, strlen(own)) == 0 && !dr_sql_token_is(last, ".")) {
+            dr_sql_quote_name(&renamed, table);
+        } else {
+            dr_str_addn(&renamed, t.at, t.len);
+        }
+    }
+    dr_sql_add_where(out, dr_str_text(&renamed));
     dr_str_add(out, held != NULL ? "" : " IS NOT FALSE");
+    out->is_short = out->is_short || renamed.is_short;
+    dr_str_fini(&renamed);
 }
 
 /* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
@@ -132,7 +157,7 @@ static void add_reader(struct reading *g, const json_t *hold)
         dr_str_add(&g->terms, " FROM ");
         hold_add_table(&g->terms, k->child_schema, k->child_table);
         dr_str_add(&g->terms, " WHERE ");
-        add_held(hold, &g->terms);
+        add_held(hold, k->child_table, &g->terms);
         dr_str_add(&g->terms, ")) IS TRUE");
         is_parent = true;
     }
@@ -169,8 +194,8 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
             dr_str_addf(&sql, "SELECT count(*) FROM %s WHERE ", g->table->quoted);
             dr_sql_add_where(&sql, slice);
             dr_str_add(&sql, " AND NOT ");
-            add_held(hold, &sql);
-            const enum dr_code rc = hold_count(g->db, NULL, &sql, &lost, err);
+            add_held(hold, g->table->name, &sql);
+            const enum dr_code rc = hold_ask(g->db, NULL, &sql, NULL, &lost, err);
             if (rc != DR_OK) {
                 return rc;
             }
@@ -184,6 +209,33 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
     return DR_OK;
 }
 
+static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *v,
+                               DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    return DR_OK;
+}
+
+/* Fails if row security may hide from this login what the condition looks up. */
+static enum dr_code check_sight(const struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    static const struct dr_sqldb_setting strict = {"SET row_security = off", "RESET row_security"};
+    struct dr_str sql = {0};
+    if (g->table->dialect != DR_SQL_POSTGRES || dr_legal_text(hold, "where") == NULL ||
+        !dr_sql_has_name(hold_own_condition(hold), "select")) {
+        return DR_OK;
+    }
+    dr_str_addf(&sql, "SELECT 1 FROM (SELECT (NULL::%s).*) ", g->table->quoted);
+    dr_sql_quote_name(&sql, g->table->name);
+    dr_str_add(&sql, " WHERE ");
+    add_held(hold, g->table->name, &sql);
+    dr_str_add(&sql, " LIMIT 0");
+    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                                         : dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0,
+                                                             NULL, ignore_row, NULL, err);
+    dr_str_fini(&sql);
+    return hold_is_rejection(rc) && rc != DR_DENIED ? DR_OK : rc;
+}
+
 static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
                              struct dr_err *err)
 {
@@ -195,7 +247,7 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
         dr_str_addf(&g->terms, "tableoid IN (%s) AND ", dr_str_text(&r->parts));
     }
     dr_str_addc(&g->terms, '(');
-    add_held(hold, &g->terms);
+    add_held(hold, g->table->name, &g->terms);
     enum dr_code rc = add_pins(g, hold, err);
     dr_str_addc(&g->terms, ')');
     g->out->name = name;
@@ -204,7 +256,10 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     if (rc == DR_OK) {
         dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
                     g->terms.is_short ? "1 = 1" : g->terms.data + from);
-        rc = hold_count(g->db, NULL, &sql, &(uint64_t){0}, err);
+        rc = hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_sight(g, hold, err);
     }
     if (!hold_is_rejection(rc)) {
         return rc == DR_OK ? compare_paths(g, hold, err) : rc;
@@ -293,9 +348,15 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     if (!dr_legal_has_holds(holds) || t->is_view) {
         return DR_OK;
     }
-    json_t *entries = hold_list_entries(holds->list);
+    json_t *entries = json_array();
+    enum dr_code rc = DR_OK;
     out->holds = holds;
-    enum dr_code rc = entries == NULL ? dr_fail_nomem(err) : add_holds(&g, entries, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds->list); i++) {
+        rc = hold_list_entries(db, json_array_get(holds->list, i), entries, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_holds(&g, entries, err);
+    }
     if (rc == DR_OK && dr_sqldb_info(db)->is_mysql) {
         rc = read_privileges(&g, err);
     }
@@ -337,7 +398,7 @@ static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table
     enum dr_code rc = dr_sql_legal_guard(l, err);
     if (rc == DR_OK && l->is_guessed) {
         dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, l->held);
-        rc = hold_count(db, NULL, &sql, &found, err);
+        rc = hold_ask(db, NULL, &sql, NULL, &found, err);
     }
     *name_out = found > 0 && l->name != NULL ? l->name : l->reader;
     if (rc == DR_OK && *name_out == NULL && l->holds != NULL &&

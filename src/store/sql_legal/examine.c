@@ -46,7 +46,6 @@ enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const c
                                 const json_t *hold, struct dr_legal_count *sum, struct dr_err *err)
 {
     const char *where = hold_own_condition(hold);
-    const char *zone = dr_legal_text(hold, "zone");
     struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT count(*), count(CASE WHEN ");
     dr_sql_add_where(&sql, where);
@@ -55,10 +54,7 @@ enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const c
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " IS NOT FALSE");
-    enum dr_code rc = sql.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sql_query_in(db, zone, NULL, sql.data, take_counts, sum, err);
-    dr_str_fini(&sql);
+    const enum dr_code rc = hold_ask(db, hold, &sql, take_counts, sum, err);
     return hold_is_rejection(rc) && rc != DR_DENIED ? (err->code = DR_INPUT) : rc;
 }
 

@@ -17,12 +17,13 @@ WITH RECURSIVE h AS (
 ), held AS (
     SELECT oid FROM attached
     UNION SELECT t.oid FROM tables t, h WHERE t.oid = ANY (h.parts)
-    -- A detached partition bears no mark. One that is not on record is known by its columns.
+    -- A detached partition bears no mark. One that is not on record is known by its columns, and by its name if it has more.
     UNION SELECT t.oid FROM tables t, h, named p
     WHERE h.name <> '' AND (p.relkind = 'p' OR p.relhassubclass) AND t.relkind = 'r' AND NOT t.relhassubclass
         AND CASE WHEN t.oid > h.newest AND NOT t.relispartition
             OR t.nspname = h.schema AND h.names -> 0 @> to_jsonb(t.relname)
-        THEN (SELECT own @> parent AND own <@ parent OR own @> (h.names -> 1) AND own <@ (h.names -> 1) FROM (
+        THEN (SELECT own @> parent AND (own <@ parent OR strpos(t.relname::text, h.name) > 0)
+            OR own @> (h.names -> 1) AND (own <@ (h.names -> 1) OR strpos(t.relname::text, h.name) > 0) FROM (
             SELECT jsonb_agg(attname) FILTER (WHERE attrelid = t.oid) AS own,
                 jsonb_agg(attname) FILTER (WHERE attrelid = p.oid) AS parent
             FROM pg_catalog.pg_attribute WHERE attrelid IN (t.oid, p.oid) AND attnum > 0 AND NOT attisdropped) columns)

@@ -42,13 +42,13 @@ static enum dr_code add_number(void *arg, const struct dr_value *v, DR_UNUSED ui
     return DR_OK;
 }
 
-enum dr_code hold_count(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql, uint64_t *sum,
-                        struct dr_err *err)
+enum dr_code hold_ask(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql,
+                      dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     enum dr_code rc = sql->is_short ? dr_fail_nomem(err)
                                     : dr_sql_query_in(db, dr_legal_text(hold, "zone"),
                                                       dr_legal_text(hold, "path"), sql->data,
-                                                      add_number, sum, err);
+                                                      row != NULL ? row : add_number, arg, err);
     dr_str_fini(sql);
     return rc;
 }
@@ -57,7 +57,7 @@ enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *e
 {
     struct dr_str sql = {0};
     dr_str_addf(&sql, "SELECT 1 FROM %s LIMIT 0", table);
-    return hold_count(db, NULL, &sql, &(uint64_t){0}, err);
+    return hold_ask(db, NULL, &sql, NULL, &(uint64_t){0}, err);
 }
 
 /* A handle of SQLite keeps what it knows of a table until the schema changes. */
@@ -72,26 +72,6 @@ const char *hold_own_condition(const json_t *hold)
     const char *own = dr_legal_text(hold, "own");
     const char *written = dr_legal_text(hold, "where");
     return own != NULL ? own : written != NULL ? written : "1 = 1";
-}
-
-json_t *hold_list_entries(const json_t *holds)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(holds); i++) {
-        json_t *hold = json_array_get(holds, i);
-        const json_t *children = json_object_get(hold, "children");
-        dr_json_push(&list, json_incref(hold));
-        for (size_t k = 0; k < json_array_size(children); k++) {
-            json_t *child = json_copy(json_array_get(children, k));
-            if (json_object_get(hold, "oid") == NULL) {
-                (void)json_object_del(child, "oid");
-            }
-            dr_json_put(&child, "name", json_incref(json_object_get(hold, "name")));
-            dr_json_put(&child, "certain", json_boolean(hold_is(hold, "certain")));
-            dr_json_push(&list, child);
-        }
-    }
-    return list;
 }
 
 bool hold_has_columns(const json_t *hold, const struct dr_sql_table *t)
@@ -144,7 +124,7 @@ static enum dr_code count_where(struct dr_sqldb *db, const json_t *hold, const c
     hold_add_table(&sql, schema, table);
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
-    const enum dr_code rc = hold_count(db, hold, &sql, out, err);
+    const enum dr_code rc = hold_ask(db, hold, &sql, NULL, out, err);
     return hold_is_rejection(rc) ? DR_OK : rc;
 }
 

@@ -29,19 +29,16 @@ enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count,
                             struct dr_err *err);
 void hold_add_table(struct dr_str *sql, const char *schema, const char *table);
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count);
-/* Runs `sql` with the hold's settings, adds the first column of its rows to *sum, and releases it.
- * `hold` may be NULL. */
-enum dr_code hold_count(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql, uint64_t *sum,
-                        struct dr_err *err);
+/* Runs `sql` with the settings of `hold`, which may be NULL, and releases it. Without `row`, the
+ * first column of each row is added to the uint64_t at `arg`. */
+enum dr_code hold_ask(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql,
+                      dr_sqldb_row_fn row, void *arg, struct dr_err *err);
 /* Fails if the table, given as SQL, cannot be read. */
 enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *err);
 /* Whether the hold has more pinned keys than every statement can carry. */
 bool hold_has_many_pins(const struct dr_sqldb *db, const json_t *hold);
 /* The condition for a session with the hold's settings. It may be NULL for a row. */
 const char *hold_own_condition(const json_t *hold);
-/* The holds and their children, each with the hold's "name" and "certain". NULL if memory is short.
- */
-json_t *hold_list_entries(const json_t *holds);
 bool hold_has_columns(const json_t *hold, const struct dr_sql_table *t);
 /* PostgreSQL: the rows of postgres_held.sql. `t` may be NULL. */
 enum { HELD_OID, HELD_QUOTED, HELD_IS_TOP, HELD_IS_GUESSED, HELD_PLACE };
@@ -72,5 +69,8 @@ enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const str
  * hold itself are then widened if its table refers to itself. */
 enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
                                 struct dr_err *err);
+/* Appends the hold and its children, each with the hold's "name" and "certain". Children that it
+ * has got since it was added are kept in the hold for a moment. */
+enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, struct dr_err *err);
 
 #endif

@@ -6,19 +6,33 @@
 
 #include "store/sql_legal/sql_legal_private.h"
 
+enum { SUMMED_ROWS_MAX = 100000 };
+
 /* ---- counting ---- */
 
 enum counting {
     COUNT_LASTING,  /* the rows that stay held as time passes */
     COUNT_NOW,      /* all held rows, in a way that indexes can serve */
     COUNT_SELECTED, /* the same without those that only their pinned keys hold */
+    SUM_VALUES,     /* a checksum of the rows of COUNT_NOW */
 };
 
-static void add_count(const json_t *hold, const char *table, const char *among,
+static enum dr_code add_row(void *arg, const struct dr_value *v, uint32_t count,
+                            DR_UNUSED struct dr_err *err)
+{
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        hash = hash * UINT64_C(1099511628211) + (uint64_t)dr_value_hash(&v[i]);
+    }
+    *(uint64_t *)arg += hash;
+    return DR_OK;
+}
+
+static void add_count(const json_t *hold, const char *what, const char *table, const char *among,
                       const char *condition, const char *test, struct dr_str *sql)
 {
     const char *name = dr_legal_text(hold, "table");
-    dr_str_addf(sql, "%sSELECT count(*) FROM %s ", sql->len > 0 ? " UNION ALL " : "", table);
+    dr_str_addf(sql, "%sSELECT %s FROM %s ", sql->len > 0 ? " UNION ALL " : "", what, table);
     dr_sql_quote_name(sql, name != NULL ? name : "drover_held");
     dr_str_add(sql, " WHERE ");
     if (among != NULL) {
@@ -39,22 +53,23 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
     const char *nulls = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "nulls");
     const char *moving = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "moving");
     const char *condition = moving != NULL ? moving : hold_own_condition(hold);
+    const char *what = how == SUM_VALUES ? "*" : "count(*)";
     struct dr_str sql = {0};
     struct dr_str keys = {0};
-    add_count(hold, table, NULL, condition, nulls != NULL ? "" : " IS NOT FALSE", &sql);
+    add_count(hold, what, table, NULL, condition, nulls != NULL ? "" : " IS NOT FALSE", &sql);
     if (nulls != NULL) {
-        add_count(hold, table, nulls, condition, " IS NULL", &sql);
+        add_count(hold, what, table, nulls, condition, " IS NULL", &sql);
     }
     for (size_t i = 0; i < json_array_size(pinned); i++) {
         dr_str_addf(&keys, "%s%s", i > 0 ? " OR " : "",
                     json_string_value(json_array_get(pinned, i)));
     }
     if (keys.len > 0) {
-        add_count(hold, table, keys.data, condition, " IS FALSE", &sql);
+        add_count(hold, what, table, keys.data, condition, " IS FALSE", &sql);
     }
     sql.is_short = sql.is_short || keys.is_short;
     dr_str_fini(&keys);
-    const enum dr_code rc = hold_count(db, hold, &sql, sum, err);
+    const enum dr_code rc = hold_ask(db, hold, &sql, how == SUM_VALUES ? add_row : NULL, sum, err);
     if (!hold_is_rejection(rc) || dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return rc;
     }
@@ -65,10 +80,9 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
 /* Appends [ENTRY, TABLE] for each table that has rows of the hold. */
 static enum dr_code locate(struct dr_sqldb *db, const json_t *hold, json_t *out, struct dr_err *err)
 {
-    json_t *one = json_pack("[O]", hold);
-    json_t *entries = one == NULL ? NULL : hold_list_entries(one);
+    json_t *entries = json_array();
     json_t *tables = json_array();
-    enum dr_code rc = entries == NULL || tables == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = hold_list_entries(db, (json_t *)hold, entries, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(entries); i++) {
         json_t *entry = json_array_get(entries, i);
         (void)json_array_clear(tables);
@@ -78,7 +92,6 @@ static enum dr_code locate(struct dr_sqldb *db, const json_t *hold, json_t *out,
             rc = json_array_append_new(out, place) == 0 ? DR_OK : dr_fail_nomem(err);
         }
     }
-    json_decref(one);
     json_decref(entries);
     json_decref(tables);
     return rc;
@@ -116,8 +129,8 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
 /* ---- transactions ----
  *
  * The state has "holds": {"hold", "table", "fires", "is_known"} by name. From the beginning of a
- * transaction it has "before": {"name", "table", "place", "how", "rows"} for each count. Tables are
- * not added up, because a trigger may write to one what it deletes from another. */
+ * transaction it has "before": {"name", "table", "place", "how", "rows", "sum"} for each count.
+ * Tables are not added up, because a trigger may write to one what it deletes from another. */
 
 static enum dr_code guard_engine(struct dr_sqldb *db, const json_t *hold, struct dr_err *err)
 {
@@ -136,32 +149,49 @@ static enum dr_code guard_engine(struct dr_sqldb *db, const json_t *hold, struct
     return rc;
 }
 
-/* Jobs do not look at many pinned keys in every batch, so such a hold's own rows must stay too. */
+/* A trigger may also overwrite rows, so a count for one has their checksum. */
+static enum dr_code note_count(struct dr_sqldb *db, const json_t *watched, json_t *place,
+                               enum counting how, json_t **counts, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    uint64_t sum = 0;
+    enum dr_code rc = count_place(db, place, how, &rows, err);
+    const bool is_summed = how == COUNT_NOW && hold_is(watched, "fires") && rows <= SUMMED_ROWS_MAX;
+    if (rc != DR_OK || rows == 0 ||
+        (is_summed && (rc = count_place(db, place, SUM_VALUES, &sum, err)) != DR_OK)) {
+        return rc;
+    }
+    dr_json_push(counts, json_pack("{s:s, s:s, s:O, s:i, s:I, s:o*}", "name",
+                                   dr_legal_text(json_array_get(place, 0), "name"), "table",
+                                   dr_legal_text(watched, "table"), "place", place, "how", (int)how,
+                                   "rows", (json_int_t)rows, "sum",
+                                   is_summed ? json_integer((json_int_t)sum) : NULL));
+    return DR_OK;
+}
+
+/* Jobs do not look at many pinned keys in every batch, so the condition of such a hold must go on
+ * selecting its rows. Children follow their parents unless a trigger reaches them. */
 static enum dr_code count_hold(struct dr_sqldb *db, const json_t *watched, json_t **counts,
                                struct dr_err *err)
 {
     const json_t *hold = json_object_get(watched, "hold");
+    const bool fires = hold_is(watched, "fires");
+    const bool may_fire = fires || !hold_is(watched, "is_known");
     json_t *places = json_array();
-    enum dr_code rc = hold_is(watched, "fires") && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB
-                          ? guard_engine(db, hold, err)
-                          : DR_OK;
+    enum dr_code rc =
+        fires && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB ? guard_engine(db, hold, err) : DR_OK;
     if (rc == DR_OK) {
         rc = locate(db, hold, places, err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
         json_t *place = json_array_get(places, i);
-        const bool is_large = hold_has_many_pins(db, json_array_get(place, 0));
-        const enum counting first =
-            is_large && !hold_is(watched, "fires") ? COUNT_SELECTED : COUNT_NOW;
-        for (enum counting how = first; rc == DR_OK && how <= (is_large ? COUNT_SELECTED : first);
-             how++) {
-            uint64_t rows = 0;
-            if ((rc = count_place(db, place, how, &rows, err)) == DR_OK && rows > 0) {
-                dr_json_push(counts, json_pack("{s:s, s:s, s:O, s:i, s:I}", "name",
-                                               dr_legal_text(hold, "name"), "table",
-                                               dr_legal_text(watched, "table"), "place", place,
-                                               "how", (int)how, "rows", (json_int_t)rows));
-            }
+        const bool is_child = hold_is(json_array_get(place, 0), "is_child");
+        const bool is_large = !is_child && hold_has_many_pins(db, json_array_get(place, 0));
+        if (may_fire || (!is_large && !is_child)) {
+            rc = note_count(db, watched, place, COUNT_NOW, counts, err);
+        }
+        if (rc == DR_OK && is_large) {
+            rc = note_count(db, watched, place, COUNT_SELECTED, counts, err);
         }
     }
     json_decref(places);
@@ -191,36 +221,50 @@ static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_e
     return json_object_set_new(state, "before", counts) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-/* The application may have deleted rows meanwhile. Then they are still missing after a rollback. */
-static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, struct dr_err *err)
+/* Whether there are fewer rows than were counted, or as many with other values. */
+static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool *out,
+                              struct dr_err *err)
 {
     const json_t *place = json_object_get(counted, "place");
+    const json_t *summed = json_object_get(counted, "sum");
     const enum counting how = (enum counting)json_integer_value(json_object_get(counted, "how"));
     const uint64_t before = (uint64_t)json_integer_value(json_object_get(counted, "rows"));
-    uint64_t after = 0;
-    uint64_t again = before;
-    enum dr_code rc = count_place(db, place, how, &after, err);
-    if (rc != DR_OK || after >= before) {
+    uint64_t rows = 0;
+    uint64_t sum = 0;
+    enum dr_code rc = count_place(db, place, how, &rows, err);
+    *out = rows < before;
+    if (rc == DR_OK && rows == before && summed != NULL) {
+        rc = count_place(db, place, SUM_VALUES, &sum, err);
+        *out = (json_int_t)sum != json_integer_value(summed);
+    }
+    return rc;
+}
+
+/* The application may have changed rows meanwhile. Then that still shows after a rollback. */
+static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, struct dr_err *err)
+{
+    const char *name = dr_legal_text(counted, "name");
+    bool is_lost = false;
+    enum dr_code rc = find_loss(db, counted, &is_lost, err);
+    if (rc != DR_OK || !is_lost) {
         return rc;
     }
     if (dr_sqldb_in_transaction(db)) {
         dr_sqldb_rollback(db);
-        again = 0;
-        if ((rc = count_place(db, place, how, &again, err)) != DR_OK) {
+        if ((rc = find_loss(db, counted, &is_lost, err)) != DR_OK) {
             return rc;
         }
-    }
-    if (again < before) {
-        return dr_fail(err, DR_BUSY, "another session has changed the rows of legal hold %s",
-                       dr_legal_text(counted, "name"));
+        if (is_lost) {
+            return dr_fail(err, DR_BUSY, "another session has changed the rows of legal hold %s",
+                           name);
+        }
     }
     return dr_fail(err, DR_REFUSED,
-                   "a batch of %s was rolled back, because legal hold %s would have had %" PRIu64
-                   " rows in %s instead of %" PRIu64
-                   "; a trigger, a rule or the hold's own condition connects the two, so leave "
-                   "those rows out of the job",
-                   dr_legal_text(counted, "table"), dr_legal_text(counted, "name"), after,
-                   json_string_value(json_array_get(place, 1)), before);
+                   "a batch of %s was rolled back, because it would have deleted, changed or "
+                   "released rows of %s under legal hold %s; a trigger, a rule or the hold's own "
+                   "condition connects the two, so leave those rows out of the job",
+                   dr_legal_text(counted, "table"),
+                   json_string_value(json_array_get(json_object_get(counted, "place"), 1)), name);
 }
 
 /* A second call at the end does nothing. */

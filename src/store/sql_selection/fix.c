@@ -159,7 +159,7 @@ static enum dr_code choose_names(struct fixing *x, struct dr_err *err)
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct dr_sql_column *c = &t->column[i];
         is_hashed[i] = !c->is_rowid && (is_hashed[i] || (!has_key && c->is_archived));
-        if (c->is_rowid && !has_key) {
+        if (c->is_rowid && !has_key && x->selection->pinned_max == 0) {
             add_key_column(x, c);
         } else if (is_hashed[i]) {
             dr_str_addf(&x->text, "%s%s", x->text.len > 0 ? ", " : "", c->name);

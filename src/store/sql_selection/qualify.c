@@ -23,7 +23,8 @@ static void add_blanks(const struct selection_tokens *k, long i, struct dr_str *
     dr_str_addn(out, from, (size_t)(k->at[i].at - from));
 }
 
-static bool may_use_zone(const struct dr_sql_table *t, const char *text)
+/* `or_dates`: or has any date or time. */
+static bool may_use_zone(const struct dr_sql_table *t, const char *text, bool or_dates)
 {
     static const char words[] =
         "select table timestamptz tstzrange timetz zone to_timestamp from_unixtime unix_timestamp";
@@ -32,8 +33,11 @@ static bool may_use_zone(const struct dr_sql_table *t, const char *text)
                              dr_sql_token_is(dr_sql_token_after(dr_sql_token_after(k)), "(");
         bool is_so = is_call || dr_sql_token_is(k, words);
         for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
-            is_so = is_so || (selection_is_name(k, c->name) &&
-                              (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz")));
+            is_so = is_so ||
+                    (selection_is_name(k, c->name) &&
+                     (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz") ||
+                      (or_dates && (strstr(c->base_type, "date") || strstr(c->base_type, "ts") ||
+                                    c->logical == DR_LOGICAL_TIMESTAMP))));
         }
         if (is_so) {
             return t->dialect != DR_SQL_SQLITE; /* whose fixed expressions name their zone */
@@ -117,34 +121,34 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
     return rc;
 }
 
-static enum dr_code take_offset(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
 {
     if (v[0].type == DR_V_TEXT) {
-        dr_str_addf(arg, " %.*s", (int)v[0].len, (const char *)v[0].data);
+        dr_str_addn(arg, v[0].data, v[0].len);
     }
     return DR_OK;
 }
 
-/* Appends the offset that the zone has at that time. The query fails for anything but a time
- * without an offset. */
-static enum dr_code add_offset(struct qualifying *x, const char *time, struct dr_str *text,
-                               struct dr_err *err)
+/* Appends a time without an offset in ISO form, with the offset that the zone has then. The query
+ * fails for anything else. */
+static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_str *text,
+                             struct dr_err *err)
 {
-    if (strlen(time) > TIME_BYTES_MAX || fnmatch("*[12][0-9][0-9][0-9]*", time, 0) != 0 ||
-        strchr(time, '\\') != NULL) {
+    if (strlen(time) > TIME_BYTES_MAX || strchr(time, '\\') != NULL ||
+        fnmatch("*@([12][0-9][0-9][0-9]|[0-9][-/.]+([0-9])[-/.][0-9])*", time, FNM_EXTMATCH) != 0) {
         return DR_OK;
     }
-    const char *sql = dr_arena_printf(
-        x->arena,
-        "SELECT to_char('%s'::timestamptz, 'TZH:TZM') WHERE '%s +00'::timestamptz IS NOT NULL",
-        time, time);
+    const char *sql = dr_arena_printf(x->arena,
+                                      "SELECT '%s'::timestamp || to_char('%s'::timestamptz, "
+                                      "'TZH:TZM') WHERE '%s +00'::timestamptz IS NOT NULL",
+                                      time, time, time);
     return sql == NULL ? dr_fail_nomem(err)
                        : forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
-                                                 take_offset, text, err));
+                                                 take_time, text, err));
 }
 
-/* PostgreSQL reads a literal before the statement can change the zone. It ignores an offset where
+/* PostgreSQL reads a literal with the session's zone and DateStyle. It ignores an offset where
  * the type has none, so only texts must stay as they are. A range or an array has several times. */
 static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *text,
                                   bool *is_good_out, struct dr_err *err)
@@ -154,17 +158,20 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
     enum dr_code rc = DR_OK;
     struct dr_str garbled = {0}; /* with a letter for each time, which only a text accepts */
     bool is_text = true;
+    bool has_time = false;
     for (const char *at = literal.at; rc == DR_OK && at < literal.at + literal.len;) {
         const size_t len = strcspn(at, ends);
         const char *piece = dr_arena_printf(x->arena, "%.*s", (int)len, at);
-        const size_t before = text->len + len;
-        dr_str_addn(text, at, len);
-        rc = piece == NULL ? dr_fail_nomem(err) : add_offset(x, piece, text, err);
-        dr_str_addf(&garbled, "%s%c", text->len > before || piece == NULL ? "q" : piece, at[len]);
+        const size_t before = text->len;
+        rc = piece == NULL ? dr_fail_nomem(err) : add_time(x, piece, text, err);
+        const bool is_time = text->len > before;
+        has_time = has_time || is_time;
+        dr_str_addn(text, at, is_time ? 0 : len);
+        dr_str_addf(&garbled, "%s%c", is_time || piece == NULL ? "q" : piece, at[len]);
         dr_str_addc(text, at[len]);
         at += len + 1;
     }
-    if (rc == DR_OK && text->len > literal.len) {
+    if (rc == DR_OK && has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
         rc = garbled.is_short ? dr_fail_nomem(err) : try_instead(x, i, garbled.data, &is_text, err);
     }
     dr_str_fini(&garbled);
@@ -178,7 +185,7 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
         return DR_OK;
     }
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
-    const bool has_times = is_postgres && may_use_zone(t, *text);
+    const bool has_times = is_postgres && may_use_zone(t, *text, true);
     const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
     struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
     struct dr_str instead = {0};
@@ -291,7 +298,7 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
     struct selection_tokens k;
     struct dr_str out = {0};
-    if (!may_use_zone(t, text)) {
+    if (!may_use_zone(t, text, false)) {
         return dr_arena_printf(a, "(%s) IS NOT FALSE", text);
     }
     dr_str_addf(&out, "CASE WHEN %s = '%s' THEN (%s) IS NOT FALSE ELSE ",
