@@ -66,15 +66,26 @@ STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account test_fleet_verify test_worker_seeds "
                 "test_shard_store_trouble test_fleet")
 ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
-# These mostly wait for servers that were killed, or repeat one path hundreds of times. `make soak` adds ASan.
-ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", "test_queue_io"}
+# These mostly wait for servers that were killed, or repeat a few paths hundreds of times. `make soak` adds ASan.
+ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", "test_queue_io",
+              "test_queue_trouble", "test_shard_ops", "test_fleet"}
 # No C program tests most of the code behind these, so `make test` runs them under ASan.
 # `make soak` runs every script so.
 UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
                         "policies)")
-# The matrix only meets stand-ins. The others repeat at length what test_nights, test_mongodb_filters and
-# test_queue_trouble show.
-ONLY_IN_SOAK = {"crash table manticore", "e2e test_week", "e2e test_mongodb_windows", "plain test_queue_io"}
+# Each of these, and the tests of `make test` that run the same code.
+ONLY_IN_SOAK = {
+    "crash table manticore": "test_manticore_store, test_plan_manticore",
+    "e2e test_table_manticore": "test_manticore_store, test_plan_manticore",
+    "crash table": "test_table, test_fleet",
+    "e2e test_table_life": "test_table_distribute, test_table_reshard",
+    "crash mongodb": "test_mongodb_faults",
+    "e2e test_mongodb_windows": "test_mongodb_filters",
+    "e2e test_sql_indexes": "test_sql_walk, test_sql_plan",
+    "e2e test_export_readers": "test_export",
+    "e2e test_week": "test_nights",
+    "plain test_queue_io": "test_queue_trouble",
+}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(subject|erasure|policies|legal_holds_sql|daemons|table|sql|"
                   "tokenserver|mongodb|points|page|docs|released|cluster|nights)|"

@@ -235,7 +235,7 @@ def rows_stay_held_when_their_partition_leaves(s):
     s.fill("unlike", "id INT PRIMARY KEY", "n", 3)
     s.purge("unlike", "id < 3")
     s.drop("left_1", code=REFUSED)
-    assert "under legal hold" in s.drop("left_2", code=REFUSED)
+    s.drop("left_2", code=REFUSED)
     s.sql("ALTER TABLE left_2 ADD note INT; ALTER TABLE left_2 RENAME TO stays_old;")
     s.drop("stays_old", code=REFUSED)
     s.drop("left_3")

@@ -355,8 +355,9 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
     }
     if (rc == DR_OK && c->range->before_commit != NULL) {
         mark_stayers(c);
-        rc = dr_sqldb_watch(c->store->db, true, err); /* before anything commits elsewhere */
-        rc = rc == DR_OK ? c->range->before_commit(c->range->arg, err) : rc;
+        if ((rc = dr_sqldb_watch(c->store->db, true, err)) == DR_OK) { /* it commits elsewhere */
+            rc = c->range->before_commit(c->range->arg, err);
+        }
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.erase.deleted", err);
