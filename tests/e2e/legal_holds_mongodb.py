@@ -58,6 +58,14 @@ def a_hold_in_mid_run_and_a_renamed_collection(s):
     same(s.drover.json(*s.words(*by_age("renamed")))["held"], len(there) - 10)
 
 
+def an_archive_from_before_a_renaming_stays(s):
+    s.fill("orders", orders(20), "at")
+    same(s.purge(*by_age("orders")), 10)
+    s.client.admin(renameCollection=f"{DB}.orders", to=f"{DB}.renamed")
+    hold(s, "four", "--collection", "renamed", "--filter", "{account: 4}")
+    s.drover.run("archive", "expire", "1", "--yes", exit_code=REFUSED)
+
+
 def held_files_keep_their_chunks(s):
     s.fill("fs.files", ({"_id": n, "owner": n % 2, "uploadDate": date(100 if n else 0)} for n in range(6)),
            "uploadDate")
@@ -138,7 +146,7 @@ def a_hold_means_the_same_to_every_job(s):
 
 if __name__ == "__main__":
     sys.exit(run_cases([held_documents_stay_in_a_purge_and_a_drop, a_hold_in_mid_run_and_a_renamed_collection,
-                        held_files_keep_their_chunks, held_measurements_stay,
+                        an_archive_from_before_a_renaming_stays, held_files_keep_their_chunks, held_measurements_stay,
                         a_count_follows_a_renaming_and_sees_every_loss,
                         what_the_server_removes_is_warned_of_and_left_to_health, an_id_is_held_in_each_of_its_types,
                         a_hold_means_the_same_to_every_job]))

@@ -352,6 +352,8 @@ def the_record_is_kept_and_mistakes_are_refused(s):
     s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "", "--reason", "r",
              code=INPUT)
     first = s.hold("h", "recorded", "account = 4")
+    assert s.data in s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "account = 4",
+                              "--reason", "r")
     assert s.hold("h", "recorded", "account = 4") == first
     s.hold("h", "recorded", "account = 5", code=INPUT)
     s.drover("legal-hold", "release", "h", "--reason", "settled")
