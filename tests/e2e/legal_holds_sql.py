@@ -127,10 +127,13 @@ def tenant_drop_leaves_held_rows_and_their_parents(s):
 @case(*QUICK, long=ALL)
 def nothing_held_goes_once_add_has_returned(s):
     s.accounts("live", 900)
-    with running(DROVER, "--data", s.data, *s.job("live", "id < 900"), "--rate", "100", "--batch-max", "10") as purge:
-        until(lambda: os.path.exists(s.data + "/archive/op-1"))
+    with running(DROVER, "--data", s.data, *s.job("live", "id < 900"), "--rate", "4", "--batch-max", "10") as purge:
+        until(lambda: s.ids("live", "id = 1") == [])
         s.hold("late", "live", "account < 5")
         there = s.ids("live", "account < 5")
+        until(lambda: s.ids("live", f"id = {there[0] // 10 * 10 + 5}") == [])
+        s.hold("late", "live", "account < 5")  # does not wait for the step that obeys it
+        assert s.ids("live", "id = 899") == [899]
         s.drover("tune", "1", "--rate", "0")
         assert purge.wait(120) == 0
     assert there and s.ids("live") == there

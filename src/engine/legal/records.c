@@ -340,7 +340,8 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
 }
 
 /* A step reads the holds after it was leased, and is given back before its next batch if they have
- * changed. So only the leases that exist now can still commit without the hold. */
+ * changed. So only the leases that existed with the hold's commit can still commit without the
+ * hold. */
 static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
@@ -349,7 +350,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
     if (!dr_queue_is_shared(q) && !dr_queue_is_owned(q, holder, sizeof holder)) {
         return DR_OK; /* any leases are those of a process that has died */
     }
-    enum dr_code rc = dr_queue_deleting_steps(q, &steps, err);
+    enum dr_code rc = dr_queue_deleting_steps(q, a->row.name, &steps, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps);) {
         const json_t *step = json_array_get(steps, i);
         const char *url = dr_legal_text(step, "store");
@@ -405,7 +406,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
         rc = keep(q, &a, err);
     }
     if (rc == DR_OK) {
-        rc = await_batches(q, &a, err); /* at once: later leases would be awaited in vain */
+        rc = await_batches(q, &a, err);
     }
     if (rc == DR_OK && (rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err)) != DR_OK) {
         dr_wrap(err, "legal hold %s is stored, but has no copy yet; add it again", a.row.name);

@@ -47,8 +47,10 @@ struct dr_legal_watch {
 };
 struct dr_legal_watch *dr_queue_legal_watch(struct dr_queue *q);
 
-/* The steps that could be deleting now: [{"operation", "step", "token", "store"}]. */
-DR_MUST enum dr_code dr_queue_deleting_steps(struct dr_queue *q, json_t **out, struct dr_err *err);
+/* The steps that could still be deleting without that hold: [{"operation", "step", "token",
+ * "store"}]. */
+DR_MUST enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_t **out,
+                                             struct dr_err *err);
 /* Whether one of those still has the same lease. */
 DR_MUST enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,
                                                 struct dr_err *err);

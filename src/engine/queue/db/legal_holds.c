@@ -14,6 +14,21 @@ struct hold_work {
     const char *line;
 };
 
+#define DELETING_STEPS                                                                             \
+    " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE"    \
+    " o.steps_leased>0 AND s.status={leased} AND s.is_undo=0 AND s.kind<>{kind_verify}"
+
+/* A later lease reads the hold, so only those that exist in this transaction can lack it. */
+static enum dr_code note_leases(struct dr_queue *q, const struct dr_legal_row *r,
+                                struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark) SELECT o.id, ?, ?,"
+        " 'a legal hold was added while a step ran', 'hold_awaits', s.id, s.lease_token, "
+        "?" DELETING_STEPS;
+    return dr_q_run(&q->w, err, sql, "iss", dr_queue_now(q), r->added_by, r->name);
+}
+
 static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] =
@@ -29,7 +44,10 @@ static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr
     if (rc == DR_OK && changed == 0) {
         return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
     }
-    return rc == DR_OK ? dr_q_audit(q, 0, r->added_by, w->line, err) : rc;
+    if (rc != DR_OK || (rc = note_leases(q, r, err)) != DR_OK) {
+        return rc;
+    }
+    return dr_q_audit(q, 0, r->added_by, w->line, err);
 }
 
 enum dr_code dr_queue_add_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
@@ -180,14 +198,15 @@ static void take_step(struct queue_statement *st, void *arg)
                                 json_string_nocheck(dr_q_text(st, 3))));
 }
 
-enum dr_code dr_queue_deleting_steps(struct dr_queue *q, json_t **out, struct dr_err *err)
+enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_t **out,
+                                     struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT o.id, s.id, s.lease_token, o.store_url FROM operations o JOIN steps s ON"
-        " s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE o.steps_leased>0 AND"
-        " s.status={leased} AND s.is_undo=0 AND s.kind<>{kind_verify}";
+        "SELECT o.id, s.id, s.lease_token, o.store_url" DELETING_STEPS
+        " AND EXISTS(SELECT 1 FROM audit a WHERE a.op_id=o.id AND a.event='hold_awaits' AND"
+        " a.step_id=s.id AND a.items=s.lease_token AND a.mark=?)";
     *out = json_array();
-    enum dr_code rc = dr_q_each(&q->r, take_step, out, err, sql, "");
+    enum dr_code rc = dr_q_each(&q->r, take_step, out, err, sql, "s", name);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
