@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from legal_holds_site import open_site
-from sql_site import BLOCKED, DROVER, REFUSED
+from sql_site import BLOCKED, DROVER, REFUSED, running, until
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
 
 QUICK = ("sqlite", "postgres")
@@ -88,9 +88,21 @@ def another_login_reads_the_condition_alike_or_is_refused(s):
     s.purge("dated", "id > 2")
     s.admin("ALTER ROLE drover RESET DateStyle;")
     assert s.ids("dated") == [1, 2, 4, 61]
-    s.hold("secret", "dated", "id IN (SELECT id FROM secrets)")
+    s.sql("CREATE FUNCTION is_secret(int) RETURNS bool LANGUAGE plpgsql STRICT"
+          " AS 'BEGIN RETURN $1 IN (SELECT id FROM secrets); END';")
+    s.hold("secret", "dated", "is_secret(id)")
     s.sql("ALTER TABLE secrets ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;")
     assert "legal hold secret" in s.purge("dated", "id < 3", code=REFUSED)
+
+
+@case("postgres")
+def a_time_that_the_clocks_skip_keeps_its_meaning(s):
+    s.fill("skipped", "id INT PRIMARY KEY, at timestamptz",
+           "n, timestamptz '2018-11-04 00:30+00' + n * '1h'::interval", 4)
+    with s.zone("America/Sao_Paulo"):
+        s.hold("h", "skipped", "at < '2018-11-04'")
+    s.purge("skipped", "id < 4")
+    assert s.ids("skipped") == [1, 2, 4]
 
 
 @case("sqlite")
@@ -277,6 +289,42 @@ def children_are_named_or_held(s):
     s.sql("UPDATE c_later SET item = NULL WHERE id = 2;")
     s.purge("c_later", "id > 0", "--whole-table")
     assert s.ids("c_later") == [1]
+    s.sql("ALTER TABLE c_accounts ADD up INT REFERENCES c_accounts(id);" if s.kind in QUICK else
+          "ALTER TABLE c_accounts ADD up INT, ADD FOREIGN KEY (up) REFERENCES c_accounts(id);")
+    s.sql("UPDATE c_accounts SET up = 4 WHERE id = 5;")
+    s.purge("c_accounts", "id < 7", "--with-children")
+    assert s.ids("c_accounts") == [4, 5, 7, 8, 9, 10]
+    s.drover("health")
+
+
+@case("sqlite", long=ALL)
+def children_are_found_through_cycles_and_many_paths(s):
+    s.fill("level0", "id INT PRIMARY KEY, a INT, b INT", "n, n, n", 3)
+    for n in range(1, 5):
+        keys = "".join(f", FOREIGN KEY ({column}) REFERENCES level{n - 1}(id)" for column in "ab")
+        s.fill(f"level{n}", "id INT PRIMARY KEY, a INT, b INT" + keys, "n, n, n", 3)
+    s.sql("UPDATE level2 SET b = 1 WHERE id = 2;")
+    s.sql("ALTER TABLE level0 ADD back INT REFERENCES level2(id);" if s.kind in QUICK else
+          "ALTER TABLE level0 ADD back INT, ADD FOREIGN KEY (back) REFERENCES level2(id);")
+    s.sql("INSERT INTO level0 VALUES (4, 0, 0, 2);")
+    assert s.hold("h", "level0", "id = 1", "--with-children")["items"] == 2 + 1 + 2 + 2 + 2
+    s.purge("level4", "id > 0", "--whole-table")
+    assert s.ids("level4") == [1, 2]
+
+
+@case("postgres", long=SERVERS)
+def the_applications_updates_do_not_stop_a_job_with_a_trigger(s):
+    s.schema("aside")
+    s.accounts("busy", 20)
+    s.accounts("aside.entries", 20)
+    s.sql("CREATE TABLE aside.trail (id INT);")
+    s.trigger("aside.leave_trail", "DELETE", "aside.entries", "INSERT INTO aside.trail VALUES (OLD.id)")
+    s.hold("h", "busy", f"{'public' if s.kind == 'postgres' else 'drover'}.busy.id > 0")
+    job = *s.job("entries", "id < 20"), "--database", "aside", "--allow-triggers", "--irreversible"
+    with running(DROVER, "--data", s.data, *job, env=dict(os.environ, DROVER_FAULT="store.sql.erase.deleted=delay:300")
+                 ) as purge:
+        until(lambda: s.sql("UPDATE busy SET account = account + 1;") or purge.poll() is not None)
+    assert (purge.returncode, s.ids("aside.entries")) == (0, [20])
 
 
 class History:

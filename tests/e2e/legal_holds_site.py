@@ -42,13 +42,13 @@ class HoldSite(Site):
         return f"{self.url.rpartition('/')[0]}/{name}"
 
     @contextlib.contextmanager
-    def zone(self):
-        """New sessions begin nine hours east of UTC."""
+    def zone(self, named="Asia/Tokyo"):
+        """New sessions begin nine hours east of UTC, or on PostgreSQL in the named zone."""
         if self.kind == "sqlite":
             yield
             return
         change = "ALTER ROLE drover SET TimeZone = '{}';" if self.kind == "postgres" else "SET GLOBAL time_zone = '{}';"
-        self.admin(change.format("Asia/Tokyo" if self.kind == "postgres" else "+09:00"))
+        self.admin(change.format(named if self.kind == "postgres" else "+09:00"))
         try:
             yield
         finally:

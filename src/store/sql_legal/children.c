@@ -3,20 +3,21 @@
  * Runs on the connection's thread. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "store/sql_legal/sql_legal_private.h"
 
-enum { DEPTH_MAX = 32, FORMS = 2, FRESH_MS = 2000 };
+enum { DEPTH_MAX = 1000, FORMS = 2, FRESH_MS = 2000 };
 
 static const char *const forms[FORMS] = {"own", "held"};
 
 struct descent {
     struct dr_sqldb *db;
-    bool writes_conditions;
-    bool is_later; /* the hold exists, and this login may see less than the one that added it */
-    json_t *found; /* by quoted name */
-    const struct dr_sql_table *path[DEPTH_MAX];
-    size_t depth;
+    bool is_strict;              /* a child that this login cannot read is a failure */
+    json_t *found;               /* the rows to hold, by table */
+    json_t *owned;               /* those of them whose own children are held too */
+    struct dr_sql_table **table; /* of `owned`; children first, unless they form a cycle */
+    size_t count, room, depth;
 };
 
 /* The rows of the child that refer to a row for which `condition` is true or NULL. */
@@ -82,49 +83,29 @@ static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_ta
     return rc;
 }
 
-static bool is_on_path(const struct descent *d, const char *schema, const char *name)
+/* A table's member in one of the descent's lists, which is added if it is missing. NULL when memory
+ * is short. */
+static json_t *rows_of(json_t *list, const char *schema, const char *name)
 {
-    for (size_t i = 0; i < d->depth; i++) {
-        if (strcmp(d->path[i]->schema, schema) == 0 && strcmp(d->path[i]->listed_name, name) == 0) {
-            return true;
-        }
+    char *key = dr_asprintf("%s.%s", schema, name);
+    json_t *rows = key == NULL ? NULL : json_object_get(list, key);
+    if (key != NULL && rows == NULL) {
+        rows = json_pack("{s:s, s:s}", "database", schema, "table", name);
+        rows = json_object_set_new(list, key, rows) == 0 ? rows : NULL;
     }
-    return false;
+    dr_free(key);
+    return rows;
 }
 
-static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err);
-
-/* A reference that is only set to NULL does not make its row a part of the held one, so it is held
- * but its own children are not. */
-static enum dr_code follow(struct descent *d, const json_t *parents, const struct dr_sql_table *t,
-                           const struct dr_sql_foreign_key *k, struct dr_err *err)
+static json_t *children_of(json_t *list, const struct dr_sql_foreign_key *k)
 {
-    const char *schema = k->root_table != NULL ? k->root_schema : k->child_schema;
-    const char *name = k->root_table != NULL ? k->root_table : k->child_table;
-    char *key = dr_asprintf("%s.%s", schema, name);
-    json_t *rows = json_pack("{s:s, s:s}", "database", schema, "table", name);
-    json_t *all = key == NULL ? NULL : json_object_get(d->found, key);
-    const bool is_new = all == NULL;
-    enum dr_code rc = DR_OK;
-    if (key == NULL || rows == NULL ||
-        (is_new && json_object_set_new(d->found, key, all = json_copy(rows)) != 0)) {
-        rc = dr_fail_nomem(err);
-    } else if (d->writes_conditions) {
-        rc = k->columns.count > 0 && k->is_readable
-                 ? widen(rows, parents, t, k, err)
-                 : dr_fail(err, DR_DENIED, "%s refers to %s, and this login cannot read it", key,
-                           t->name);
-    }
-    if (rc == DR_OK && (is_new || d->writes_conditions) && k->is_readable &&
-        k->on_delete != DR_SQL_SET_NULL && !is_on_path(d, schema, name)) {
-        rc = descend(d, rows, err);
-    }
-    if (rc == DR_OK && d->writes_conditions) {
-        rc = widen(all, rows, t, NULL, err);
-    }
-    json_decref(rows);
-    dr_free(key);
-    return rc;
+    return k->root_table != NULL ? rows_of(list, k->root_schema, k->root_table)
+                                 : rows_of(list, k->child_schema, k->child_table);
+}
+
+static bool is_visible(const struct dr_sql_foreign_key *k)
+{
+    return k->is_readable && k->columns.count > 0;
 }
 
 /* A partition repeats the foreign keys of its table. */
@@ -141,45 +122,94 @@ static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreig
     return false;
 }
 
+/* Reads each table once. A reference that is only set to NULL does not make its row a part of the
+ * held one, so it is held but its own children are not. */
 static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
 {
     struct dr_sql_table *t = NULL;
     enum dr_code rc =
-        d->depth == DEPTH_MAX
+        rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0 ? dr_fail_nomem(err)
+        : ++d->depth > DEPTH_MAX
             ? dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
                       DEPTH_MAX)
             : dr_sql_table_read(d->db, dr_legal_text(rows, "database"),
                                 dr_legal_text(rows, "table"), DR_SQL_CHILDREN, &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    const struct dr_sql_foreign_key *const end = t->child + t->child_count;
-    const bool is_part = d->writes_conditions && json_object_get(rows, "own") != NULL &&
-                         !(d->is_later && d->depth == 0);
-    d->path[d->depth++] = t;
-    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && is_part && k < end; k++) {
-        json_t *before = k->is_self ? json_copy(rows) : NULL;
-        rc = !k->is_self      ? DR_OK
-             : before == NULL ? dr_fail_nomem(err)
-                              : widen(rows, before, t, k, err);
-        json_decref(before);
-    }
-    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && k < end; k++) {
-        const bool is_hidden = d->is_later && (!k->is_readable || k->columns.count == 0);
-        rc = k->is_self || is_hidden || is_repeated(t, k) ? DR_OK : follow(d, rows, t, k, err);
+    for (uint32_t i = 0; rc == DR_OK && t != NULL && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        if (!k->is_self && children_of(d->found, k) == NULL) {
+            rc = dr_fail_nomem(err);
+        } else if (!is_visible(k) && d->is_strict) {
+            rc = dr_fail(err, DR_DENIED, "%s.%s refers to %s, and this login cannot read it",
+                         k->child_schema, k->child_table, t->name);
+        } else if (is_visible(k) && k->on_delete != DR_SQL_SET_NULL &&
+                   !hold_is(children_of(d->owned, k), "is_seen")) {
+            rc = descend(d, children_of(d->owned, k), err);
+        }
     }
     d->depth--;
-    dr_sql_table_destroy(t);
+    if (rc != DR_OK || !DR_ARRAY_GROW(d->table, d->count, d->room)) {
+        dr_sql_table_destroy(t);
+        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    d->table[d->count++] = t;
+    return DR_OK;
+}
+
+/* The conditions of a table's parents are complete, so its own are too. Passes them on. */
+static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, json_t *rows,
+                            struct dr_err *err)
+{
+    const struct dr_sql_foreign_key *const end = t->child + t->child_count;
+    const bool needs_tree = json_object_get(rows, "own") != NULL && !hold_is(rows, "is_tree");
+    enum dr_code rc = DR_OK;
+    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && needs_tree && k < end; k++) {
+        if (k->is_self && is_visible(k)) {
+            json_t *before = json_copy(rows);
+            rc = before == NULL || json_object_set_new(rows, "is_tree", json_true()) != 0
+                     ? dr_fail_nomem(err)
+                     : widen(rows, before, t, k, err);
+            json_decref(before);
+        }
+    }
+    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && k < end; k++) {
+        if (!k->is_self && is_visible(k) && !is_repeated(t, k)) {
+            const bool is_part =
+                k->on_delete != DR_SQL_SET_NULL && hold_is(children_of(d->owned, k), "is_seen");
+            rc = widen(children_of(is_part ? d->owned : d->found, k), rows, t, k, err);
+        }
+    }
+    return rc;
+}
+
+/* Parents come first. What reaches a table later, by a cycle, is held but not followed again. */
+static enum dr_code write_conditions(struct descent *d, json_t *hold, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = d->count; rc == DR_OK && i-- > 0;) {
+        const struct dr_sql_table *t = d->table[i];
+        json_t *owned = rows_of(d->owned, t->schema, t->name);
+        const bool is_root = i + 1 == d->count;
+        (void)json_object_del(owned, "is_seen");
+        rc = pass_on(d, t, is_root ? hold : owned, err);
+        if (rc == DR_OK && !is_root) {
+            rc = widen(rows_of(d->found, t->schema, t->name), owned, t, NULL, err);
+        }
+    }
     return rc;
 }
 
 enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out, struct dr_err *err)
 {
+    const bool is_held = hold_is(hold, "with_children");
     struct descent d = {.db = db,
-                        .writes_conditions = hold_is(hold, "with_children"),
-                        .is_later = json_object_get(hold, "children") != NULL,
-                        .found = json_object()};
-    enum dr_code rc = d.found == NULL ? dr_fail_nomem(err) : descend(&d, hold, err);
+                        .is_strict = is_held && json_object_get(hold, "children") == NULL,
+                        .found = json_object(),
+                        .owned = json_object()};
+    enum dr_code rc = descend(
+        &d, rows_of(d.owned, dr_legal_text(hold, "database"), dr_legal_text(hold, "table")), err);
+    if (rc == DR_OK && is_held) {
+        rc = write_conditions(&d, hold, err);
+    }
     const char *key;
     json_t *child;
     *out = json_array();
@@ -187,19 +217,26 @@ enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
     {
         dr_json_push(out, json_incref(child));
     }
+    while (d.count > 0) {
+        dr_sql_table_destroy(d.table[--d.count]);
+    }
+    dr_free((void *)d.table);
     json_decref(d.found);
+    json_decref(d.owned);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
-static bool is_recorded(const json_t *hold, const json_t *child)
+/* Whether one of the hold's records is the same in the first `count` of these. */
+static bool is_recorded(const json_t *hold, const json_t *child, size_t count)
 {
     static const char *const keys[] = {"database", "table", "held"};
     const json_t *children = json_object_get(hold, "children");
-    for (size_t i = 0; i < json_array_size(children); i++) {
+    for (size_t i = 0; i <= json_array_size(children); i++) {
+        const json_t *record = i == 0 ? hold : json_array_get(children, i - 1);
         bool is_same = true;
-        for (size_t k = 0; k < sizeof keys / sizeof keys[0]; k++) {
-            is_same = is_same && json_equal(json_object_get(json_array_get(children, i), keys[k]),
-                                            json_object_get(child, keys[k]));
+        for (size_t k = 0; k < count; k++) {
+            is_same = is_same &&
+                      json_equal(json_object_get(record, keys[k]), json_object_get(child, keys[k]));
         }
         if (is_same) {
             return true;
@@ -218,13 +255,20 @@ static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err 
         ((json_int_t)dr_mono_now() < until && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE)) {
         return DR_OK;
     }
-    enum dr_code rc = hold_find_children(db, hold, &found, err);
+    json_t *root = json_copy(hold); /* its table may have come to refer to itself */
+    enum dr_code rc = root == NULL ? dr_fail_nomem(err) : hold_find_children(db, root, &found, err);
+    dr_json_push(&found,
+                 json_pack("{s:O, s:O, s:O*, s:O*}", "database", json_object_get(root, "database"),
+                           "table", json_object_get(root, "table"), "own",
+                           json_object_get(root, "own"), "held", json_object_get(root, "held")));
+    json_decref(root);
     for (size_t i = json_array_size(found); i-- > 0;) {
-        const json_t *child = json_array_get(found, i);
-        (void)((json_object_get(child, "held") == NULL || is_recorded(hold, child)) &&
+        json_t *child = json_array_get(found, i);
+        (void)json_object_set_new(child, "is_again", json_boolean(is_recorded(hold, child, 2)));
+        (void)((json_object_get(child, "held") == NULL || is_recorded(hold, child, 3)) &&
                json_array_remove(found, i));
     }
-    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED) {
+    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED && rc != DR_INPUT) {
         json_decref(found);
         return rc;
     }

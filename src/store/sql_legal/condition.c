@@ -215,20 +215,23 @@ static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_va
     return DR_OK;
 }
 
-/* Fails if row security may hide from this login what the condition looks up. */
+/* Fails if row security may hide from this login what the condition looks up. That of the table
+ * itself does no harm, so a row of NULLs then stands in for it. */
 static enum dr_code check_sight(const struct reading *g, const json_t *hold, struct dr_err *err)
 {
     static const struct dr_sqldb_setting strict = {"SET row_security = off", "RESET row_security"};
+    const struct dr_sql_table *t = g->table;
     struct dr_str sql = {0};
-    if (g->table->dialect != DR_SQL_POSTGRES || dr_legal_text(hold, "where") == NULL ||
-        !dr_sql_has_name(hold_own_condition(hold), "select")) {
+    if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
         return DR_OK;
     }
-    dr_str_addf(&sql, "SELECT 1 FROM (SELECT (NULL::%s).*) ", g->table->quoted);
-    dr_sql_quote_name(&sql, g->table->name);
-    dr_str_add(&sql, " WHERE ");
-    add_held(hold, g->table->name, &sql);
-    dr_str_add(&sql, " LIMIT 0");
+    dr_str_add(&sql, "SELECT ");
+    add_held(hold, t->name, &sql);
+    dr_str_addf(&sql, t->has_row_security ? " FROM (SELECT (NULL::%s).*) " : " FROM %s", t->quoted);
+    if (t->has_row_security) {
+        dr_sql_quote_name(&sql, t->name);
+    }
+    dr_str_add(&sql, " LIMIT 1");
     const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
                                          : dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0,
                                                              NULL, ignore_row, NULL, err);

@@ -138,22 +138,25 @@ static bool was_copy(const json_t *hold, const char *schema, const char *table)
     return is_so && dr_legal_names(hold, schema, NULL);
 }
 
+/* In another database, a tenant may have the same keys, or rows that have changed here since. */
 enum dr_code hold_has_moved_to(struct dr_sqldb *db, const json_t *hold, const char *schema,
                                const char *table, bool *out, struct dr_err *err)
 {
-    static const char *const samples[] = {"sample", "sample_keys"};
-    const size_t count =
-        dr_legal_names(hold, schema, NULL) ? 2 : 1; /* tenants have the same keys */
+    const char *const sample[] = {dr_legal_text(hold, "sample"),
+                                  dr_legal_text(hold, "sample_keys")};
+    const bool is_near = dr_legal_names(hold, schema, NULL);
     enum dr_code rc = DR_OK;
     *out = false;
-    for (size_t i = 0; rc == DR_OK && !*out && i < count && !was_copy(hold, schema, table); i++) {
-        const char *sample = dr_legal_text(hold, samples[i]);
+    if (sample[0] == NULL || sample[1] == NULL || was_copy(hold, schema, table)) {
+        return DR_OK;
+    }
+    for (size_t i = 0; rc == DR_OK && !*out && i < (is_near ? 2U : 1U); i++) {
         uint64_t here = 0;
         uint64_t there = 0;
-        rc = sample == NULL ? DR_OK : count_where(db, hold, schema, table, sample, &here, err);
-        if (rc == DR_OK && here > 0) {
+        if ((rc = count_where(db, hold, schema, table, sample[i], &here, err)) == DR_OK &&
+            here > 0) {
             rc = count_where(db, hold, dr_legal_text(hold, "database"),
-                             dr_legal_text(hold, "table"), sample, &there, err);
+                             dr_legal_text(hold, "table"), sample[is_near ? i : 1], &there, err);
         }
         *out = here > there;
     }

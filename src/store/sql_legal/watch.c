@@ -33,7 +33,9 @@ static void add_count(const json_t *hold, const char *what, const char *table, c
 {
     const char *name = dr_legal_text(hold, "table");
     dr_str_addf(sql, "%sSELECT %s FROM %s ", sql->len > 0 ? " UNION ALL " : "", what, table);
-    dr_sql_quote_name(sql, name != NULL ? name : "drover_held");
+    if (name != NULL && !dr_sql_has_name(table, name)) { /* it may stand in front of a column */
+        dr_sql_quote_name(sql, name);
+    }
     dr_str_add(sql, " WHERE ");
     if (among != NULL) {
         dr_sql_add_where(sql, among);
@@ -117,7 +119,10 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
     json_t *places = json_array();
     enum dr_code rc = locate(db, hold, places, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
-        rc = count_place(db, json_array_get(places, i), COUNT_LASTING, &out->items, err);
+        const json_t *place = json_array_get(places, i);
+        rc = hold_is(json_array_get(place, 0), "is_again")
+                 ? DR_OK
+                 : count_place(db, place, COUNT_LASTING, &out->items, err);
     }
     if (may_age(hold)) {
         (void)json_array_append_new(out->warnings, json_string("its condition reads the clock"));
@@ -222,8 +227,8 @@ static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_e
 }
 
 /* Whether there are fewer rows than were counted, or as many with other values. */
-static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool *out,
-                              struct dr_err *err)
+static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool with_values,
+                              bool *out, struct dr_err *err)
 {
     const json_t *place = json_object_get(counted, "place");
     const json_t *summed = json_object_get(counted, "sum");
@@ -233,10 +238,41 @@ static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool *
     uint64_t sum = 0;
     enum dr_code rc = count_place(db, place, how, &rows, err);
     *out = rows < before;
-    if (rc == DR_OK && rows == before && summed != NULL) {
+    if (rc == DR_OK && rows == before && with_values) {
         rc = count_place(db, place, SUM_VALUES, &sum, err);
         *out = (json_int_t)sum != json_integer_value(summed);
     }
+    return rc;
+}
+
+/* The application changes held rows too, perhaps all the time. Sets *out to false if this
+ * transaction cannot have done so: by the server's counters, or since no trigger names the table.
+ */
+static enum dr_code may_have_changed(struct dr_sqldb *db, const json_t *place, bool *out,
+                                     struct dr_err *err)
+{
+    static const char *const sql[] = {
+        [DR_SQL_POSTGRES] =
+            "WITH RECURSIVE part AS (SELECT ?::text::regclass::oid AS oid UNION SELECT inhrelid "
+            "FROM pg_catalog.pg_inherits JOIN part ON inhparent = part.oid) SELECT 'x' FROM part "
+            "WHERE pg_stat_get_xact_tuples_updated(oid) + pg_stat_get_xact_tuples_deleted(oid) > 0",
+        [DR_SQL_MARIADB] =
+            "SELECT 'x' FROM (SELECT CONVERT(ACTION_STATEMENT USING utf8mb4) AS body FROM "
+            "information_schema.TRIGGERS WHERE TRIGGER_SCHEMA <> 'sys' UNION ALL SELECT "
+            "CONVERT(ROUTINE_DEFINITION USING utf8mb4) FROM information_schema.ROUTINES WHERE "
+            "ROUTINE_SCHEMA NOT IN ('mysql', 'sys')) bodies WHERE IFNULL(LOCATE(LOWER(?), "
+            "LOWER(body) COLLATE utf8mb4_bin), 1) > 0",
+        [DR_SQL_SQLITE] = "SELECT ?"};
+    const enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
+    const json_t *hold = json_array_get(place, 0);
+    const struct dr_value param = hold_parameter(
+        dialect == DR_SQL_POSTGRES
+            ? json_string_value(json_array_get(place, 1))
+            : dr_legal_text(hold, json_object_get(hold, "table") != NULL ? "table" : "database"));
+    json_t *found = json_array();
+    const enum dr_code rc = dr_sqldb_query(db, sql[dialect], &param, 1, hold_take_name, found, err);
+    *out = json_array_size(found) > 0;
+    json_decref(found);
     return rc;
 }
 
@@ -245,13 +281,17 @@ static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, stru
 {
     const char *name = dr_legal_text(counted, "name");
     bool is_lost = false;
-    enum dr_code rc = find_loss(db, counted, &is_lost, err);
-    if (rc != DR_OK || !is_lost) {
+    bool with_values = json_object_get(counted, "sum") != NULL;
+    enum dr_code rc =
+        with_values ? may_have_changed(db, json_object_get(counted, "place"), &with_values, err)
+                    : DR_OK;
+    if (rc != DR_OK || (rc = find_loss(db, counted, with_values, &is_lost, err)) != DR_OK ||
+        !is_lost) {
         return rc;
     }
     if (dr_sqldb_in_transaction(db)) {
         dr_sqldb_rollback(db);
-        if ((rc = find_loss(db, counted, &is_lost, err)) != DR_OK) {
+        if ((rc = find_loss(db, counted, with_values, &is_lost, err)) != DR_OK) {
             return rc;
         }
         if (is_lost) {

@@ -139,10 +139,13 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
         fnmatch("*@([12][0-9][0-9][0-9]|[0-9][-/.]+([0-9])[-/.][0-9])*", time, FNM_EXTMATCH) != 0) {
         return DR_OK;
     }
-    const char *sql = dr_arena_printf(x->arena,
-                                      "SELECT '%s'::timestamp || to_char('%s'::timestamptz, "
-                                      "'TZH:TZM') WHERE '%s +00'::timestamptz IS NOT NULL",
-                                      time, time, time);
+    const char *sql =
+        dr_arena_printf(x->arena,
+                        "SELECT local || CASE WHEN shift < '0' THEN '' ELSE '+' END || shift FROM "
+                        "(VALUES ('%s'::timestamp, '%s'::timestamptz)) v(local, at), "
+                        "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
+                        "+00'::timestamptz IS NOT NULL",
+                        time, time, time);
     return sql == NULL ? dr_fail_nomem(err)
                        : forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
                                                  take_time, text, err));
