@@ -7,6 +7,7 @@
 
 #include "base/json_build.h"
 #include "care/draft/draft.h"
+#include "engine/subject/guess.h"
 #include "store/outline.h"
 
 static inline const char *name_of(const json_t *table_or_column)
@@ -48,18 +49,11 @@ bool draft_is_engine(const json_t *outline, const char *engine);
 json_t *draft_find_table(const json_t *outline, const char *database, const char *name);
 json_t *draft_child(const json_t *outline, const json_t *entry); /* of "children" */
 bool draft_is_ours(const json_t *table); /* drover's own, such as a held or shard table */
-bool draft_is_person_table(const json_t *table);
 /* Whether its rows may be people or their accounts, by its name, columns or children. */
 bool draft_holds_users(const json_t *table);
-bool draft_is_email(const json_t *column);
-/* Whether the column is called like "user_id" for the table "users". */
-bool draft_refers_by_name(const json_t *column, const char *table);
 /* After ON DELETE SET NULL, a column no longer says whose row it was. */
 bool draft_is_reset(const json_t *table, const char *column);
 /* The names of the columns that look personal, or NULL when memory is short. */
 json_t *draft_personal_columns(const json_t *table);
-/* "user" for "auth_users", into a buffer of DRAFT_WORD_BYTES. */
-enum { DRAFT_WORD_BYTES = 64 };
-const char *draft_singular(const char *table, char *buf);
 
 #endif

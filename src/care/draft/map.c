@@ -20,7 +20,7 @@ struct drafter {
     json_t *people;         /* the main table, or NULL */
     const char *people_key; /* its key of one column, or NULL */
     char people_place[NAME_BYTES + NUMBER_BYTES];
-    char id_identity[DRAFT_WORD_BYTES + sizeof "_id"];
+    char id_identity[DR_GUESS_WORD_BYTES + sizeof "_id"];
     json_t *used; /* names of places */
     struct dr_str places;
     bool has_email, has_id; /* the identities that places use */
@@ -35,7 +35,7 @@ static bool has_email(const json_t *table)
 {
     bool is_found = false;
     for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
-        is_found = is_found || draft_is_email(json_array_get(columns_of(table), i));
+        is_found = is_found || dr_guess_is_email(json_array_get(columns_of(table), i));
     }
     return is_found;
 }
@@ -46,7 +46,7 @@ static json_t *choose_people(const json_t *tables)
     size_t best_score = 0;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *t = json_array_get(tables, i);
-        const size_t signs = 2 * (size_t)draft_is_person_table(t) + has_email(t) +
+        const size_t signs = 2 * (size_t)dr_guess_holds_people(name_of(t)) + has_email(t) +
                              (has_email(t) && dr_outline_has_word(name_of(t), "account accounts"));
         const size_t score =
             signs * DR_OUTLINE_TABLES_MAX + json_array_size(json_object_get(t, "children"));
@@ -91,18 +91,11 @@ static void add_action(struct drafter *d, const char *indent, const json_t *tabl
                 is_record ? "  # the law may require these: consider mask or keep" : "");
 }
 
-/* A row that a person has only created or approved is not theirs. */
-static bool is_mere_mention(const char *column)
-{
-    return dr_outline_has_word(column, "by creator editor approver reviewer assignee assigned "
-                                       "manager supervisor moderator agent rep referrer inviter");
-}
-
 /* Deleting such a row would take the data of many people with it. */
 static bool is_shared(const json_t *table)
 {
-    char word[DRAFT_WORD_BYTES];
-    return dr_outline_has_word(draft_singular(name_of(table), word),
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(dr_guess_singular(name_of(table), word),
                                "organization organisation org company companie team tenant "
                                "workspace group project shop store supplier vendor");
 }
@@ -140,7 +133,7 @@ static void add_mention(struct drafter *d, const char *indent, const json_t *tab
 
 static bool is_of_others(const json_t *child, const json_t *link)
 {
-    return is_mere_mention(first_column(link)) || is_shared(child);
+    return dr_guess_is_mention(first_column(link)) || is_shared(child);
 }
 
 static void add_child(struct drafter *d, const json_t *root, json_t *child, const json_t *parent,
@@ -215,18 +208,18 @@ static void find_terms(struct drafter *d, const json_t *table, struct dr_str *te
     for (size_t i = 0; i < json_array_size(columns_of(table)) && !terms->is_short; i++) {
         const json_t *column = json_array_get(columns_of(table), i);
         const char *name = name_of(column);
-        if (is_mere_mention(name)) {
+        if (dr_guess_is_mention(name)) {
             continue;
         }
-        if (draft_is_email(column)) {
+        if (dr_guess_is_email(column)) {
             add_term(terms, name, "email");
             d->has_email = true;
         } else if (table == d->people ? has_key && strcmp(name, d->people_key) == 0
-                                      : d->people == NULL && draft_refers_by_name(column, "user")) {
+                                      : d->people == NULL && dr_guess_refers_to(column, "user")) {
             add_term(terms, name, d->id_identity);
             d->has_id = true;
         } else if (table != d->people && has_key && !draft_is_reset(table, name) &&
-                   draft_refers_by_name(column, name_of(d->people))) {
+                   dr_guess_refers_to(column, name_of(d->people))) {
             add_term(terms, name, by_key);
         }
     }
@@ -274,12 +267,12 @@ static void add_leftovers(const struct drafter *d, const json_t *tables, struct 
 
 static void add_places(struct drafter *d, const json_t *tables)
 {
-    char word[DRAFT_WORD_BYTES];
+    char word[DR_GUESS_WORD_BYTES];
     d->people = choose_people(tables);
     const json_t *key = json_object_get(d->people, "key");
     d->people_key = json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
     (void)snprintf(d->id_identity, sizeof d->id_identity, "%s_id",
-                   d->people != NULL ? draft_singular(name_of(d->people), word) : "user");
+                   d->people != NULL ? dr_guess_singular(name_of(d->people), word) : "user");
     if (d->people != NULL) {
         add_place(d, d->people);
     }

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds tables and their children in an outline, and judges by names what looks personal. Any
  * thread. */
-#include <ctype.h>
-
 #include "care/draft/draft_private.h"
-
-#define PERSONS                                                                                    \
-    "user customer member person employee patient client contact subscriber student guest "        \
-    "applicant candidate buyer"
 
 /* Their columns hold text, or a type such as inet. */
 static const char personal_texts[] =
@@ -96,62 +90,6 @@ bool draft_is_ours(const json_t *table)
     return dr_glob_match("drover_*", name_of(table));
 }
 
-const char *draft_singular(const char *table, char *buf)
-{
-    const char *word = table;
-    for (const char *at = table; *at != '\0' && at[1] != '\0'; at++) {
-        if (!isalnum((unsigned char)*at) ||
-            (islower((unsigned char)*at) && isupper((unsigned char)at[1]))) {
-            word = at + 1;
-        }
-    }
-    size_t length = 0;
-    for (; isalnum((unsigned char)word[length]) && length + 1 < DRAFT_WORD_BYTES; length++) {
-        buf[length] = (char)tolower((unsigned char)word[length]);
-    }
-    buf[length - (length > 1 && buf[length - 1] == 's' && buf[length - 2] != 's')] = '\0';
-    return strcmp(buf, "people") == 0 ? "person" : buf;
-}
-
-bool draft_is_person_table(const json_t *table)
-{
-    char word[DRAFT_WORD_BYTES];
-    return dr_outline_has_word(draft_singular(name_of(table), word), PERSONS);
-}
-
-static bool is_class(const json_t *column, const char *classes)
-{
-    return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
-}
-
-static bool is_about_something_else(const char *name)
-{
-    return dr_outline_has_word(name, "type kind status template subject format provider mac token "
-                                     "contract count enabled verified confirmed at id");
-}
-
-bool draft_is_email(const json_t *column)
-{
-    return is_class(column, "text other") && !is_about_something_else(name_of(column)) &&
-           dr_outline_has_word(name_of(column), "email emails e_mail");
-}
-
-static bool is_id_of(const char *name, const char *word)
-{
-    char forms[8 * DRAFT_WORD_BYTES];
-    (void)snprintf(forms, sizeof forms, "%s_id %sid %s_ids %s_uuid %ss_id", word, word, word, word,
-                   word);
-    return word[0] != '\0' && dr_outline_has_word(name, forms);
-}
-
-bool draft_refers_by_name(const json_t *column, const char *table)
-{
-    char buf[DRAFT_WORD_BYTES];
-    const char *word = draft_singular(table, buf);
-    return is_id_of(name_of(column), word) ||
-           (is_class(column, "id number") && strcasecmp(name_of(column), word) == 0);
-}
-
 bool draft_is_reset(const json_t *table, const char *column)
 {
     const json_t *links = json_object_get(table, "parents");
@@ -167,11 +105,11 @@ bool draft_is_reset(const json_t *table, const char *column)
 
 static bool names_a_person(const json_t *column)
 {
-    char word[DRAFT_WORD_BYTES];
-    for (const char *at = PERSONS; *at != '\0'; at += strspn(at, " ")) {
+    char word[DR_GUESS_WORD_BYTES];
+    for (const char *at = DR_GUESS_PEOPLE; *at != '\0'; at += strspn(at, " ")) {
         const size_t length = strcspn(at, " ");
         dr_copy_text(word, length + 1, at);
-        if (draft_refers_by_name(column, word)) {
+        if (dr_guess_refers_to(column, word)) {
             return true;
         }
         at += length;
@@ -182,46 +120,46 @@ static bool names_a_person(const json_t *column)
 static bool looks_personal(const json_t *table, const json_t *column)
 {
     const char *name = name_of(column);
-    if (is_class(column, "flag")) {
+    if (dr_guess_has_class(column, "flag")) {
         return false;
     }
     if (names_a_person(column)) {
         return !draft_is_reset(table, name);
     }
-    return (is_class(column, "text other") && dr_outline_has_word(name, personal_texts) &&
-            !is_about_something_else(name)) ||
+    return (dr_guess_has_class(column, "text other") && dr_outline_has_word(name, personal_texts) &&
+            !dr_guess_is_about_value(name)) ||
            (dr_outline_has_word(name, personal_values) &&
             !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
-           (strcasecmp(name, "name") == 0 && draft_is_person_table(table));
+           (strcasecmp(name, "name") == 0 && dr_guess_holds_people(name_of(table)));
 }
 
 /* Logs and the like name people too. */
 bool draft_holds_users(const json_t *table)
 {
-    char buf[DRAFT_WORD_BYTES];
-    const char *word = draft_singular(name_of(table), buf);
+    char buf[DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(name_of(table), buf);
     const bool is_log = dr_outline_has_word(
         word, "log auditlog event history audit attempt session token reset code request message "
               "mail email notification outbox queue job order invoice payment comment visit call "
               "sms invitation");
     const json_t *columns = json_object_get(table, "columns");
     const json_t *children = json_object_get(table, "children");
-    bool holds = draft_is_person_table(table) ||
+    bool holds = dr_guess_holds_people(name_of(table)) ||
                  dr_outline_has_word(word, "account profile admin staff author");
     for (size_t i = 0; i < json_array_size(columns); i++) {
         const json_t *column = json_array_get(columns, i);
         const char *name = name_of(column);
         holds =
             holds ||
-            (!is_class(column, "flag") &&
+            (!dr_guess_has_class(column, "flag") &&
              (dr_outline_has_word(name, "password passwd passwort pwd pass pw passhash pwhash") ||
-              (!is_log && (draft_is_email(column) || dr_outline_has_word(name, identifying)))));
+              (!is_log && (dr_guess_is_email(column) || dr_outline_has_word(name, identifying)))));
     }
     for (size_t i = 0; i < json_array_size(children); i++) {
         const json_t *link = json_object_get(json_array_get(children, i), "link");
         const char *name = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
-        holds = holds ||
-                (name != NULL && dr_outline_has_word(name, PERSONS " userid uid owner author by"));
+        holds = holds || (name != NULL &&
+                          dr_outline_has_word(name, DR_GUESS_PEOPLE " userid uid owner author by"));
     }
     return holds;
 }

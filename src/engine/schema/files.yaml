@@ -120,6 +120,22 @@ place:
     action: &action {<<: *text, enum: [delete, mask, keep], description: what happens to the items}
     mask: *mask
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
+    people: {<<: *flag, description: whether each item is one person}
+    owners: {<<: *name_or_names, description: columns whose reference makes a row the person's}
+    mentions: {<<: *name_or_names, description: columns that only name the person in somebody else's row}
+    shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
+    review: {<<: *text, description: what a draft could not judge; plans repeat it and `subject check` fails}
+    relations:
+      type: array
+      description: references that the database does not declare
+      items:
+        <<: *closed
+        required: [column, of]
+        properties:
+          table: {<<: *text, description: by default the table of the place}
+          column: {<<: *name_or_names, description: the child's columns}
+          of: {<<: *text, description: the parent table}
+          references: {<<: *name_or_names, description: the parent's columns}
     options:
       <<: *closed
       description: further keys for its jobs

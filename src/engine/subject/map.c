@@ -186,6 +186,70 @@ static enum dr_code check_mask(struct map_reader *r, const json_t *mask)
     return rc;
 }
 
+/* Replaces one name by a list of it. */
+static const json_t *read_names(struct dr_jr *jr, const char *key, bool is_required)
+{
+    const json_t *given = NULL;
+    if (dr_jr_any(jr, key, is_required, &given) && !json_is_array(given) &&
+        json_object_set_new((json_t *)jr->object, key, json_pack("[O]", given)) != 0) {
+        jr->rc = dr_fail_nomem(jr->err);
+    }
+    given = json_object_get(jr->object, key);
+    for (size_t i = 0; jr->rc == DR_OK && i < json_array_size(given); i++) {
+        if (json_string_length(json_array_get(given, i)) == 0) {
+            jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: expected names of columns", jr->path, key);
+        }
+    }
+    return given;
+}
+
+static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
+{
+    struct dr_jr jr;
+    const char *name = NULL;
+    dr_jr_init(&jr, relation, "relation", r->err);
+    (void)dr_jr_string(&jr, "table", false, &name);
+    (void)dr_jr_string(&jr, "of", true, &name);
+    (void)read_names(&jr, "column", true);
+    (void)read_names(&jr, "references", false);
+    return finish_object(r, &jr);
+}
+
+/* The keys that say whose an item is. */
+static void read_ownership(struct dr_jr *jr, struct dr_subject_place *p)
+{
+    const char *shared = NULL;
+    bool flag = false;
+    if (dr_jr_string(jr, "shared", false, &shared)) {
+        p->sharing = strcmp(shared, "keep") == 0 ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_SHARED_ERASE;
+        if (p->sharing == DR_SUBJECT_SHARED_ERASE && strcmp(shared, "erase") != 0) {
+            jr->rc = dr_fail(jr->err, DR_INPUT, "%s.shared: expected erase or keep", jr->path);
+        }
+    }
+    p->people = dr_jr_bool(jr, "people", false, &flag) ? json_boolean(flag) : NULL;
+    (void)dr_jr_string(jr, "review", false, &p->review);
+    p->owners = read_names(jr, "owners", false);
+    p->mentions = read_names(jr, "mentions", false);
+    (void)dr_jr_array(jr, "relations", false, DR_SUBJECT_PLACES_MAX, &p->relations);
+}
+
+static enum dr_code check_sql_keys(struct map_reader *r, const json_t *node,
+                                   const struct dr_subject_place *p)
+{
+    static const char *const keys[] = {"children", "owners", "mentions", "relations"};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; p->kind != DR_SUBJECT_SQL && i < sizeof keys / sizeof keys[0]; i++) {
+        if (json_object_get(node, keys[i]) != NULL) {
+            return dr_yaml_fail(r->document, node, keys[i], r->err, "only SQL tables have %s",
+                                keys[i]);
+        }
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(p->relations); i++) {
+        rc = check_relation(r, json_array_get(p->relations, i));
+    }
+    return rc;
+}
+
 static enum dr_code add_places(struct map_reader *r, const json_t *places,
                                const struct dr_subject_place *parent);
 
@@ -198,6 +262,7 @@ static void inherit(const struct dr_subject_place *parent, bool has_lookup,
     p->url = parent->url;
     p->database = p->database != NULL ? p->database : parent->database;
     p->option = p->option != NULL ? p->option : parent->option;
+    p->sharing = p->sharing != DR_SUBJECT_UNDECIDED ? p->sharing : parent->sharing;
     p->root = has_lookup ? NULL : parent->root != NULL ? parent->root : parent;
 }
 
@@ -225,6 +290,7 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     (void)dr_jr_object(&jr, "mask", false, &p->mask);
     (void)dr_jr_object(&jr, "options", false, &p->option);
     (void)dr_jr_object(&jr, "children", false, &children);
+    read_ownership(&jr, p);
     enum dr_code rc = finish_object(r, &jr);
     if (rc == DR_OK && p->option != NULL) {
         rc = check_options(r, p->option);
@@ -243,8 +309,8 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     if (rc == DR_OK && p->mask != NULL) {
         rc = check_mask(r, p->mask);
     }
-    if (rc == DR_OK && children != NULL && p->kind != DR_SUBJECT_SQL) {
-        return dr_yaml_fail(r->document, node, "children", r->err, "only SQL tables have children");
+    if (rc == DR_OK) {
+        rc = check_sql_keys(r, node, p);
     }
     return rc == DR_OK ? add_places(r, children, p) : rc;
 }

@@ -24,6 +24,9 @@ enum dr_subject_store {
 enum dr_subject_action { DR_SUBJECT_DELETE, DR_SUBJECT_MASK, DR_SUBJECT_KEEP };
 const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" */
 
+/* "shared": what happens to an item that also belongs to somebody else. */
+enum dr_subject_sharing { DR_SUBJECT_UNDECIDED, DR_SUBJECT_SHARED_ERASE, DR_SUBJECT_SHARED_KEEP };
+
 /* "as". ANY matches every type in which the value can be written. */
 enum dr_subject_type {
     DR_SUBJECT_ANY,
@@ -80,9 +83,16 @@ struct dr_subject_place {
     uint32_t lookup_count; /* an item is found if any of them finds it; 0 with a root */
     struct dr_subject_lookup *lookup;
     enum dr_subject_action action;
-    const char *reason;   /* NULL unless given; "keep" has one */
-    const json_t *mask;   /* with MASK */
-    const json_t *option; /* further keys for its jobs, or NULL */
+    const char *reason;              /* NULL unless given; "keep" has one */
+    const json_t *mask;              /* with MASK */
+    const json_t *option;            /* further keys for its jobs, or NULL */
+    enum dr_subject_sharing sharing; /* a child has its parent's, unless it has its own */
+    const char *review;              /* what a draft could not judge, or NULL */
+    const json_t *people;            /* true or false; NULL: the search decides */
+    /* SQL, each a list or NULL. The first two name columns of the table's references. */
+    const json_t *owners, *mentions;
+    const json_t
+        *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
 };
 
 struct dr_subject_map {

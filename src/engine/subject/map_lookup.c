@@ -8,12 +8,15 @@
 #include "base/str.h"
 #include "engine/subject/map_private.h"
 
+enum { CHOICES_MAX = 100 };
+
 struct lookup_reader {
     struct map_reader *reader;
     struct dr_subject_place *place;
     size_t room;
     struct dr_subject_lookup *lookup; /* the last one */
     bool has_source;
+    size_t choice; /* which combination of the lists under "when" it has */
 };
 
 static enum dr_code refuse(const struct lookup_reader *l, const struct dr_subject_term *t,
@@ -251,6 +254,11 @@ static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, c
     if (rc != DR_OK) {
         return rc;
     }
+    if (json_array_size(value) > 0) {
+        const size_t count = json_array_size(value);
+        value = json_array_get(value, l->choice % count);
+        l->choice /= count;
+    }
     t->is_constant = true;
     if (json_is_boolean(value)) {
         t->type = DR_SUBJECT_BOOLEAN;
@@ -265,7 +273,7 @@ static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, c
     t->type = DR_SUBJECT_STRING;
     return json_string_length(value) > 0
                ? add_piece(l, t, json_string_value(value), false)
-               : refuse(l, t, "expected a text, a whole number, true or false");
+               : refuse(l, t, "expected a text, a whole number, true or false, or a list of them");
 }
 
 /* ---- lookups ---- */
@@ -296,7 +304,19 @@ static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, con
     return rc;
 }
 
-/* The value of `key` is one lookup, or a list of them. */
+static size_t count_choices(const json_t *when)
+{
+    const char *field;
+    json_t *value;
+    size_t count = 1;
+    json_object_foreach((json_t *)when, field, value)
+    {
+        count *= count <= CHOICES_MAX && json_array_size(value) > 0 ? json_array_size(value) : 1;
+    }
+    return count;
+}
+
+/* The value of `key` is one lookup, or a list of them. Lists under "when" multiply them. */
 static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const char *key,
                               enum dr_subject_by by)
 {
@@ -304,9 +324,13 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
     struct dr_arena *a = l->reader->map->arena;
     const json_t *given = json_object_get(node, key);
     const size_t count = json_is_array(given) ? json_array_size(given) : given != NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        const json_t *one = json_is_array(given) ? json_array_get(given, i) : given;
+    const size_t choices = count_choices(json_object_get(node, "when"));
+    enum dr_code rc = choices <= CHOICES_MAX
+                          ? DR_OK
+                          : dr_yaml_fail(l->reader->document, node, "when", l->reader->err,
+                                         "its lists allow more than %d combinations", CHOICES_MAX);
+    for (size_t i = 0; rc == DR_OK && i < count * choices; i++) {
+        const json_t *one = json_is_array(given) ? json_array_get(given, i / choices) : given;
         const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
         struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
         if (term == NULL || !DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room)) {
@@ -315,6 +339,7 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
         l->lookup = &p->lookup[p->lookup_count++];
         *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
         l->has_source = false;
+        l->choice = i % choices;
         rc = by == DR_SUBJECT_BY_FIELDS ? read_fields(l, node, one) : read_term(l, node, key, one);
     }
     return rc;

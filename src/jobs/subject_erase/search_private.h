@@ -45,6 +45,10 @@ struct subject_site {
     bool is_read;         /* otherwise `count` comes from the plans of its jobs */
     bool has_own_job;     /* otherwise it is kept, or goes with its parent */
     bool is_releasing;    /* its mask lets go of rows that are deleted */
+    bool is_person;       /* each of its items is one person, whom an identity names */
+    bool is_mention;      /* its items are other people's; its mask only clears references */
+    bool is_partial;      /* a lookup was left out, because a person lacks its identity */
+    uint64_t shared;      /* items that stay, because they also belong to others */
 };
 
 /* What happens to the rows that refer to a deleted row. */
@@ -62,6 +66,7 @@ struct subject_link {
     const struct dr_sql_table *table;
     const struct dr_sql_foreign_key *key;
     enum subject_rule rule;
+    bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
 };
@@ -89,7 +94,9 @@ struct subject_search {
     size_t link_count, link_room;
     struct subject_table *table;
     size_t table_count, table_room;
-    bool *is_found; /* of each person */
+    bool *is_found;  /* of each person */
+    uint64_t others; /* other people whose items the request changes or shares */
+    json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     json_t *warnings;
 };
 

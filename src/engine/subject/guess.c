@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Judges tables and columns by their names. Pure. */
+#include "engine/subject/guess.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "store/outline.h"
+
+static const char *name_of(const json_t *column)
+{
+    return json_string_value(json_object_get(column, "name"));
+}
+
+const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES])
+{
+    const char *word = table;
+    for (const char *at = table; *at != '\0' && at[1] != '\0'; at++) {
+        if (!isalnum((unsigned char)*at) ||
+            (islower((unsigned char)*at) && isupper((unsigned char)at[1]))) {
+            word = at + 1;
+        }
+    }
+    size_t length = 0;
+    for (; isalnum((unsigned char)word[length]) && length + 1 < DR_GUESS_WORD_BYTES; length++) {
+        buf[length] = (char)tolower((unsigned char)word[length]);
+    }
+    buf[length - (length > 1 && buf[length - 1] == 's' && buf[length - 2] != 's')] = '\0';
+    return strcmp(buf, "people") == 0 ? "person" : buf;
+}
+
+bool dr_guess_holds_people(const char *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(dr_guess_singular(table, word), DR_GUESS_PEOPLE);
+}
+
+bool dr_guess_is_id_of(const char *name, const char *table)
+{
+    char buf[DR_GUESS_WORD_BYTES], forms[8 * DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(table, buf);
+    (void)snprintf(forms, sizeof forms, "%s_id %sid %s_ids %s_uuid %ss_id", word, word, word, word,
+                   word);
+    return word[0] != '\0' && dr_outline_has_word(name, forms);
+}
+
+bool dr_guess_is_mention(const char *name)
+{
+    return dr_outline_has_word(name, "by creator editor approver reviewer assignee assigned "
+                                     "manager supervisor moderator agent rep referrer inviter");
+}
+
+bool dr_guess_is_about_value(const char *name)
+{
+    return dr_outline_has_word(name, "type kind status template subject format provider mac token "
+                                     "contract count enabled verified confirmed at id");
+}
+
+bool dr_guess_has_class(const json_t *column, const char *classes)
+{
+    return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
+}
+
+bool dr_guess_is_email(const json_t *column)
+{
+    return dr_guess_has_class(column, "text other") && !dr_guess_is_about_value(name_of(column)) &&
+           dr_outline_has_word(name_of(column), "email emails e_mail");
+}
+
+bool dr_guess_refers_to(const json_t *column, const char *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_guess_is_id_of(name_of(column), table) ||
+           (dr_guess_has_class(column, "id number") &&
+            strcasecmp(name_of(column), dr_guess_singular(table, word)) == 0);
+}

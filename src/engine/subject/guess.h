@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the names of tables and columns suggest about people. Drafts, checks and erasures share
+ * these guesses. A `column` is one of store/outline.h. Pure. */
+#ifndef DR_ENGINE_SUBJECT_GUESS_H
+#define DR_ENGINE_SUBJECT_GUESS_H
+
+#include "base/json.h"
+
+#define DR_GUESS_PEOPLE                                                                            \
+    "user customer member person employee patient client contact subscriber student guest "        \
+    "applicant candidate buyer"
+
+enum { DR_GUESS_WORD_BYTES = 64 };
+
+/* "user" for "auth_users". */
+const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES]);
+bool dr_guess_holds_people(const char *table);
+/* Whether `name` is like "user_id" for the table "users". */
+bool dr_guess_is_id_of(const char *name, const char *table);
+/* Whether `name` is like "edited_by": a row that a person has only worked on is not theirs. */
+bool dr_guess_is_mention(const char *name);
+/* Whether `name` is like "email_verified", which holds no address. */
+bool dr_guess_is_about_value(const char *name);
+
+bool dr_guess_has_class(const json_t *column, const char *classes);
+bool dr_guess_is_email(const json_t *column);
+/* dr_guess_is_id_of, or a number that is called like "user". */
+bool dr_guess_refers_to(const json_t *column, const char *table);
+
+#endif
