@@ -180,11 +180,14 @@ static const char *class_of(const struct dr_sql_column *c)
         [DR_LOGICAL_FLOAT] = "number",     [DR_LOGICAL_TEXT] = "text",
         [DR_LOGICAL_DATE] = "time",        [DR_LOGICAL_TIMESTAMP] = "time",
         [DR_LOGICAL_TIMESTAMPTZ] = "time", [DR_LOGICAL_UUID] = "id",
-        [DR_LOGICAL_BOOLEAN] = "flag",
+        [DR_LOGICAL_BOOLEAN] = "flag",     [DR_LOGICAL_JSON] = "json",
     };
     if (dr_outline_has_word(c->type, "date datetime timestamp timestamptz") &&
         strchr(c->type, '[') == NULL && strchr(c->type, '\'') == NULL) { /* for SQLite */
         return "time";
+    }
+    if (dr_outline_has_word(c->type, "json jsonb hstore") && strchr(c->type, '\'') == NULL) {
+        return "json";
     }
     return classes[c->logical] != NULL ? classes[c->logical] : "other";
 }
@@ -268,8 +271,9 @@ static json_t *parents_of(const struct dr_sql_table *t)
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
         dr_json_push(
             &parents,
-            json_pack("{s:o, s:s, s:s, s:b}", "columns", names_of(t, k->columns), "database",
-                      k->parent_schema, "table", k->parent_table, "is_reset",
+            json_pack("{s:o, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "database",
+                      k->parent_schema, "table", k->parent_table, "is_cascade",
+                      k->on_delete == DR_SQL_CASCADE, "is_reset",
                       k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT));
     }
     return parents;

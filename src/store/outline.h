@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The outline of a database, for drafting policies and maps. It holds no value of any row.
  *
- *     {"engine": as dr_url_engine, "database": the default schema or database, "tables":
- * [TABLE...]} TABLE   {"database", "name", "rows", "bytes", "key": [NAME...], "columns":
- * [COLUMN...], "parents": [{"columns": [NAME...], "database", "table", "is_reset"}]} COLUMN
- * {"name", "class": "text" | "number" | "id" | "time" | "flag" | "other", "is_nullable",
- * "is_indexed", "time": null or a "type" of older_than}
+ * {"engine": as dr_url_engine, "database": the default schema or database, "tables": [TABLE...]}
+ *
+ * TABLE: {"database", "name", "rows", "bytes", "key": [NAME...], "columns": [COLUMN...],
+ * "parents": [{"columns": [NAME...], "database", "table", "is_cascade", "is_reset"}]}
+ *
+ * COLUMN: {"name", "class": "text" | "number" | "id" | "time" | "flag" | "json" | "other",
+ * "is_nullable", "is_indexed", "time": null or a "type" of older_than}
  *
  * "is_reset" means ON DELETE SET NULL or SET DEFAULT. Views and partitions are left out. A MongoDB
  * collection's columns are the dotted paths in its first and last documents. Redis is read only

@@ -126,8 +126,8 @@ static bool looks_personal(const json_t *table, const json_t *column)
     if (names_a_person(column)) {
         return !draft_is_reset(table, name);
     }
-    return (dr_guess_has_class(column, "text other") && dr_outline_has_word(name, personal_texts) &&
-            !dr_guess_is_about_value(name)) ||
+    return (dr_guess_has_class(column, "text json other") &&
+            dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||
            (dr_outline_has_word(name, personal_values) &&
             !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
            (strcasecmp(name, "name") == 0 && dr_guess_holds_people(name_of(table)));

@@ -69,6 +69,17 @@ bool dr_guess_is_email(const json_t *column)
            dr_outline_has_word(name_of(column), "email emails e_mail");
 }
 
+bool dr_guess_may_hide_values(const char *table, const json_t *column)
+{
+    const char *name = name_of(column);
+    if (!dr_guess_has_class(column, "text other") || dr_guess_is_about_value(name)) {
+        return dr_guess_has_class(column, "json");
+    }
+    return dr_outline_has_word(name, "value val json payload metadata") ||
+           (dr_outline_has_word(name, "data content") &&
+            dr_outline_has_word(table, "meta usermeta attributes properties settings preferences"));
+}
+
 bool dr_guess_refers_to(const json_t *column, const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];

@@ -24,6 +24,8 @@ bool dr_guess_is_about_value(const char *name);
 
 bool dr_guess_has_class(const json_t *column, const char *classes);
 bool dr_guess_is_email(const json_t *column);
+/* A JSON column, or the value of a key-value table: an address may be anywhere in it. */
+bool dr_guess_may_hide_values(const char *table, const json_t *column);
 /* dr_guess_is_id_of, or a number that is called like "user". */
 bool dr_guess_refers_to(const json_t *column, const char *table);
 
