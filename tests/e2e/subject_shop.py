@@ -162,12 +162,32 @@ def a_collation_finds_nobody_else_and_a_stranger_gets_a_record(shop):
 
 
 @case
+def documents_and_objects_that_others_share_stay(shop):
+    shop.documents.insert("shop", "chats", [{"_id": 1, "with": [4], "photo": "own"},
+                                            {"_id": 2, "with": [4], "photo": "default"},
+                                            {"_id": 3, "with": [4, 14]},
+                                            {"_id": 4, "with": [14], "photo": "default"}])
+    for name in ("own", "default"):
+        send("PUT", f"/uploads/photos/{name}", b"x")
+    write_map(shop, """
+      users: {store: shop, find: {id: id}, action: keep, reason: test}
+      chats: {store: docs, database: shop, find: {with: users.id}}
+      photos: {store: "s3://uploads", keys: "photos/{chats.photo}"}""")
+    found = shop.json("subject", "find", "id=4")
+    shared = {place["place"]: place["shared"] for place in found["places"] if place["shared"]}
+    assert shared == {"chats": 1, "photos": 1}, shared
+    shop.run("subject", "erase", "id=4", "--yes")
+    assert [chat["_id"] for chat in shop.documents.find("shop", "chats")] == [3, 4]
+    assert ["default" in line for line in shop.dump() if "photos/" in line] == [True]
+
+
+@case
 def held_items_stay_and_are_counted(shop):
     shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
     shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")
     shop.run(*erase(4))
     held = {row["place"]: row["held"] for row in certificate(shop)["places"] if row["held"]}
-    assert held == {"users": 1, "orders": 3, "items": 6, "reviews": 1, "sessions": 1}
+    assert held == {"users": 1, "orders": 3, "items": 6, "reviews": 1, "sessions": 1}, held
     assert len(about(shop.dump(), 4)) == 12
     for name in "ab":
         shop.run("legal-hold", "release", name, "--reason", "x", "--yes")

@@ -63,7 +63,7 @@ def equal_means_equal_in_every_collation(s):
                 "\n  coded: {store: db, table: names, find: {code: {from: id, as: integer}}}")
     assert s.counts("id=4abc", "id=04", "email=%", "email=' OR ''='", "email=\\") == {}
     assert s.counts("id=1") == {"names": 1, "coded": 1}
-    s.erase_and_undo(["email=jose@x", "email=o'neil@x"], {"names": "2 3 4 6 7"})
+    s.erase_and_undo(["email=jose@x", "email=o'neil@x"], {"names": "2 3 4 7"})  # 6 has the id of 1 as its code
     s.write_map("\n  names: {store: db, find: {email: {from: email, ignore_case: true}}}")
     s.erase_and_undo(["email=JOSE@X"], {"names": "3 4 5 6 7"})
 
@@ -101,7 +101,7 @@ def other_people_stay_and_parents_go_after_their_children(s):
     assert "p-1" not in s.subject("erase", "id=1", "--dry-run", "--json")  # a plan shows no values of rows
     facts = s.erase_and_undo(["id=1"], {"homes": "2", "people": "2 3", "posts": "2", "likes": "2", "visits": "2"})
     assert (facts["deleted"], facts["references_cleared"], facts["verified"]) == (7, 2, True)
-    assert ":5:" in s.subject("erase", "id=2", "--yes", code=REFUSED)  # a shared home
+    s.erase_and_undo(["id=2"], {"homes": "1 2", "people": "1 3"})  # a shared home
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -161,6 +161,148 @@ def values_come_from_arrays_json_and_pairs_in_any_type(s):
                      {"accounts": "1", '"Other".files': "3", "devices": " b", "keys": "2", "notes": "3 4"})
 
 
+def shared(found):
+    return {place["place"]: place["shared"] for place in found["places"] if place["shared"]}
+
+
+FORUM = f"""CREATE TABLE users (id int PRIMARY KEY, email varchar(40), invited_by int, {refers("invited_by", "users")});
+    CREATE TABLE topics (id int PRIMARY KEY, user_id int NOT NULL, editor_id int, body varchar(20),
+                         {refers("user_id", "users")}, {refers("editor_id", "users")});
+    CREATE TABLE replies (id int PRIMARY KEY, topic_id int NOT NULL, user_id int NOT NULL, body varchar(20),
+                          {refers("topic_id", "topics", "ON DELETE CASCADE")}, {refers("user_id", "users")});
+    CREATE TABLE follows (id int PRIMARY KEY, fan int NOT NULL, star int NOT NULL,
+                          {refers("fan", "users")}, {refers("star", "users")});
+    CREATE TABLE letters (id int PRIMARY KEY, sender int NOT NULL, receiver int NOT NULL, body varchar(20),
+                          {refers("sender", "users")}, {refers("receiver", "users")});
+    INSERT INTO users VALUES (1, 'ann@x', NULL), (2, 'bob@x', 1), (3, 'cy@x', NULL), (4, 'di@x', NULL);
+    INSERT INTO topics VALUES (1, 1, 2, 'of ann'), (2, 2, 1, 'of bob');
+    INSERT INTO replies VALUES (1, 1, 1, 'of ann'), (2, 2, 1, 'of ann'); INSERT INTO follows VALUES (1, 3, 1);"""
+
+
+def drop(s, tables):
+    s.sql("".join(f"DROP TABLE {table};" for table in tables.split()))
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_mention_is_cleared_and_rows_of_others_need_a_decision(s):
+    s.sql(FORUM)
+    users = "\n  users:\n    store: db\n    find: {email: email}\n    "
+    s.write_map(users + "children: {topics: delete, replies: delete}")
+    assert "of bob" not in s.subject("export", "email=ann@x")
+    assert json.loads(s.subject("erase", "email=ann@x", "--dry-run", "--json", "--quiet"))["layout"]["others"] == 2
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "follows": ""})
+
+    s.sql("INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');")
+    assert shared(s.find("email=ann@x")) == {"replies": 1, "letters": 1}
+    report = s.subject("export", "email=ann@x")
+    assert "of bob" not in report and "to di" not in report
+    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
+    s.write_map(users + "shared: erase")
+    report = s.subject("export", "email=ann@x")
+    assert "of bob" not in report and "to di" in report
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "letters": ""})
+
+    s.write_map(users + "shared: erase\n    children: {letters: {owners: receiver}}")
+    assert "owners" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)  # a mention that cannot be NULL
+    s.sql("UPDATE letters SET receiver = 1;")
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "letters": ""})
+    s.write_map(users + "owners: invited_by\n    children: {replies: {shared: erase}}")
+    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
+    s.write_map(users + "owners: invited_by\n    shared: erase")
+    s.erase_and_undo(["email=ann@x"], {"users": "3 4", "topics": ""})
+    drop(s, "letters follows replies topics users")
+
+
+@case("sqlite", "mariadb", long=ALL)
+def a_mask_of_mentions_clears_only_the_column_that_names_the_person(s):
+    s.sql(f"""CREATE TABLE agents (id int PRIMARY KEY); INSERT INTO agents VALUES (1), (2);
+        CREATE TABLE tickets (id int PRIMARY KEY, assigned_to int, closed_by int, body varchar(20),
+                              {refers("assigned_to", "agents")}, {refers("closed_by", "agents")});
+        CREATE TABLE pages (id int PRIMARY KEY, made_by int, changed_by int, body varchar(20));
+        INSERT INTO tickets VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');
+        INSERT INTO pages VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');""")
+    s.write_map("""
+      agents: {store: db, find: {id: id}, children: {tickets: {mask: {assigned_to: null}}}}
+      pages: {store: db, find: [{made_by: agents.id}, {changed_by: id}], mask: {made_by: null, changed_by: null}}""")
+    assert "of others" not in s.subject("export", "id=1")
+    s.subject("erase", "id=1", "--yes")
+    assert s.rows("tickets", "assigned_to IS NULL AND closed_by = 2", "id") == ["1"]
+    assert s.rows("tickets", "assigned_to = 2 AND closed_by IS NULL", "id") == ["2"]
+    assert s.rows("pages", "made_by IS NULL AND changed_by = 2", "id") == ["1"]
+    assert s.rows("pages", "made_by = 2 AND changed_by IS NULL", "id") == ["2"]
+
+
+@case("sqlite", "postgres", long=ALL)
+def what_others_share_stays_until_the_map_decides(s):
+    s.sql(f"""CREATE TABLE sites (id int PRIMARY KEY); INSERT INTO sites VALUES (1), (2), (3);
+        CREATE TABLE clients (id int PRIMARY KEY, email varchar(40), site int, avatar varchar(20),
+                              {refers("site", "sites")});
+        CREATE TABLE sales (id int PRIMARY KEY, client_id int, email varchar(40), ship_to int,
+                            {refers("ship_to", "sites")});
+        CREATE TABLE carts (id int PRIMARY KEY, client_id int); CREATE TABLE images (id varchar(20) PRIMARY KEY);
+        INSERT INTO clients VALUES (1, 'ann@x', 1, 'default'), (2, 'bob@x', 2, 'default'), (3, 'cy@x', 3, 'cy');
+        INSERT INTO sales VALUES (1, 0, 'ann@x', NULL), (2, 0, 'guest@x', NULL), (3, 2, 'ann@x', 1), (4, 3, 'x', 3);
+        INSERT INTO carts VALUES (1, 0), (2, 1), (3, 2); INSERT INTO images VALUES ('default'), ('cy');""")
+    places = """
+      clients: {store: db, find: [{email: email}, {id: id}]}
+      sales: {store: db, find: [{client_id: clients.id}, {email: email}], mentions: ship_to}
+      sites: {store: db, find: {id: clients.site}}
+      carts: {store: db, find: [{client_id: id}, {client_id: sales.client_id}]}
+      images: {store: db, find: {id: clients.avatar}%s}"""
+    s.write_map(places % "")
+    found = s.find("id=1")
+    assert shared(found) == {"sales": 1, "sites": 1, "carts": 1, "images": 1} and found["others"] == 1
+    assert shared(s.find("id=0", "email=guest@x")) == {"carts": 1}
+    s.erase_and_undo(["id=1"], {"clients": "2 3", "sales": "2 3 4", "sites": "1 2 3", "carts": "1 3",
+                                "images": "cy default"})
+    s.erase_and_undo(["id=3"], {"clients": "1 2", "sales": "1 2 3", "sites": "1 2", "images": "default"})
+    s.erase_and_undo(["id=1", "id=2"], {"sales": "2 4", "sites": "3", "carts": "1", "images": "cy"})
+    s.write_map(places % ", shared: erase")
+    s.erase_and_undo(["id=1"], {"images": "cy"})
+
+
+@case("sqlite", long=ALL)
+def a_line_is_one_person_and_gets_the_identities_of_their_row(s):
+    s.sql("""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE mails (id int PRIMARY KEY, email varchar(40));
+        INSERT INTO members VALUES (1, 'ann@x'), (2, 'family@x'), (3, 'family@x'), (4, NULL);
+        INSERT INTO mails VALUES (1, 'ANN@x'), (2, 'family@x');""")
+    s.write_map("""
+      members: {store: db, find: [{email: email}, {id: id}]}
+      mails: {store: db, find: {email: {from: email, ignore_case: true}}}""")
+    for words in (["email=family@x"], ["email=ann@x", "id=2"]):
+        for verb in ("find", "export"):
+            s.subject(verb, *words, code=REFUSED)
+        s.subject("erase", *words, "--yes", code=REFUSED)
+    found = s.find("email=family@x", "email=ann@x")
+    assert (found["refused"], found["found"], found["not_found"]) == ([1], 1, [])
+    assert s.erase_and_undo(["id=1"], {"members": "2 3 4", "mails": "2"})["verified"]
+    assert s.erase_and_undo(["id=4"], {"members": "1 2 3"})["verified"]
+    assert not s.erase_and_undo(["id=2"], {"members": "1 3 4", "mails": "1 2"})["verified"]
+    s.erase_and_undo(["id=2", "id=3"], {"members": "1 4", "mails": "1"})
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_map_names_relations_json_paths_and_several_types(s):
+    s.sql(f"""CREATE TABLE patrons (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE loans (id int PRIMARY KEY, patron int, lent_by int);
+        CREATE TABLE events (id int PRIMARY KEY, data {"text" if s.kind == "sqlite" else "json"});
+        CREATE TABLE stars (id int PRIMARY KEY, kind varchar(9), target int);
+        INSERT INTO patrons VALUES (1, 'zoë@x'), (2, 'bob@x'); INSERT INTO loans VALUES (1, 1, 2), (2, 2, 1);
+        INSERT INTO events VALUES (1, '{{"to": [{{"email": "zoë@x"}}]}}'), (2, '{{"from": {{"email": "zoë@x"}}}}');
+        INSERT INTO stars VALUES (1, 'User', 1), (2, 'Admin', 1), (3, 'Post', 1);""")
+    s.write_map("""
+      patrons:
+        store: db
+        find: {id: id}
+        children:
+          loans: {owners: patron, relations: [{column: patron, of: patrons}, {column: lent_by, of: patrons}]}
+      events: {store: db, find: {data.to.email: patrons.email}}
+      stars: {store: db, find: {target: patrons.id}, when: {kind: [User, Admin]}}""")
+    facts = s.erase_and_undo(["id=1"], {"patrons": "2", "loans": "2", "events": "2", "stars": "3"})
+    assert facts["references_cleared"] == 1
+
+
 @case("sqlite")
 def a_wrong_map_is_refused_with_its_line(s):
     s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")
@@ -172,7 +314,10 @@ def a_wrong_map_is_refused_with_its_line(s):
                   "{store: db, find: {id: id}, children: {c: {table: t}}}", "{store: db, find: {id: '{id}-{t.id}'}}",
                   "{store: r, patterns: 'user:{id}*'}", "{store: r, patterns: '*{id}'}", "{store: r, keys: plain}",
                   "{store: r, patterns: 'u:{id}?:*'}", "{store: r, keys: '{t.id}{t.email}'}", "{store: r, keys: '{id'}",
-                  "{store: 's3://b', prefixes: 'u/{id}-'}", "{store: r, keys: '{id}', mask: {a: null}}"):
+                  "{store: 's3://b', prefixes: 'u/{id}-'}", "{store: r, keys: '{id}', mask: {a: null}}",
+                  "{store: db, find: {id: id}, owners: nothing}", "{store: db, find: {id: id}, shared: perhaps}",
+                  "{store: db, find: {id: id}, relations: [{column: id, of: t, references: [id, email]}]}",
+                  "{store: r, keys: '{id}', mentions: a}"):
         s.write_map(f"\n  t: {{store: db, find: {{id: id}}}}\n  u: {place}")
         assert f"{s.map}:5:" in s.subject("erase", "id=1", "--yes", code=INPUT), place
     assert not pathlib.Path(s.data, "certificates").exists()

@@ -12,6 +12,7 @@ struct reading {
     struct subject_search *search;
     struct subject_site *site;
     bool with_values;
+    bool needs_all; /* otherwise documents are only read to see who else they belong to */
 };
 
 static bool has_names(const struct subject_site *site)
@@ -45,24 +46,37 @@ static bool is_exact(const struct reading *r, const json_t *fields)
     bool is_equal = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         is_equal = (p->lookup[i].by == DR_SUBJECT_BY_FIELDS &&
-                    subject_values_match(r->search, r->site, i, fields)) ||
+                    subject_values_match(r->search, r->site, i, fields, NULL)) ||
                    is_equal;
     }
     return is_equal || p->kind != DR_SUBJECT_MONGODB;
 }
 
-static void keep_wanted(const struct reading *r, const json_t *fields)
+static void keep_field(const struct reading *r, const json_t *fields, const char *path, json_t *row)
 {
+    json_t *texts = json_array();
+    subject_extract(r->search, fields, path, texts);
+    subject_put(r->search, row, path, texts);
+}
+
+/* What other places take from an item, and what shows whose it is. */
+static json_t *row_of(const struct reading *r, const json_t *fields)
+{
+    const struct dr_subject_place *p = r->site->place;
     const char *path;
     json_t *ignored;
     json_t *row = json_object();
     json_object_foreach(r->site->wanted, path, ignored)
     {
-        json_t *texts = json_array();
-        subject_extract(r->search, fields, path, texts);
-        subject_put(r->search, row, path, texts);
+        keep_field(r, fields, path, row);
     }
-    subject_push(r->search, r->site->rows, row);
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
+             k++) {
+            keep_field(r, fields, p->lookup[i].term[k].field, row);
+        }
+    }
+    return row;
 }
 
 /* The fields of a point are its payload, and its id. */
@@ -91,26 +105,31 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     json_t *fields =
         site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);
     const bool is_first = row->position.part <= 1;
-    if (!subject_have(s, item != NULL && fields != NULL)) {
+    const bool is_large = json_object_get(item, "$json") != NULL;
+    json_t *kept = row_of(r, fields);
+    if (!subject_have(s, item != NULL && fields != NULL && kept != NULL)) {
         goto out;
     }
-    if (json_object_get(item, "$json") != NULL) {
+    if (is_large && !r->needs_all) {
+        (void)subject_site_see(s, site, row->item->key, row->item->key_len, NULL);
+    } else if (is_large) {
         subject_fail(s, DR_REFUSED, "%s: a document exceeds 2 MiB, so it cannot be searched",
                      site->place->where);
     } else if (!is_exact(r, fields)) {
         site->near_misses++;
-    } else if (!is_first || subject_site_see(s, site, row->item->key, row->item->key_len)) {
+    } else if (!is_first || subject_site_see(s, site, row->item->key, row->item->key_len, kept)) {
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
         } else if (site->place->kind == DR_SUBJECT_MONGODB) {
             subject_push(s, site->keys, json_pack("[O]", json_object_get(item, "_id")));
         }
-        keep_wanted(r, fields);
-        if (s->wants_items) {
+        subject_push(s, site->rows, json_incref(kept));
+        if (s->wants_items && !site->is_mention) {
             subject_push(s, site->items, json_incref(item));
         }
     }
 out:
+    json_decref(kept);
     json_decref(fields);
     json_decref(item);
 }
@@ -123,7 +142,8 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rows == NULL && i < batch->count; i++) {
         const struct dr_item *item = &batch->item[i];
-        if (subject_site_see(r->search, r->site, item->key, item->key_len) && has_names(r->site)) {
+        if (subject_site_see(r->search, r->site, item->key, item->key_len, NULL) &&
+            has_names(r->site)) {
             take_name(r, item);
         }
     }
@@ -155,13 +175,15 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     static const struct dr_job_rules no_rules = {0};
     const enum dr_subject_store kind = site->place->kind;
     const bool is_direct = subject_site_starts_at_identity(site);
-    struct reading r = {s, site,
-                        s->wants_items || json_object_size(site->wanted) > 0 ||
-                            (!has_names(site) && is_direct) ||
-                            (kind == DR_SUBJECT_MONGODB && has_texts(site))};
+    const bool needs_all = s->wants_items || json_object_size(site->wanted) > 0 ||
+                           (!has_names(site) && is_direct) ||
+                           (kind == DR_SUBJECT_MONGODB && has_texts(site));
+    const bool is_judged = kind == DR_SUBJECT_MONGODB && site->sharing != DR_SUBJECT_SHARED_ERASE;
+    struct reading r = {s, site, needs_all || is_judged, needs_all};
+    site->near_misses = 0;
     /* The plans of Redis only estimate. */
     site->is_read = r.with_values || is_direct || !s->is_erasing || kind == DR_SUBJECT_REDIS ||
-                    site->action == DR_SUBJECT_KEEP;
+                    site->action == DR_SUBJECT_KEEP || site->take != NULL;
     json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_prepared p = {0};

@@ -57,7 +57,20 @@ static json_t *names_json(const char *const *name, uint32_t count)
     return list;
 }
 
-/* A dry plan comes before the masks, so it acts as if they had set the reference to NULL. */
+static bool goes_before(const struct writer *w, const struct subject_link *l)
+{
+    for (size_t i = 0; i < w->search->site_count; i++) {
+        const struct subject_site *site = w->search->site[i];
+        if (site->table == l->table && site->root == l->parent->root && site->root != site &&
+            site->action == DR_SUBJECT_DELETE && site->has_own_job) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A dry plan comes before the masks, so it acts as if they had set the reference to NULL. The same
+ * for rows that an earlier job deletes. */
 static const char *rule_name(const struct writer *w, const struct subject_link *l)
 {
     bool is_reset = l->rule == SUBJECT_SET_NULL;
@@ -68,7 +81,10 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
                 is_reset && dr_sql_table_column(l->table, l->key->child_column[i])->is_nullable;
         }
     }
-    return is_reset ? "set null" : l->rule == SUBJECT_DELETE ? "delete" : "keep";
+    const bool is_deleted =
+        l->rule == SUBJECT_DELETE ||
+        (l->rule == SUBJECT_GONE_BEFORE && w->use == SUBJECT_PREVIEW && goes_before(w, l));
+    return is_reset ? "set null" : is_deleted ? "delete" : "keep";
 }
 
 static json_t *relations_json(const struct writer *w)
@@ -94,7 +110,7 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
     assert(t != NULL);
-    const bool is_family = !is_masking(w) && t->child_count > 0;
+    const bool is_family = !is_masking(w) && w->site->has_links;
     json_t *keys = json_array();
     json_t *columns = names_json(sel->column, sel->column_count);
     for (size_t n = sel->from; n < sel->upto; n++) {
@@ -346,6 +362,31 @@ static size_t weigh(const struct writer *w, const json_t *tuple)
     return bytes;
 }
 
+/* A mention is cleared only in the column that names the person. */
+static json_t *mask_json(const struct writer *w, const struct selection *sel)
+{
+    const struct dr_sql_table *t = w->site->table;
+    const uint32_t count = sel->lookup != NULL ? count_varying(sel->lookup) : sel->column_count;
+    const char *name;
+    json_t *mask;
+    json_t *own = json_object();
+    json_object_foreach((json_t *)(w->site->is_mention ? w->site->place->mask : NULL), name, mask)
+    {
+        for (uint32_t i = 0; i < count; i++) {
+            const char *field = sel->lookup != NULL ? sel->lookup->term[i].field : sel->column[i];
+            if (t != NULL ? dr_sql_table_column(t, field) == dr_sql_table_column(t, name)
+                          : strcmp(field, name) == 0) {
+                dr_json_put(&own, name, json_incref(mask));
+            }
+        }
+    }
+    if (own != NULL && json_object_size(own) == 0) {
+        json_decref(own);
+        return json_incref((json_t *)w->site->place->mask);
+    }
+    return own;
+}
+
 /* The person may well be the only one in a table, and a missing index must not prevent an erasure.
  */
 static void add_jobs(struct writer *w, struct selection sel)
@@ -362,7 +403,7 @@ static void add_jobs(struct writer *w, struct selection sel)
         dr_json_put(&job, "allow_scan", json_true());
         dr_json_put(&job, "whole_collection", json_true());
         if (is_masking(w)) {
-            dr_json_put(&job, "mask", json_incref((json_t *)p->mask));
+            dr_json_put(&job, "mask", mask_json(w, &sel));
         }
         if (w->use == SUBJECT_READ) {
             dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
@@ -376,9 +417,11 @@ static void add_jobs(struct writer *w, struct selection sel)
 static void add_by_values(struct writer *w)
 {
     const struct subject_site *site = w->site;
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        add_jobs(w, (struct selection){.lookup = &site->place->lookup[i],
-                                       .tuples = site->values[i].tuples});
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        const json_t *asked = w->use == SUBJECT_LOOK_AGAIN ? json_array_get(site->asked, i) : NULL;
+        add_jobs(
+            w, (struct selection){.lookup = &site->place->lookup[i],
+                                  .tuples = json_is_array(asked) ? asked : site->values[i].tuples});
     }
     for (size_t i = 0; i < w->search->link_count; i++) {
         const struct subject_link *l = w->search->link[i];
@@ -415,14 +458,15 @@ static void add_by_keys(struct writer *w)
 /* Whether the store would find other items by the values than the search has accepted. */
 static bool is_inexact(const struct subject_site *site)
 {
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+    for (uint32_t i = 0; site->table != NULL && site->root == site && i < site->place->lookup_count;
+         i++) {
         for (uint32_t k = 0; k < site->place->lookup[i].term_count; k++) {
-            if (site->place->lookup[i].term[k].ignores_case && site->table != NULL) {
+            if (subject_rows_are_sifted(site, site->place->lookup[i].term[k].field)) {
                 return true;
             }
         }
     }
-    return site->near_misses > 0;
+    return site->near_misses > 0 || json_object_size(site->withheld) > 0;
 }
 
 /* An erasure takes the items that were read, where they were. Looking again asks by the values, to
@@ -434,13 +478,15 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     const struct dr_sql_table *t = site->table;
     const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
                                     : site->place->kind == DR_SUBJECT_REDIS;
-    if (use != SUBJECT_READ && is_inexact(site) && t != NULL && !has_keys) {
+    const bool has_several_mentions = site->is_mention && json_object_size(site->place->mask) > 1;
+    if (use == SUBJECT_READ || has_several_mentions) {
+        add_by_values(&w);
+    } else if (is_inexact(site) && t != NULL && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the table has no key, so the person's rows cannot be told from those "
-                     "whose text differs only in case, accents or spaces",
+                     "of others that have the same or similar values",
                      site->place->where);
-    } else if (use != SUBJECT_READ &&
-               (is_inexact(site) || (has_keys && use != SUBJECT_LOOK_AGAIN))) {
+    } else if (is_inexact(site) || (has_keys && use != SUBJECT_LOOK_AGAIN)) {
         add_by_keys(&w);
     } else {
         add_by_values(&w);

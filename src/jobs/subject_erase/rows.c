@@ -2,6 +2,7 @@
 /* Reads people's rows from SQL tables, some thousand values to a statement. A row is an object of
  * texts. The server finds candidates in the column's collation; a text must then be equal here. */
 #include <assert.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -22,15 +23,17 @@ struct output {
 
 struct query {
     struct subject_search *search;
-    struct subject_site *site; /* gets the rows; for a check, the site that they refer to */
+    struct subject_site *site; /* gets the rows; or else `take` does */
+    subject_take take;
+    void *take_arg;
     const struct dr_sql_table *table;
     long lookup;
-    const struct subject_link *checked; /* or NULL */
-    uint64_t strangers;                 /* rows of a check that nobody erases */
+    json_t *spellings; /* as keys of subject_combine: what a lookup that ignores case has found */
 
     uint32_t compared_count;
     const struct dr_sql_column *compared[DR_KEY_PARTS_MAX];
     bool is_lowered[DR_KEY_PARTS_MAX];
+    bool is_sifted[DR_KEY_PARTS_MAX], has_sifted; /* see subject_rows_are_sifted */
 
     struct dr_archived_table archived;
     struct dr_cells cells;
@@ -90,6 +93,19 @@ bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term
                                              : dr_sql_key_doubt(t, c, dr_str_text(text)) == NULL;
 }
 
+static bool is_array(const struct dr_sql_table *t, const struct dr_sql_column *c)
+{
+    return t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_';
+}
+
+/* A list of a source gives each of its entries, so others may share one. */
+bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(site->table, field);
+    return c == NULL ||
+           (site->given != NULL && (c->logical == DR_LOGICAL_JSON || is_array(site->table, c)));
+}
+
 /* Sets q->text as a list of keys takes the value. */
 static void read_text(struct query *q, const struct dr_sql_column *c, const struct dr_value *v)
 {
@@ -141,13 +157,11 @@ static void make_id(struct query *q, const struct dr_value *value)
     }
 }
 
-/* Whether a site of this table deletes the row, or else has masked its reference. */
-static bool is_erased(const struct query *q, const struct dr_sql_foreign_key *k)
+static bool is_deleted(const struct query *q)
 {
     for (size_t i = 0; i < q->search->site_count; i++) {
         const struct subject_site *site = q->search->site[i];
-        if (site->table == q->table &&
-            (site->action == DR_SUBJECT_DELETE || (k != NULL && subject_mask_releases(site, k))) &&
+        if (site->table == q->table && site->action == DR_SUBJECT_DELETE &&
             json_object_getn(site->seen, q->id.data, q->id.len) != NULL) {
             return true;
         }
@@ -159,11 +173,11 @@ static bool is_erased(const struct query *q, const struct dr_sql_foreign_key *k)
 static bool is_exact(struct query *q, const json_t *row)
 {
     if (q->lookup == NO_LOOKUP ||
-        subject_values_match(q->search, q->site, (uint32_t)q->lookup, row)) {
+        subject_values_match(q->search, q->site, (uint32_t)q->lookup, row, NULL)) {
         return true;
     }
     for (uint32_t i = 0; i < q->compared_count; i++) {
-        if (is_text(q->table, q->compared[i])) {
+        if (q->has_sifted || is_text(q->table, q->compared[i])) {
             return false;
         }
     }
@@ -174,16 +188,23 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
 {
     struct subject_search *s = q->search;
     struct subject_site *site = q->site;
+    const char *field[DR_SUBJECT_TERMS_MAX];
     if (!is_exact(q, row)) {
-        site->near_misses++;
+        site->near_misses += !q->has_sifted;
         return;
     }
-    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP && is_erased(q, NULL)) ||
-        !subject_site_see(s, site, q->id.data, q->id.len)) {
+    for (uint32_t i = 0; q->spellings != NULL && i < q->compared_count; i++) {
+        field[i] = site->place->lookup[q->lookup].term[i].field;
+    }
+    if (q->spellings != NULL) {
+        subject_combine(s, row, field, q->compared_count, q->spellings);
+    }
+    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP && is_deleted(q)) ||
+        !subject_site_see(s, site, q->id.data, q->id.len, row)) {
         return;
     }
     subject_push(s, site->rows, json_incref(row));
-    if (s->wants_items) {
+    if (s->wants_items && !site->is_mention) {
         const struct dr_archived_row whole = {.table = &q->archived, .value = value};
         subject_push(s, site->items, dr_cell_row_json(&whole));
     }
@@ -201,8 +222,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED 
     }
     make_id(q, value);
     if (subject_have(s, row != NULL && !q->id.is_short && !q->cells.is_short)) {
-        if (q->checked != NULL) {
-            q->strangers += !is_erased(q, q->checked->key);
+        if (q->site == NULL) {
+            q->take(q->take_arg, row, q->id.data, q->id.len);
         } else {
             keep_row(q, row, value);
         }
@@ -212,11 +233,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED 
 }
 
 /* ---- statements ---- */
-
-static bool is_array(const struct dr_sql_table *t, const struct dr_sql_column *c)
-{
-    return t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_';
-}
 
 static void add_output(struct query *q, const struct dr_sql_column *c, const char *name,
                        bool is_wanted)
@@ -233,35 +249,61 @@ static void add_output(struct query *q, const struct dr_sql_column *c, const cha
     }
 }
 
+/* A column of its own, or the one that the path begins with. */
+static void add_path(struct query *q, const char *path, bool is_wanted)
+{
+    const struct dr_sql_column *c = subject_column_of(q->table, path);
+    if (c == NULL) {
+        subject_fail(q->search, DR_DENIED, "this login may not see the column %s of %s", path,
+                     q->table->name);
+        return;
+    }
+    const size_t bytes = strlen(c->name);
+    const char *name =
+        path[bytes] == '\0' ? path : dr_arena_printf(q->search->arena, "%.*s", (int)bytes, path);
+    if (subject_have(q->search, name != NULL)) {
+        add_output(q, c, name, is_wanted || name != path);
+    }
+}
+
+static void add_site_outputs(struct query *q, const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    const char *path;
+    json_t *ignored;
+    for (uint32_t i = 0; site->root == site && i < p->lookup_count; i++) {
+        for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
+            add_path(q, p->lookup[i].term[k].field, false);
+        }
+    }
+    json_object_foreach(site->wanted, path, ignored)
+    {
+        add_path(q, path, true);
+    }
+}
+
 /* The key comes first. */
 static void choose_outputs(struct query *q)
 {
-    struct subject_search *s = q->search;
+    const struct subject_search *s = q->search;
     const struct dr_sql_table *t = q->table;
-    const struct dr_subject_place *p = q->site->place;
-    const char *path;
-    json_t *ignored;
     for (uint32_t i = 0; i < t->key.count; i++) {
-        add_output(q, &t->column[t->key.at[i]], t->column[t->key.at[i]].name, false);
-    }
-    if (q->checked != NULL) {
-        return;
-    }
-    for (uint32_t i = 0; q->lookup != NO_LOOKUP && i < q->compared_count; i++) {
-        add_output(q, q->compared[i], p->lookup[q->lookup].term[i].field, false);
+        add_path(q, t->column[t->key.at[i]].name, false);
     }
     for (size_t i = 0; i < s->link_count; i++) {
-        const struct dr_sql_foreign_key *k = s->link[i]->key;
-        for (uint32_t n = 0; s->link[i]->parent == q->site && n < k->columns.count; n++) {
-            add_output(q, dr_sql_table_column(t, k->parent_column[n]), k->parent_column[n], false);
+        const struct subject_link *l = s->link[i];
+        for (uint32_t n = 0; n < l->key->columns.count; n++) {
+            if (l->parent->table == t) {
+                add_path(q, l->key->parent_column[n], false);
+            }
+            if (l->table == t) {
+                add_path(q, l->key->child_column[n], false);
+            }
         }
     }
-    json_object_foreach(q->site->wanted, path, ignored)
-    {
-        const struct dr_sql_column *c = subject_column_of(t, path);
-        const char *name = dr_arena_printf(s->arena, "%.*s", (int)strlen(c->name), path);
-        if (subject_have(s, name != NULL)) {
-            add_output(q, c, name, true);
+    for (size_t i = 0; i < s->site_count; i++) {
+        if (s->site[i]->table == t) {
+            add_site_outputs(q, s->site[i]);
         }
     }
 }
@@ -297,46 +339,76 @@ static void add_literal(const struct query *q, uint32_t i, const json_t *tuple, 
     dr_str_add(sql, q->is_lowered[i] ? ")" : "");
 }
 
+/* JSON may escape any other character, so the value's longest plain word must do. */
+static void add_sieve(const struct query *q, uint32_t i, const char *text, struct dr_str *sql)
+{
+    static const char plain[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    const char *word = text;
+    size_t bytes = 0;
+    for (const char *at = text; *at != '\0'; at++) {
+        word = strspn(at, plain) > bytes ? at : word;
+        bytes = strspn(word, plain);
+    }
+    dr_str_addf(sql, "lower(CAST(%s AS %s)) LIKE '%%", q->compared[i]->quoted,
+                q->table->dialect == DR_SQL_MARIADB ? "CHAR" : "text");
+    for (size_t n = 0; n < bytes; n++) {
+        dr_str_addc(sql, (char)tolower((unsigned char)word[n]));
+    }
+    dr_str_add(sql, "%'");
+}
+
+static void add_comparison(const struct query *q, uint32_t i, const json_t *tuple,
+                           struct dr_str *sql)
+{
+    if (q->is_sifted[i]) {
+        add_sieve(q, i, json_string_value(json_array_get(tuple, i)), sql);
+        return;
+    }
+    add_column(q, i, sql);
+    dr_str_add(sql, " = ");
+    add_literal(q, i, tuple, sql);
+}
+
 static bool is_constant(const struct query *q, uint32_t i)
 {
     return q->lookup != NO_LOOKUP && q->site->place->lookup[q->lookup].term[i].is_constant;
 }
 
-/* Appends a condition for some of the tuples from `first` on, and returns how many. */
+/* Appends a condition for some of the tuples from `first` on, and returns how many. Where the rows
+ * are sifted, one look at all of them costs less than many. */
 static size_t add_condition(const struct query *q, const json_t *tuples, size_t first,
                             struct dr_str *sql)
 {
     uint32_t varying = q->compared_count;
     assert(varying > 0);
     for (; varying > 1 && is_constant(q, varying - 1); varying--) {
-        add_column(q, varying - 1, sql);
-        dr_str_add(sql, " = ");
-        add_literal(q, varying - 1, json_array_get(tuples, 0), sql);
+        add_comparison(q, varying - 1, json_array_get(tuples, 0), sql);
         dr_str_add(sql, " AND ");
     }
-    const size_t most = varying == 1 ? VALUES_PER_QUERY : TUPLES_PER_QUERY;
+    const bool is_list = varying == 1 && !q->is_sifted[0];
+    const size_t most = is_list ? VALUES_PER_QUERY : TUPLES_PER_QUERY;
     const size_t left = json_array_size(tuples) - first;
     const size_t count = left < most ? left : most;
-    if (varying == 1) {
+    if (q->has_sifted && !is_list && count < left) {
+        dr_str_addf(sql, "%s IS NOT NULL", q->compared[0]->quoted);
+        return left;
+    }
+    if (is_list) {
         add_column(q, 0, sql);
     }
-    dr_str_add(sql, varying == 1 ? " IN (" : "(");
+    dr_str_add(sql, is_list ? " IN (" : "(");
     for (size_t n = 0; n < count; n++) {
-        dr_str_add(sql, n == 0 ? "" : varying == 1 ? ", " : " OR ");
+        dr_str_add(sql, n == 0 ? "" : is_list ? ", " : " OR ");
         for (uint32_t i = 0; i < varying; i++) {
-            if (varying > 1) {
-                dr_str_add(sql, i > 0 ? " AND " : "");
-                add_column(q, i, sql);
-                dr_str_add(sql, " = ");
-            }
-            add_literal(q, i, json_array_get(tuples, first + n), sql);
+            dr_str_add(sql, i > 0 ? " AND " : "");
+            (is_list ? add_literal : add_comparison)(q, i, json_array_get(tuples, first + n), sql);
         }
     }
     dr_str_addc(sql, ')');
     return count;
 }
 
-static void run_query(struct query *q, const json_t *tuples)
+static void run_query(struct query *q, const json_t *tuples, size_t first)
 {
     struct subject_search *s = q->search;
     const struct dr_sql_table *t = q->table;
@@ -344,23 +416,29 @@ static void run_query(struct query *q, const json_t *tuples)
     static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
     struct dr_str sql = {0};
     struct dr_err err = {0};
+    if (first >= json_array_size(tuples)) {
+        return;
+    }
+    struct dr_sqldb *db = s->table[subject_table_index(s, t)].db;
     q->archived = (struct dr_archived_table){
         .engine = engines[t->dialect],
         .shown = t->name,
         .shape = {
             .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
-    q->whole_count = s->wants_items || t->key.count == 0 ? shown : 0;
+    q->whole_count =
+        (s->wants_items && q->site != NULL && q->site->take == NULL) || t->key.count == 0 ? shown
+                                                                                          : 0;
     q->twins = json_object();
     dr_cells_init(&q->cells, &q->archived);
     choose_outputs(q);
-    for (size_t done = 0; subject_ok(s) && done < json_array_size(tuples);) {
+    for (size_t done = first; subject_ok(s) && done < json_array_size(tuples);) {
         dr_str_clear(&sql);
         add_select(q, &sql);
         done += add_condition(q, tuples, done, &sql);
         if (subject_have(s, !sql.is_short) &&
-            dr_sqldb_query(q->site->db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
-            subject_fail(s, err.code, "%s: reading %s: %s", q->site->place->where, t->name,
-                         err.msg);
+            dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
+            subject_fail(s, err.code, "%s: reading %s: %s",
+                         (q->site != NULL ? q->site : s->site[0])->place->where, t->name, err.msg);
         }
     }
     dr_cells_fini(&q->cells);
@@ -442,20 +520,22 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
     return tuples;
 }
 
-/* Runs the query for the rows that refer to those of the link's parent from `first` on. */
-static void run_link(struct query *q, const struct subject_link *l, size_t first)
+static void run_by_columns(struct query q, const char *const *column, uint32_t count,
+                           const json_t *tuples)
 {
-    const struct dr_sql_foreign_key *k = l->key;
-    json_t *tuples =
-        subject_rows_tuples(q->search, l->parent, first, k->parent_column, k->columns.count);
-    q->table = l->table;
-    q->lookup = NO_LOOKUP;
-    for (; q->compared_count < k->columns.count; q->compared_count++) {
-        q->compared[q->compared_count] =
-            dr_sql_table_column(l->table, k->child_column[q->compared_count]);
+    q.lookup = NO_LOOKUP;
+    for (; q.compared_count < count; q.compared_count++) {
+        q.compared[q.compared_count] = dr_sql_table_column(q.table, column[q.compared_count]);
     }
-    run_query(q, tuples);
-    json_decref(tuples);
+    run_query(&q, tuples, 0);
+}
+
+void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
+                       const char *const *column, uint32_t count, const json_t *tuples,
+                       subject_take take, void *arg)
+{
+    run_by_columns((struct query){.search = s, .table = t, .take = take, .take_arg = arg}, column,
+                   count, tuples);
 }
 
 /* Returns whether a link to children of this fate had new rows to follow. */
@@ -469,50 +549,65 @@ static bool follow_links(struct subject_search *s, const struct subject_site *ro
         if (l->parent->root == root && l->child != NULL && l->child->is_read && !l->is_repeated &&
             first < json_array_size(l->parent->rows) &&
             (takes_unlisted_kept || l->child->is_listed || l->child->action != DR_SUBJECT_KEEP)) {
-            struct query q = {.search = s, .site = l->child};
+            const struct dr_sql_foreign_key *k = l->key;
+            json_t *tuples =
+                subject_rows_tuples(s, l->parent, first, k->parent_column, k->columns.count);
             l->followed = json_array_size(l->parent->rows);
-            run_link(&q, l, first);
+            run_by_columns((struct query){.search = s, .site = l->child, .table = l->table},
+                           k->child_column, k->columns.count, tuples);
+            json_decref(tuples);
             has_moved = true;
         }
     }
     return has_moved;
 }
 
+/* A row that goes with one parent does not stay with another, so what goes is read first. */
+void subject_rows_follow(struct subject_search *s, const struct subject_site *root)
+{
+    while (follow_links(s, root, false) || follow_links(s, root, true)) {
+    }
+}
+
+/* Jobs compare exactly, so the spellings that were found join the values. */
+static void add_spellings(struct query *q, json_t *tuples)
+{
+    const char *id;
+    json_t *tuple;
+    for (size_t i = 0; q->compared_count == 1 && i < json_array_size(tuples); i++) {
+        (void)json_object_del(q->spellings,
+                              json_string_value(json_array_get(json_array_get(tuples, i), 0)));
+    }
+    json_object_foreach(q->spellings, id, tuple)
+    {
+        subject_push(q->search, tuples, json_incref(tuple));
+    }
+    json_decref(q->spellings);
+}
+
 void subject_rows_read(struct subject_search *s, struct subject_site *root)
 {
     for (uint32_t i = 0; subject_ok(s) && i < root->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &root->place->lookup[i];
+        struct subject_values *values = &root->values[i];
         struct query q = {.search = s,
                           .site = root,
                           .table = root->table,
                           .lookup = i,
                           .compared_count = l->term_count};
         for (uint32_t k = 0; k < l->term_count; k++) {
-            q.compared[k] = dr_sql_table_column(root->table, l->term[k].field);
+            q.compared[k] = subject_column_of(root->table, l->term[k].field);
+            q.is_sifted[k] = subject_rows_are_sifted(root, l->term[k].field);
+            q.has_sifted = q.has_sifted || q.is_sifted[k];
             q.is_lowered[k] = l->term[k].ignores_case && !q.compared[k]->ignores_case &&
                               is_text(root->table, q.compared[k]);
+            if (l->term[k].ignores_case && q.spellings == NULL) {
+                q.spellings = json_object();
+                (void)subject_have(s, q.spellings != NULL);
+            }
         }
-        run_query(&q, root->values[i].tuples);
-    }
-    /* A row that goes with one parent does not stay with another, so what goes is read first. */
-    while (follow_links(s, root, false) || follow_links(s, root, true)) {
-    }
-}
-
-void subject_rows_check_references(struct subject_search *s)
-{
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        struct query q = {.search = s, .site = l->parent, .checked = l};
-        if (l->rule == SUBJECT_GONE_BEFORE && l->child == NULL && !l->is_repeated) {
-            run_link(&q, l, 0);
-        }
-        if (q.strangers > 0) {
-            subject_fail(s, DR_REFUSED,
-                         "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
-                         "still refer to them by %s; change those first, or mask %s instead",
-                         l->parent->place->where, l->parent->name, q.strangers, l->table->name,
-                         l->key->child_column[0], l->parent->name);
-        }
+        run_query(&q, values->tuples, values->read);
+        add_spellings(&q, values->tuples);
+        values->read = json_array_size(values->tuples);
     }
 }

@@ -43,6 +43,42 @@ void subject_put(struct subject_search *s, json_t *object, const char *key, json
 
 /* ---- sites ---- */
 
+static void init_items(struct subject_site *site)
+{
+    site->seen = json_object();
+    site->avoided = json_object();
+    site->rows = json_array();
+    site->keys = json_array();
+    site->items = json_array();
+    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+        site->values[i] = (struct subject_values){
+            .tuples = json_array(), .people = json_object(), .starts = json_object()};
+    }
+    site->count = site->held = site->going = site->near_misses = site->misfits = 0;
+    site->is_searched = site->is_partial = false;
+}
+
+static void fini_items(struct subject_site *site)
+{
+    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+        json_decref(site->values[i].tuples);
+        json_decref(site->values[i].people);
+        json_decref(site->values[i].starts);
+    }
+    json_decref(site->seen);
+    json_decref(site->avoided);
+    json_decref(site->rows);
+    json_decref(site->keys);
+    json_decref(site->items);
+}
+
+void subject_site_clear(struct subject_search *s, struct subject_site *site)
+{
+    fini_items(site);
+    init_items(site);
+    (void)subject_have(s, site->seen != NULL);
+}
+
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p)
 {
     if (s->site_count == SITES_MAX) {
@@ -60,22 +96,60 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
                                   .action = p->action,
                                   .reason = p->reason,
                                   .wanted = json_object(),
-                                  .seen = json_object(),
-                                  .rows = json_array(),
-                                  .keys = json_array(),
-                                  .items = json_array()};
+                                  .withheld = json_object()};
+    init_items(site);
     s->site[s->site_count++] = site;
     return site;
 }
 
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
-                      size_t bytes)
+                      size_t bytes, json_t *row)
 {
-    if (json_object_getn(site->seen, id, bytes) != NULL) {
+    const bool is_withheld = json_object_getn(site->withheld, id, bytes) != NULL;
+    if (site->take != NULL) {
+        site->take(site->take_arg, row, id, bytes);
+    }
+    if (site->take != NULL || json_object_getn(site->seen, id, bytes) != NULL) {
         return false;
     }
-    site->count++;
-    return subject_have(s, json_object_setn_new_nocheck(site->seen, id, bytes, json_true()) == 0);
+    site->count += !is_withheld;
+    return subject_have(s, json_object_setn_nocheck(is_withheld ? site->avoided : site->seen, id,
+                                                    bytes, row != NULL ? row : json_true()) == 0) &&
+           !is_withheld;
+}
+
+void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
+                           const struct dr_subject_place *p, const json_t *given, subject_take take,
+                           void *arg)
+{
+    struct subject_site copy = *site;
+    copy.place = p;
+    copy.root = &copy;
+    copy.given = given;
+    copy.take = take;
+    copy.take_arg = arg;
+    copy.values = dr_calloc(p->lookup_count, sizeof *copy.values);
+    init_items(&copy);
+    if (subject_have(s, copy.values != NULL)) {
+        (void)subject_values_make(s, &copy);
+        (copy.table != NULL ? subject_rows_read : subject_items_read)(s, &copy);
+    }
+    fini_items(&copy);
+    dr_free(copy.values);
+}
+
+static void avoid(void *site, DR_UNUSED json_t *row, const char *id, size_t bytes)
+{
+    (void)json_object_setn_nocheck(((struct subject_site *)site)->avoided, id, bytes, json_true());
+}
+
+void subject_site_read(struct subject_search *s, struct subject_site *site)
+{
+    if (subject_values_make(s, site)) {
+        subject_site_stand_in(s, site, site->place, NULL, avoid, site);
+    }
+    (site->table != NULL ? subject_rows_read : subject_items_read)(s, site);
+    site->looked_up = json_object_size(site->seen);
 }
 
 bool subject_site_starts_at_identity(const struct subject_site *site)
@@ -112,9 +186,12 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     site->root = p->root != NULL ? s->site[p->root->index] : site;
     site->has_own_job =
         p->action == DR_SUBJECT_MASK || (p->root == NULL && p->action == DR_SUBJECT_DELETE);
+    site->sharing = p->action == DR_SUBJECT_KEEP && p->sharing == DR_SUBJECT_UNDECIDED
+                        ? DR_SUBJECT_SHARED_KEEP
+                        : p->sharing;
     site->values = memset(values, 0, bytes);
+    subject_site_clear(s, site);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        values[i] = (struct subject_values){json_array(), json_object(), json_object(), false};
         want_values(s, &p->lookup[i]);
     }
 }
@@ -133,10 +210,98 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                   "type: %" PRIu64,
                                   site->name, site->misfits));
     }
-    if (!site->is_searched && site->root == site) {
-        subject_push(
-            s, s->warnings,
-            json_sprintf("%s was not searched, because it needs another identity", site->name));
+    if ((!site->is_searched || site->is_partial) && site->root == site) {
+        subject_push(s, s->warnings,
+                     json_sprintf("%s was not searched%s, because it needs another identity",
+                                  site->name, site->is_searched ? " in full" : ""));
+    }
+    if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED) {
+        subject_push(s, s->warnings,
+                     json_sprintf("%s: items that are left out, because they also belong to "
+                                  "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
+                                  "\"shared: erase\"",
+                                  site->name, site->shared, site->place->name));
+    }
+    if (site->is_listed && site->place->review != NULL) {
+        subject_push(s, s->warnings,
+                     json_sprintf("%s needs a review: %s", site->name, site->place->review));
+    }
+}
+
+/* ---- passes ---- */
+
+static void read_places(struct subject_search *s)
+{
+    (void)json_object_clear(s->shared_values);
+    (void)json_object_clear(s->usable);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->root == site) {
+            subject_site_read(s, site);
+            subject_rows_follow(s, site);
+        }
+        for (size_t k = 0; site->root == site && k < s->site_count; k++) {
+            s->site[k]->is_searched = s->site[k]->root->is_searched;
+        }
+    }
+}
+
+static void forget_pass(struct subject_search *s)
+{
+    for (size_t i = 0; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        json_decref(site->seen_before);
+        site->seen_before = json_incref(site->seen);
+        subject_site_clear(s, site);
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        s->link[i]->followed = 0;
+    }
+    memset(s->is_found, 0, json_array_size(s->people) * sizeof *s->is_found);
+}
+
+/* A value may have seemed shared only because a later place had not found its row yet. */
+static bool has_shared_values(const struct subject_search *s)
+{
+    const char *name;
+    json_t *values;
+    json_object_foreach(s->shared_values, name, values)
+    {
+        if (json_object_size(values) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void count_shared(struct subject_site *site)
+{
+    const char *id;
+    size_t bytes;
+    json_t *ignored;
+    site->shared = 0;
+    json_object_keylen_foreach(site->avoided, id, bytes, ignored)
+    {
+        site->shared += json_object_getn(site->seen, id, bytes) == NULL;
+    }
+}
+
+/* Each further pass leaves out more than the one before, so this ends. */
+static void run_passes(struct subject_search *s)
+{
+    read_places(s);
+    for (bool is_first = true;
+         subject_ok(s) && ((is_first && has_shared_values(s)) || subject_owners_judge(s));
+         is_first = false) {
+        forget_pass(s);
+        read_places(s);
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        count_shared(s->site[i]);
+        warn_about(s, s->site[i]);
+    }
+    if (s->is_erasing) {
+        subject_links_check(s);
     }
 }
 
@@ -144,6 +309,11 @@ void subject_search_run(struct subject_search *s)
 {
     s->arena = dr_arena_create(BLOCK_BYTES);
     s->warnings = json_array();
+    s->refused = json_array();
+    s->shared_values = json_object();
+    s->usable = json_object();
+    s->strangers = json_object();
+    s->touched = json_object();
     s->is_found = dr_calloc(json_array_size(s->people) + 1, sizeof *s->is_found);
     if (!subject_have(s, s->arena != NULL && s->is_found != NULL)) {
         return;
@@ -151,46 +321,45 @@ void subject_search_run(struct subject_search *s)
     for (uint32_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         add_place(s, s->map->place[i]);
     }
-    subject_tables_model(s);
-    for (uint32_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        struct subject_site *site = s->site[i];
-        if (site->root != site) {
-            continue;
-        }
-        subject_values_make(s, site);
-        for (size_t k = 0; k < s->site_count; k++) {
-            s->site[k]->is_searched = s->site[k]->root->is_searched;
-        }
-        (site->table != NULL ? subject_rows_read : subject_items_read)(s, site);
-        warn_about(s, site);
-    }
-    if (s->is_erasing) {
-        subject_rows_check_references(s);
-    }
+    subject_tables_describe(s);
+    subject_links_follow(s);
+    subject_people_resolve(s);
+    s->lasting_warnings = json_array_size(s->warnings);
+    run_passes(s);
     if (!s->keeps_connections) {
         subject_tables_close(s);
     }
+}
+
+void subject_search_repeat(struct subject_search *s)
+{
+    while (json_array_size(s->warnings) > s->lasting_warnings) {
+        (void)json_array_remove(s->warnings, s->lasting_warnings);
+    }
+    forget_pass(s);
+    run_passes(s);
 }
 
 void subject_search_fini(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        for (uint32_t k = 0; site->values != NULL && k < site->place->lookup_count; k++) {
-            json_decref(site->values[k].tuples);
-            json_decref(site->values[k].people);
-            json_decref(site->values[k].starts);
-        }
+        fini_items(site);
         json_decref(site->wanted);
-        json_decref(site->seen);
-        json_decref(site->rows);
-        json_decref(site->keys);
-        json_decref(site->items);
+        json_decref(site->asked);
+        json_decref(site->seen_before);
+        json_decref(site->withheld);
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
     }
     json_decref(s->warnings);
+    json_decref(s->refused);
+    json_decref(s->completed);
+    json_decref(s->shared_values);
+    json_decref(s->usable);
+    json_decref(s->strangers);
+    json_decref(s->touched);
     dr_free(s->is_found);
     dr_arena_destroy(s->arena);
     *s = (struct subject_search){0};
@@ -209,6 +378,7 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
         t != NULL ? t->schema : p->database, "table", t != NULL ? t->listed_name : p->table,
         "action", dr_subject_action_name(site->action), "reason", site->reason, "searched",
         site->is_searched, "count", (json_int_t)site->count);
+    dr_json_put(&j, "shared", json_integer((json_int_t)site->shared));
     if (s->is_erasing) {
         dr_json_put(&j, "held", json_integer((json_int_t)site->held));
     }
@@ -231,11 +401,12 @@ json_t *subject_search_json(const struct subject_search *s)
         }
     }
     for (size_t i = 0; i < people; i++) {
-        if (!s->is_found[i]) {
+        if (!s->is_found[i] && json_object_size(json_array_get(s->people, i)) > 0) {
             dr_json_push(&missing, json_integer((json_int_t)i + 1));
         }
     }
-    return json_pack("{s:I, s:I, s:o, s:O, s:o}", "people", (json_int_t)people, "found",
-                     (json_int_t)(people - json_array_size(missing)), "not_found", missing,
+    return json_pack("{s:I, s:I, s:o, s:O, s:I, s:O, s:o}", "people", (json_int_t)people, "found",
+                     (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
+                     "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
                      "warnings", s->warnings, "places", places);
 }

@@ -15,7 +15,10 @@ struct subject_values {
     json_t *people; /* by the id of each tuple: the positions of the people that it names */
     json_t *starts; /* the same by a key, a prefix, or the plain text around a pattern's value */
     bool has_wild_start; /* that text may stand anywhere in a key */
+    size_t read;         /* tuples that an SQL table has been asked for */
 };
+
+typedef void (*subject_take)(void *arg, json_t *row, const char *id, size_t bytes);
 
 /* A place of the map, or a child table that the map does not list. */
 struct subject_site {
@@ -25,30 +28,42 @@ struct subject_site {
     const char *name;
     bool is_listed;
     enum dr_subject_action action;
+    enum dr_subject_sharing sharing; /* items that the map keeps need no other decision */
     const char *reason;
     struct dr_sqldb *db;
     const struct dr_sql_table *table;
     /* For each lookup. Keys, patterns and prefixes are gathered in the first of their kind. */
     struct subject_values *values;
 
+    json_t *asked;  /* a person's site: the tuples of each lookup that compares its key, from the
+                       request */
     json_t *wanted; /* as keys: the paths that other places take values from */
-    json_t *seen;   /* as keys: the ids of the items that were read */
-    json_t *rows;   /* those items, as far as they are needed */
-    json_t *keys;   /* their keys, as a job lists them */
-    json_t *items;  /* the whole items, for an export */
+    json_t *seen;   /* the items that were read by their ids: the row, or else true */
+    json_t *seen_before; /* the same of the pass before */
+    json_t *withheld;    /* as keys: the ids of rows that all passes leave out */
+    json_t *avoided;     /* as keys: the ids of items that this pass has left out */
+    json_t *rows;        /* the items that were read, as far as they are needed */
+    json_t *keys;        /* their keys, as a job lists them */
+    json_t *items;       /* the whole items, for an export */
     uint64_t count, held;
+    size_t looked_up;     /* the first so many rows were found by lookups, the others by links */
     uint64_t going;       /* a child: what the plans of its parents delete */
     uint64_t near_misses; /* the store takes them for equal, but their text differs */
     uint64_t misfits;     /* values that cannot have the type of their field */
-    bool is_reached;      /* a listed child: a foreign key leads to it */
     bool is_searched;     /* the people have an identity that leads here */
     bool is_read;         /* otherwise `count` comes from the plans of its jobs */
     bool has_own_job;     /* otherwise it is kept, or goes with its parent */
+    bool has_links;       /* some table refers to its own */
     bool is_releasing;    /* its mask lets go of rows that are deleted */
     bool is_person;       /* each of its items is one person, whom an identity names */
     bool is_mention;      /* its items are other people's; its mask only clears references */
     bool is_partial;      /* a lookup was left out, because a person lacks its identity */
     uint64_t shared;      /* items that stay, because they also belong to others */
+
+    /* Only in a stand-in, which is not among the search's sites: */
+    subject_take take; /* gets the items, which are not kept */
+    void *take_arg;
+    const json_t *given; /* the items that give its values; NULL: it takes the shared values */
 };
 
 /* What happens to the rows that refer to a deleted row. */
@@ -60,11 +75,20 @@ enum subject_rule {
                           */
 };
 
+/* A foreign key, or a relation of the map. */
+struct subject_reference {
+    const struct dr_sql_table *parent, *table;
+    const struct dr_sql_foreign_key *key;
+    bool is_declared;
+};
+
+/* A reference from the rows of a site. */
 struct subject_link {
     struct subject_site *parent;
     struct subject_site *child; /* NULL: the rows are not the person's */
     const struct dr_sql_table *table;
     const struct dr_sql_foreign_key *key;
+    bool is_declared;
     enum subject_rule rule;
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_repeated; /* another partition of the table has the same key */
@@ -75,12 +99,15 @@ struct subject_table {
     const char *url;
     struct dr_sqldb *db;
     struct dr_sql_table *table; /* NULL in the entry that owns `db` */
+    bool is_followed;           /* the references to it are listed */
 };
 
 struct subject_search {
     const struct dr_subject_map *map;
-    const json_t *people;
+    const json_t
+        *people;         /* the run adds the identities in their own items; a value may be a list */
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
+    const json_t *recalled; /* the same from archives; they count unless somebody else has them */
     bool is_erasing, wants_items;
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
@@ -90,6 +117,8 @@ struct subject_search {
     struct dr_arena *arena;
     struct subject_site **site; /* the places first, in their order */
     size_t site_count, site_room;
+    struct subject_reference *reference;
+    size_t reference_count, reference_room;
     struct subject_link **link;
     size_t link_count, link_room;
     struct subject_table *table;
@@ -98,6 +127,13 @@ struct subject_search {
     uint64_t others; /* other people whose items the request changes or shares */
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     json_t *warnings;
+
+    size_t lasting_warnings; /* the first so many do not depend on a pass */
+    json_t *completed;       /* what `people` points to, if it is not the caller's list */
+    json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
+    json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
+    json_t *strangers;     /* {TABLE: {ID: ROW}}: rows of others that the request touches */
+    json_t *touched;       /* as keys: the people who are counted in `others` */
 };
 
 static inline bool subject_ok(const struct subject_search *s)
@@ -118,6 +154,8 @@ static inline bool subject_have(struct subject_search *s, bool has_memory)
 
 /* Fills a search whose fields down to `has_holds` are set. Only reads; blocks. */
 void subject_search_run(struct subject_search *s);
+/* Runs it again, after `recalled` was set. */
+void subject_search_repeat(struct subject_search *s);
 void subject_search_fini(struct subject_search *s);
 void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, ...)
     DR_PRINTF(3, 4);
@@ -128,9 +166,17 @@ void subject_push(struct subject_search *s, json_t *list, json_t *value);
 void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);
 /* NULL after a failure. */
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p);
-/* False if the site has the item already. */
+/* False if the site has the item already, or must leave it out. `row` may be NULL. */
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
-                      size_t bytes);
+                      size_t bytes, json_t *row);
+/* Reads like `site`, but by the lookups of `p`, and shows the items to `take`. */
+void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
+                           const struct dr_subject_place *p, const json_t *given, subject_take take,
+                           void *arg);
+/* Forgets what was read. */
+void subject_site_clear(struct subject_search *s, struct subject_site *site);
+/* Reads the items of a root's lookups, without its children. */
+void subject_site_read(struct subject_search *s, struct subject_site *site);
 bool subject_site_starts_at_identity(const struct subject_site *site);
 /* The answer of dr_subject_service.find. NULL when memory is short. */
 json_t *subject_search_json(const struct subject_search *s);
@@ -141,34 +187,107 @@ json_t *subject_search_json(const struct subject_search *s);
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
 /* Replaces `text` by the usual form of the type. False if it cannot have that type. */
 bool subject_convert(enum dr_subject_type type, struct dr_str *text);
-/* Fills site->values from the people, and from what was found before. */
-void subject_values_make(struct subject_search *s, struct subject_site *site);
-/* Whether the item has exactly the values of one of the lookup's tuples. Marks its people. */
+/* Adds to `set` each combination of the item's texts at the paths, as {JOINED BY "\n": TUPLE}. */
+void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
+                     uint32_t count, json_t *set);
+/* Adds to site->values from the people, and from what was found before. Returns whether it has
+ * left out values that others share. */
+bool subject_values_make(struct subject_search *s, struct subject_site *site);
+/* Whether the item has exactly the values of one of the lookup's tuples. Marks its people, and
+ * appends their positions to `people`, which may be NULL. */
 bool subject_values_match(struct subject_search *s, const struct subject_site *site,
-                          uint32_t lookup, const json_t *item);
+                          uint32_t lookup, const json_t *item, json_t *people);
 /* Marks the people whom a key, pattern or prefix of the lookup names. */
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
                               uint32_t lookup, const char *key, size_t bytes);
 
-/* ---- tables.c, rows.c: SQL ---- */
+/* ---- people.c ---- */
 
-/* Describes the tables, follows their foreign keys, and refuses what could not work. */
-void subject_tables_model(struct subject_search *s);
+/* Sets `is_person`, once the tables are described. */
+void subject_people_choose_sites(struct subject_search *s);
+/* Reads the people's own items, refuses lines that lead to two, and adds the other identities. */
+void subject_people_resolve(struct subject_search *s);
+/* The term that compares a field with one identity, if the lookup has nothing else that varies. */
+const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
+/* Whether the table's rows stand for people: those of a person's site, or else of the first. */
+bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
+
+/* ---- shared.c: whether somebody else has a value too ---- */
+
+/* Such as 0, which stands for nobody in particular. */
+bool subject_is_placeholder(const char *text);
+/* The combinations of the paths, as subject_combine joins them, that an item of `source` has, and
+ * also one that is not the people's. Borrowed. */
+const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
+                                    const char *const *path, uint32_t count);
+/* The values of s->recalled for a path of `source`, or for an identity if that is NULL, without
+ * those that somebody else has now. Borrowed; NULL if there are none. */
+const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
+                                      const char *path);
+/* Whether a site of the table takes the row for the people's. */
+bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
+                    size_t bytes);
+/* Remembers a row that is not the people's, to count its owner. */
+void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
+                           const char *id, size_t bytes);
+
+/* ---- owners.c: whether an item also belongs to somebody else ---- */
+
+/* Withholds such items, and returns whether there are new ones. Otherwise it sets s->others. */
+bool subject_owners_judge(struct subject_search *s);
+
+/* ---- tables.c, links.c, roles.c, rows.c: SQL ---- */
+
+/* Describes the places' tables and those that refer to them. */
+void subject_tables_describe(struct subject_search *s);
 enum dr_code subject_tables_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
 void subject_tables_close(struct subject_search *s); /* the connections */
+/* Its position in s->table. */
+size_t subject_table_index(const struct subject_search *s, const struct dr_sql_table *t);
 /* The column that a path begins with, or NULL. */
 const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path);
+/* Whether the paths include all columns of a unique index. */
+bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, uint32_t count);
+/* Follows the references, decides what each one means, and refuses what could not work. */
+void subject_links_follow(struct subject_search *s);
+
+enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
+/* What the map says of the reference. */
+enum subject_role subject_role_given(const struct subject_search *s,
+                                     const struct subject_reference *r);
+bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
+/* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
+enum {
+    SUBJECT_RANK_NAMED,
+    SUBJECT_RANK_PLAIN,
+    SUBJECT_RANK_VALUE,
+    SUBJECT_RANK_WEAK,
+    SUBJECT_RANKS
+};
+int subject_role_rank(const struct subject_search *s, const struct subject_reference *r);
+bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
+bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
+bool subject_key_resets(const struct dr_sql_foreign_key *k);
 bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
+
 /* Replaces `text` by the form in which the column gives it. False if it cannot be there. */
 bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
                       struct dr_str *text);
-/* Reads the rows of a root and of its children. */
+/* Whether the field lies inside a column, so that the server can only narrow the rows down. */
+bool subject_rows_are_sifted(const struct subject_site *site, const char *field);
+/* Reads the rows of a root's lookups; and then those of its children. */
 void subject_rows_read(struct subject_search *s, struct subject_site *root);
+void subject_rows_follow(struct subject_search *s, const struct subject_site *root);
+/* Shows each row whose columns have the values of a tuple. The row has every column that the map
+ * or a link uses. `take` must not read. */
+void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
+                       const char *const *column, uint32_t count, const json_t *tuples,
+                       subject_take take, void *arg);
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);
 /* Refuses if rows that nobody erases would keep a row from being deleted. */
-void subject_rows_check_references(struct subject_search *s);
+void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */
 json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
                             const char *const *column, uint32_t count);

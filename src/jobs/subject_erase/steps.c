@@ -155,7 +155,7 @@ static size_t sort_sites(const struct subject_search *s, struct subject_site **o
 {
     size_t count = 0;
     for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
-        for (size_t i = s->map->place_count; i-- > 0;) {
+        for (size_t i = s->site_count; i-- > 0;) {
             struct subject_site *site = s->site[i];
             if (site->has_own_job && (site->action == DR_SUBJECT_DELETE) == is_deleted) {
                 order[count++] = site;
@@ -185,8 +185,8 @@ static size_t sort_sites(const struct subject_search *s, struct subject_site **o
 static void add_all_steps(struct preparer *p)
 {
     struct subject_search *s = p->search;
-    struct subject_site **order = dr_calloc(s->map->place_count, sizeof(struct subject_site *));
-    bool *is_last = dr_calloc(s->map->place_count, sizeof *is_last);
+    struct subject_site **order = dr_calloc(s->site_count, sizeof(struct subject_site *));
+    bool *is_last = dr_calloc(s->site_count, sizeof *is_last);
     const size_t count =
         subject_have(s, order != NULL && is_last != NULL) ? sort_sites(s, order, is_last) : 0;
     for (int round = 0; round < 4; round++) { /* the others, the identities, and both again */

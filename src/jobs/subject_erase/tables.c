@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Follows the foreign keys of a map's SQL places, and decides what each one means for a person.
- * Reads only the catalog. */
+/* Describes the tables of a map's SQL places, and lists the references that lead to them. Reads
+ * only the catalog. */
 #include <string.h>
 #include <strings.h>
 
@@ -40,8 +40,9 @@ static struct dr_sqldb *connect_to(struct subject_search *s, const struct subjec
         }
     }
     const enum dr_code rc = subject_tables_open(url, &db, &s->err);
-    return subject_check(s, site, rc) && remember(s, (struct subject_table){url, db, NULL}) ? db
-                                                                                            : NULL;
+    return subject_check(s, site, rc) && remember(s, (struct subject_table){.url = url, .db = db})
+               ? db
+               : NULL;
 }
 
 void subject_tables_close(struct subject_search *s)
@@ -75,10 +76,19 @@ static enum dr_code describe(struct subject_search *s, const struct subject_site
     const enum dr_code rc =
         *out != NULL ? DR_OK
                      : dr_sql_table_read(site->db, schema, name, DR_SQL_CHILDREN, &t, &s->err);
-    if (t != NULL && remember(s, (struct subject_table){site->place->url, site->db, t})) {
+    if (t != NULL && remember(s, (struct subject_table){site->place->url, site->db, t, false})) {
         *out = find_known(s, site->db, schema, t->listed_name);
     }
     return rc;
+}
+
+size_t subject_table_index(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    size_t i = 0;
+    while (s->table[i].table != t) {
+        i++;
+    }
+    return i;
 }
 
 const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path)
@@ -93,12 +103,11 @@ const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, cons
     return c;
 }
 
-static void need_column(struct subject_search *s, const struct subject_site *site,
-                        const char *where, const char *name, bool is_there)
+static void need_column(struct subject_search *s, const struct dr_sql_table *t, const char *where,
+                        const char *name, bool is_there)
 {
     if (!is_there) {
-        subject_fail(s, DR_INPUT, "%s: the table %s has no column %s", where, site->table->name,
-                     name);
+        subject_fail(s, DR_INPUT, "%s: the table %s has no column %s", where, t->name, name);
     }
 }
 
@@ -110,26 +119,43 @@ static void check_columns(struct subject_search *s, const struct subject_site *s
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
             const struct dr_subject_term *t = &p->lookup[i].term[k];
-            need_column(s, site, t->where, t->field,
-                        dr_sql_table_column(site->table, t->field) != NULL);
+            need_column(s, site->table, t->where, t->field,
+                        subject_column_of(site->table, t->field) != NULL);
         }
     }
     json_object_foreach(site->wanted, name, value)
     {
-        need_column(s, site, json_string_value(value), name,
+        need_column(s, site->table, json_string_value(value), name,
                     subject_column_of(site->table, name) != NULL);
     }
     json_object_foreach((json_t *)p->mask, name, value)
     {
-        need_column(s, site, p->where, name, dr_sql_table_column(site->table, name) != NULL);
+        need_column(s, site->table, p->where, name, dr_sql_table_column(site->table, name) != NULL);
+    }
+    for (size_t i = 0; i < json_array_size(p->owners) + json_array_size(p->mentions); i++) {
+        const size_t owners = json_array_size(p->owners);
+        name = json_string_value(i < owners ? json_array_get(p->owners, i)
+                                            : json_array_get(p->mentions, i - owners));
+        need_column(s, site->table, p->where, name, dr_sql_table_column(site->table, name) != NULL);
     }
 }
 
 /* A table with a dot in its name wins over SCHEMA.TABLE. */
+static bool describe_named(struct subject_search *s, const struct subject_site *site,
+                           const char *schema, const char *name, const struct dr_sql_table **out)
+{
+    const char *dot = strchr(name, '.');
+    enum dr_code rc = describe(s, site, schema, name, out);
+    if ((rc == DR_NOT_FOUND || rc == DR_DENIED) && dot != NULL) {
+        schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - name), name);
+        rc = schema == NULL ? dr_fail_nomem(&s->err) : describe(s, site, schema, dot + 1, out);
+    }
+    return subject_check(s, site, rc) && *out != NULL;
+}
+
 static void describe_place(struct subject_search *s, struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    const char *dot = strchr(p->table, '.');
     site->db = connect_to(s, site);
     if (site->db == NULL) {
         return;
@@ -139,259 +165,126 @@ static void describe_place(struct subject_search *s, struct subject_site *site)
                                               : dr_sqldb_info(site->db)->schema;
     if (schema == NULL || schema[0] == '\0') {
         subject_fail(s, DR_INPUT, "%s: name its \"database\"", p->where);
-        return;
-    }
-    enum dr_code rc = describe(s, site, schema, p->table, &site->table);
-    if ((rc == DR_NOT_FOUND || rc == DR_DENIED) && dot != NULL) {
-        schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - p->table), p->table);
-        rc = schema == NULL ? dr_fail_nomem(&s->err)
-                            : describe(s, site, schema, dot + 1, &site->table);
-    }
-    if (subject_check(s, site, rc)) {
+    } else if (describe_named(s, site, schema, p->table, &site->table)) {
         check_columns(s, site);
     }
 }
 
-/* ---- links ---- */
-
-bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
+bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, uint32_t count)
 {
-    const char *name;
-    json_t *mask;
-    json_object_foreach((json_t *)(site->is_listed ? site->place->mask : NULL), name, mask)
-    {
-        const bool is_null = json_is_null(mask) ||
-                             (json_is_string(mask) && strcmp(json_string_value(mask), "null") == 0);
-        for (uint32_t i = 0; is_null && i < k->columns.count; i++) {
-            if (dr_sql_table_column(site->table, name) ==
-                dr_sql_table_column(site->table, k->child_column[i])) {
-                return true;
+    for (uint32_t u = 0; u <= t->unique_count; u++) {
+        const struct dr_sql_columns *all = u < t->unique_count ? &t->unique[u].columns : &t->key;
+        uint32_t found = 0;
+        for (uint32_t n = 0; n < all->count; n++) {
+            uint32_t i = 0;
+            while (i < count && dr_sql_table_column(t, path[i]) != &t->column[all->at[n]]) {
+                i++;
             }
+            found += i < count;
         }
-    }
-    return false;
-}
-
-static bool is_nullable(const struct subject_link *l)
-{
-    for (uint32_t i = 0; i < l->key->columns.count; i++) {
-        const struct dr_sql_column *c = dr_sql_table_column(l->table, l->key->child_column[i]);
-        if (c == NULL || !c->is_nullable) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool resets(const struct dr_sql_foreign_key *k)
-{
-    return k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT;
-}
-
-/* A key from the root's table, or from that of a place on the way to it, leads to other people:
- * those whom the person has invited, or the other members of the person's team. */
-static bool leads_back(const struct subject_search *s, const struct subject_link *l)
-{
-    const struct subject_site *root = l->parent->root;
-    for (size_t i = 0; i <= root->index; i++) {
-        const struct subject_site *other = s->site[i];
-        if (other->table == l->table &&
-            (other == root || dr_subject_place_needs(root->place, other->place))) {
-            return true;
-        }
-    }
-    return l->table == l->parent->table && l->key->on_delete != DR_SQL_CASCADE && is_nullable(l);
-}
-
-static struct subject_site *find_listed(const struct subject_search *s,
-                                        const struct subject_link *l)
-{
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->root == l->parent->root) {
-            return s->site[i];
-        }
-    }
-    return NULL;
-}
-
-/* Whether another place of the map says what happens to the table's rows, and they must not simply
- * share the fate of their parent. */
-static bool is_decided_elsewhere(const struct subject_search *s, const struct subject_link *l)
-{
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table == l->table &&
-            (s->site[i]->action != DR_SUBJECT_DELETE || l->parent->action != DR_SUBJECT_DELETE)) {
+        if (found > 0 && found == all->count) {
             return true;
         }
     }
     return false;
 }
 
-static struct subject_site *find_unlisted(struct subject_search *s, const struct subject_link *l)
-{
-    const struct subject_site *parent = l->parent;
-    const bool is_deleted = parent->action == DR_SUBJECT_DELETE;
-    for (size_t i = s->map->place_count; i < s->site_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->root == parent->root &&
-            (s->site[i]->action == DR_SUBJECT_DELETE) == is_deleted) {
-            return s->site[i];
-        }
-    }
-    struct subject_site *site = subject_site_add(s, parent->root->place);
-    if (site != NULL) {
-        site->root = parent->root;
-        site->db = parent->db;
-        site->table = l->table;
-        site->name = subject_shown_name(s, parent->root, l->table);
-        site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
-        site->reason =
-            is_deleted ? NULL
-            : parent->reason != NULL
-                ? parent->reason
-                : dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
-    }
-    return site;
-}
+/* ---- references ---- */
 
-/* Rows that stay can only lose their parent if a mask takes the reference away first. */
-static void release(struct subject_search *s, struct subject_link *l)
+static void add_reference(struct subject_search *s, struct subject_reference r)
 {
-    const struct subject_site *staying = l->child;
-    bool is_possible = false;
-    l->rule = SUBJECT_GONE_BEFORE;
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        struct subject_site *site = s->site[i];
-        if (site->table == l->table && (l->child == NULL || l->child == site)) {
-            const bool is_releasing = subject_mask_releases(site, l->key);
-            site->is_releasing = site->is_releasing || is_releasing;
-            is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
-            staying = site;
-        }
-    }
-    if (!is_possible && staying != NULL) {
-        subject_fail(s, DR_REFUSED,
-                     "%s: its rows stay, but their column %s refers to rows of %s, which are "
-                     "deleted; %smask %s instead of deleting it",
-                     staying->place->where, l->key->child_column[0], l->parent->name,
-                     is_nullable(l) ? "mask that column with null, or " : "", l->parent->name);
+    if (subject_have(
+            s, DR_ARRAY_GROW_IN(s->arena, s->reference, s->reference_count, s->reference_room))) {
+        s->reference[s->reference_count++] = r;
     }
 }
 
-static void decide(struct subject_search *s, struct subject_link *l)
+/* Without `names`, the table's key. Returns how many there are. */
+static uint32_t read_columns(struct subject_search *s, const struct subject_site *site,
+                             const struct dr_sql_table *t, const json_t *names, const char ***out)
 {
-    const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
-    struct subject_site *listed = find_listed(s, l);
-    if (leads_back(s, l)) {
-        if (is_deleted && !resets(l->key)) {
-            l->rule = is_nullable(l) ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
-        }
-    } else if (listed != NULL) {
-        l->child = listed;
-        listed->is_reached = true;
-        if (listed->action == DR_SUBJECT_DELETE) {
-            listed->has_own_job = listed->has_own_job || !is_deleted;
-            l->rule = is_deleted && resets(l->key) ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
-        } else if (is_deleted && !resets(l->key)) {
-            release(s, l);
-        }
-    } else if (resets(l->key)) {
-        return;
-    } else if (!is_decided_elsewhere(s, l)) {
-        l->child = find_unlisted(s, l);
-    } else if (is_deleted) {
-        release(s, l);
+    const uint32_t count = names != NULL ? (uint32_t)json_array_size(names) : t->key.count;
+    *out = dr_arena_alloc(s->arena, (count + 1) * sizeof **out);
+    for (uint32_t i = 0; subject_have(s, *out != NULL) && i < count; i++) {
+        const char *name = names != NULL ? json_string_value(json_array_get(names, i))
+                                         : t->column[t->key.at[i]].name;
+        const struct dr_sql_column *c = dr_sql_table_column(t, name);
+        need_column(s, t, site->place->where, name, c != NULL);
+        (*out)[i] = c != NULL ? c->name : name;
     }
+    return count;
 }
 
-static bool is_same_key(const struct subject_link *a, const struct subject_link *b)
+static void add_relation(struct subject_search *s, const struct subject_site *site,
+                         const json_t *relation)
 {
-    bool is_same = a->parent == b->parent && a->table == b->table &&
-                   a->key->columns.count == b->key->columns.count;
-    for (uint32_t i = 0; is_same && i < a->key->columns.count; i++) {
-        is_same = strcmp(a->key->child_column[i], b->key->child_column[i]) == 0 &&
-                  strcmp(a->key->parent_column[i], b->key->parent_column[i]) == 0;
-    }
-    return is_same;
-}
-
-static void add_link(struct subject_search *s, struct subject_site *parent,
-                     const struct dr_sql_foreign_key *k)
-{
-    const bool is_partition = k->root_table != NULL;
-    struct subject_link *l = dr_arena_alloc(s->arena, sizeof *l);
-    if (k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
-        subject_fail(s, DR_DENIED,
-                     "%s: %s.%s refers to %s by a key that this login may not see, or that has "
-                     "more than %d columns",
-                     parent->place->where, k->child_schema, k->child_table, parent->name,
-                     DR_KEY_PARTS_MAX);
-    }
-    if (!subject_have(s, l != NULL &&
-                             DR_ARRAY_GROW_IN(s->arena, s->link, s->link_count, s->link_room))) {
+    const char *child = json_string_value(json_object_get(relation, "table"));
+    struct dr_sql_foreign_key *k = dr_arena_alloc(s->arena, sizeof *k);
+    struct subject_reference r = {.table = site->table, .key = k};
+    if (!subject_have(s, k != NULL) ||
+        !describe_named(s, site, site->table->schema,
+                        json_string_value(json_object_get(relation, "of")), &r.parent) ||
+        (child != NULL && !describe_named(s, site, site->table->schema, child, &r.table))) {
         return;
     }
-    *l = (struct subject_link){.parent = parent, .key = k};
-    if (subject_check(s, parent,
-                      describe(s, parent, is_partition ? k->root_schema : k->child_schema,
-                               is_partition ? k->root_table : k->child_table, &l->table))) {
-        for (size_t i = 0; i < s->link_count; i++) {
-            l->is_repeated = l->is_repeated || is_same_key(s->link[i], l);
-        }
-        s->link[s->link_count++] = l;
-        decide(s, l);
+    *k = (struct dr_sql_foreign_key){.child_schema = r.table->schema,
+                                     .child_table = r.table->listed_name};
+    k->columns.count =
+        read_columns(s, site, r.table, json_object_get(relation, "column"), &k->child_column);
+    if (read_columns(s, site, r.parent, json_object_get(relation, "references"),
+                     &k->parent_column) != k->columns.count ||
+        k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
+        subject_fail(s, DR_INPUT,
+                     "%s: the relation from %s does not fit the key of %s; name the columns it "
+                     "refers to with \"references\"",
+                     site->place->where, r.table->name, r.parent->name);
     }
+    add_reference(s, r);
 }
 
-static void add_links(struct subject_search *s, struct subject_site *site)
+/* `site` is the place from which the table was reached. */
+static void add_foreign_keys(struct subject_search *s, const struct subject_site *site,
+                             const struct dr_sql_table *parent)
 {
-    for (uint32_t i = 0; subject_ok(s) && i < site->table->child_count; i++) {
-        add_link(s, site, &site->table->child[i]);
+    for (uint32_t i = 0; subject_ok(s) && i < parent->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &parent->child[i];
+        const bool is_partition = k->root_table != NULL;
+        struct subject_reference r = {.parent = parent, .key = k, .is_declared = true};
+        if (k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
+            subject_fail(s, DR_DENIED,
+                         "%s: %s.%s refers to %s by a key that this login may not see, or that has "
+                         "more than %d columns",
+                         site->place->where, k->child_schema, k->child_table, parent->name,
+                         DR_KEY_PARTS_MAX);
+        } else if (subject_check(s, site,
+                                 describe(s, site, is_partition ? k->root_schema : k->child_schema,
+                                          is_partition ? k->root_table : k->child_table,
+                                          &r.table))) {
+            add_reference(s, r);
+        }
     }
 }
 
-/* The links are also the list of sites that are yet to be followed. */
-static void follow_root(struct subject_search *s, struct subject_site *root)
+/* Only the keys that own their rows lead further. A key that is found later may still outweigh
+ * one of them, so this can list more references than are followed in the end. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static void add_references(struct subject_search *s, const struct subject_site *site,
+                           const struct dr_sql_table *t)
 {
-    const size_t first = s->link_count;
-    add_links(s, root);
-    for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
-        bool is_new = s->link[i]->child != NULL;
-        for (size_t k = first; is_new && k < i; k++) {
-            is_new = s->link[k]->child != s->link[i]->child;
-        }
-        if (is_new) {
-            add_links(s, s->link[i]->child);
+    const size_t entry = subject_table_index(s, t);
+    if (s->table[entry].is_followed) {
+        return;
+    }
+    s->table[entry].is_followed = true;
+    add_foreign_keys(s, site, t);
+    for (size_t i = 0, count = s->reference_count; subject_ok(s) && i < count; i++) {
+        if (s->reference[i].parent == t && subject_role_owns(s, &s->reference[i])) {
+            add_references(s, site, s->reference[i].table);
         }
     }
 }
 
-/* An erasure reads a child only if something depends on its rows. The plan of its parent's job
- * counts the others. */
-static void choose_read(struct subject_search *s)
-{
-    for (size_t i = 0; i < s->site_count; i++) {
-        struct subject_site *site = s->site[i];
-        site->is_read =
-            site->table != NULL &&
-            (!s->is_erasing || s->has_holds || site->root == site || site->has_own_job ||
-             site->action != DR_SUBJECT_DELETE || json_object_size(site->wanted) > 0);
-        for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
-            site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
-        }
-    }
-    for (bool has_changed = true; has_changed;) {
-        has_changed = false;
-        for (size_t i = 0; i < s->link_count; i++) {
-            const struct subject_link *l = s->link[i];
-            if (!l->parent->is_read &&
-                (l->child != NULL ? l->child->is_read : l->rule == SUBJECT_GONE_BEFORE)) {
-                has_changed = l->parent->is_read = true;
-            }
-        }
-    }
-}
-
-void subject_tables_model(struct subject_search *s)
+void subject_tables_describe(struct subject_search *s)
 {
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->place->kind == DR_SUBJECT_SQL) {
@@ -399,27 +292,15 @@ void subject_tables_model(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        struct subject_site *site = s->site[i];
-        if (site->root == site && site->table != NULL) {
-            follow_root(s, site);
-        } else if (site->root != site && !site->is_reached) {
-            subject_fail(s, DR_INPUT,
-                         "%s: no identity reaches this place, because no foreign key leads to it "
-                         "from %s; give it \"find\"",
-                         site->place->where, site->root->name);
+        const json_t *relations = s->site[i]->place->relations;
+        for (size_t k = 0; subject_ok(s) && k < json_array_size(relations); k++) {
+            add_relation(s, s->site[i], json_array_get(relations, k));
         }
     }
-    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        const struct subject_site *site = s->site[i];
-        if (site->table != NULL && site->table->may_hide_rows &&
-            !json_is_true(json_object_get(site->place->option, "allow_row_security"))) {
-            subject_fail(s, DR_REFUSED,
-                         "%s: row security may hide the person's rows of %s from this login; use "
-                         "another, or set allow_row_security under \"options\"",
-                         site->place->where, site->table->name);
+    subject_people_choose_sites(s);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->table != NULL) {
+            add_references(s, s->site[i], s->site[i]->table);
         }
-    }
-    if (subject_ok(s)) {
-        choose_read(s);
     }
 }

@@ -136,6 +136,41 @@ void subject_extract(struct subject_search *s, const json_t *item, const char *p
 
 /* ---- tuples ---- */
 
+// NOLINTNEXTLINE(misc-no-recursion): once for each path
+static void combine_from(struct subject_search *s, const json_t *item, const char *const *path,
+                         uint32_t count, json_t *tuple, json_t *set)
+{
+    const size_t n = json_array_size(tuple);
+    json_t *texts = json_array();
+    struct dr_str id = {0};
+    if (n < count) {
+        subject_extract(s, item, path[n], texts);
+    }
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
+        subject_push(s, tuple, json_incref(json_array_get(texts, i)));
+        if (subject_ok(s)) {
+            combine_from(s, item, path, count, tuple, set);
+        }
+        (void)json_array_remove(tuple, n);
+    }
+    for (size_t i = 0; n == count && i < count; i++) {
+        dr_str_addf(&id, "%s%s", i > 0 ? "\n" : "", json_string_value(json_array_get(tuple, i)));
+    }
+    if (n == count) {
+        subject_put(s, set, dr_str_text(&id), id.is_short ? NULL : json_copy(tuple));
+    }
+    dr_str_fini(&id);
+    json_decref(texts);
+}
+
+void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
+                     uint32_t count, json_t *set)
+{
+    json_t *tuple = json_array();
+    combine_from(s, item, path, count, tuple, set);
+    json_decref(tuple);
+}
+
 static void add_to_id(const struct dr_subject_term *t, const char *text, struct dr_str *id)
 {
     const size_t from = id->len;
@@ -153,6 +188,11 @@ struct maker {
     struct subject_values *values;
     long person; /* -1: the values are not identities */
     json_t *texts[DR_SUBJECT_TERMS_MAX][DR_SUBJECT_PIECES_MAX]; /* of each reference */
+    uint32_t path_count; /* the first references of the lookup, with their texts */
+    const char *path[DR_KEY_PARTS_MAX];
+    const json_t *path_texts[DR_KEY_PARTS_MAX];
+    const json_t *shared; /* their combinations that others have too */
+    bool has_shared;
     struct dr_str value, text, id;
     struct dr_str start; /* the text around the first value, up to the wildcards */
     enum { BEFORE_VALUE, AFTER_VALUE, AFTER_RUN } run;
@@ -247,7 +287,8 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
         subject_fail(m->search, DR_REFUSED, "%s: a value makes \".\" or \"..\" a part of the path",
                      t->where);
     }
-    return m->site->table == NULL || subject_rows_fit(m->site->table, t, &m->text);
+    return m->site->table == NULL || subject_rows_are_sifted(m->site, t->field) ||
+           subject_rows_fit(m->site->table, t, &m->text);
 }
 
 /* Returns whether `key` is new. */
@@ -265,8 +306,29 @@ static bool add_person(struct maker *m, json_t *people, const char *key)
     return is_new;
 }
 
+static bool is_shared(struct maker *m, size_t n)
+{
+    if (m->site->given != NULL || m->site->sharing == DR_SUBJECT_SHARED_ERASE) {
+        return false;
+    }
+    dr_str_clear(&m->id);
+    for (uint32_t i = 0; i < m->path_count; i++) {
+        const json_t *texts = m->path_texts[i];
+        dr_str_addf(&m->id, "%s%s", i > 0 ? "\n" : "",
+                    json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
+    }
+    return subject_have(m->search, !m->id.is_short) &&
+           (m->lookup->source != NULL ? json_object_get(m->shared, dr_str_text(&m->id)) != NULL
+                                      : subject_is_placeholder(dr_str_text(&m->id)));
+}
+
 static void add_tuple(struct maker *m, size_t n)
 {
+    const bool is_counting = m->site->take != NULL && m->site->given == NULL;
+    if (is_shared(m, n) != is_counting) {
+        m->has_shared = true;
+        return;
+    }
     json_t *tuple = json_array();
     bool fits = true;
     dr_str_clear(&m->id);
@@ -337,26 +399,94 @@ static void add_known(struct maker *m)
     }
 }
 
-static void make_lookup(struct maker *m)
+/* Returns whether the archives have given a value. */
+static bool add_recalled(struct maker *m, struct subject_site *source)
 {
-    struct subject_search *s = m->search;
-    const struct dr_subject_lookup *l = m->lookup;
-    const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
-    const json_t *items = source != NULL ? source->rows : s->people;
-    for (uint32_t t = 0; t < l->term_count; t++) {
-        for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
-            m->texts[t][i] = l->term[t].piece[i].is_reference ? json_array() : NULL;
-            (void)subject_have(s, m->texts[t][i] != NULL || !l->term[t].piece[i].is_reference);
+    const json_t *values = m->path_count == 1 && !m->site->is_person
+                               ? subject_recalled_values(m->search, source, m->path[0])
+                               : NULL;
+    json_t *item = values != NULL ? json_pack("{s:O}", m->path[0], values) : NULL;
+    const bool has_any =
+        subject_have(m->search, item != NULL || values == NULL) && add_item(m, item);
+    json_decref(item);
+    return has_any;
+}
+
+/* An empty list is an identity that the person is known not to have. A refused line has none. */
+static bool lacks_identity(const struct maker *m, const json_t *person)
+{
+    for (uint32_t i = 0; i < m->path_count; i++) {
+        if (json_object_get(person, m->path[i]) == NULL) {
+            return json_object_size(person) > 0;
         }
     }
-    m->site->is_searched = m->site->is_searched || (source != NULL && source->is_searched);
-    for (size_t i = 0; subject_ok(s) && i < json_array_size(items); i++) {
-        m->person = source == NULL ? (long)i : -1;
-        m->site->is_searched = add_item(m, json_array_get(items, i)) || m->site->is_searched;
+    return false;
+}
+
+static void add_people(struct maker *m)
+{
+    struct subject_search *s = m->search;
+    struct subject_site *site = m->site;
+    bool is_partial = false;
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(s->people); i++) {
+        const json_t *person = json_array_get(s->people, i);
+        m->person = (long)i;
+        (void)add_item(m, person);
+        is_partial = is_partial || lacks_identity(m, person);
+        site->is_searched =
+            site->is_searched || (json_object_size(person) > 0 && !lacks_identity(m, person));
     }
     m->person = -1;
-    if (subject_ok(s)) {
-        add_known(m);
+    if (add_recalled(m, NULL)) {
+        site->is_searched = true;
+        is_partial = is_partial && json_array_size(s->people) > 1;
+    }
+    /* The lookups of a person's own item are different ways to the same one. */
+    site->is_partial = site->is_partial || (is_partial && !site->is_person);
+}
+
+static void add_items(struct maker *m)
+{
+    struct subject_search *s = m->search;
+    struct subject_site *site = m->site;
+    const struct dr_subject_place *from = m->lookup->source;
+    struct subject_site *source = from != NULL ? s->site[from->index] : NULL;
+    const json_t *items = site->given != NULL ? site->given : source != NULL ? source->rows : NULL;
+    m->shared = source != NULL && site->given == NULL && site->sharing != DR_SUBJECT_SHARED_ERASE
+                    ? subject_shared_values(s, source, m->path, m->path_count)
+                    : NULL;
+    m->person = -1;
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(items); i++) {
+        (void)add_item(m, json_array_get(items, i));
+    }
+    if (site->given != NULL) {
+        return;
+    }
+    if (source != NULL) {
+        site->is_searched = add_recalled(m, source) || site->is_searched || source->is_searched;
+    } else {
+        add_people(m);
+    }
+    add_known(m);
+}
+
+static void make_lookup(struct maker *m)
+{
+    const struct dr_subject_lookup *l = m->lookup;
+    m->path_count = 0;
+    for (uint32_t t = 0; t < l->term_count; t++) {
+        for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
+            const struct dr_subject_piece *piece = &l->term[t].piece[i];
+            m->texts[t][i] = piece->is_reference ? json_array() : NULL;
+            if (piece->is_reference && subject_have(m->search, m->texts[t][i] != NULL) &&
+                m->path_count < DR_KEY_PARTS_MAX) {
+                m->path[m->path_count] = piece->text;
+                m->path_texts[m->path_count++] = m->texts[t][i];
+            }
+        }
+    }
+    if (subject_ok(m->search)) {
+        add_items(m);
     }
     for (uint32_t t = 0; t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
@@ -365,10 +495,11 @@ static void make_lookup(struct maker *m)
     }
 }
 
-void subject_values_make(struct subject_search *s, struct subject_site *site)
+bool subject_values_make(struct subject_search *s, struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     struct maker m = {.search = s, .site = site};
+    site->misfits = 0;
     for (uint32_t i = 0; subject_ok(s) && i < p->lookup_count; i++) {
         m.lookup = &p->lookup[i];
         if (i == 0 || m.lookup->by == DR_SUBJECT_BY_FIELDS || m.lookup->by != m.lookup[-1].by) {
@@ -380,26 +511,31 @@ void subject_values_make(struct subject_search *s, struct subject_site *site)
     dr_str_fini(&m.text);
     dr_str_fini(&m.start);
     dr_str_fini(&m.id);
+    return m.has_shared;
 }
 
 /* ---- back to the people ---- */
 
-static bool mark_people(struct subject_search *s, const json_t *list)
+static bool mark_people(struct subject_search *s, json_t *list, json_t *people)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         s->is_found[json_integer_value(json_array_get(list, i))] = true;
+    }
+    if (people != NULL && json_is_array(list)) {
+        (void)subject_have(s, json_array_extend(people, list) == 0);
     }
     return list != NULL;
 }
 
 /* Tries each value of the term after those that are in `id`. */
 static bool match_from(struct subject_search *s, const struct subject_site *site, uint32_t lookup,
-                       uint32_t term, const json_t *item, struct dr_str *id)
+                       uint32_t term, const json_t *item, struct dr_str *id, json_t *people)
 {
     const struct dr_subject_lookup *l = &site->place->lookup[lookup];
     if (term == l->term_count) {
         return subject_have(s, !id->is_short) &&
-               mark_people(s, json_object_getn(site->values[lookup].people, id->data, id->len));
+               mark_people(s, json_object_getn(site->values[lookup].people, id->data, id->len),
+                           people);
     }
     const size_t len = id->len;
     json_t *texts = json_array();
@@ -407,7 +543,7 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
     subject_extract(s, item, l->term[term].field, texts);
     for (size_t i = 0; i < json_array_size(texts); i++) {
         add_to_id(&l->term[term], json_string_value(json_array_get(texts, i)), id);
-        is_equal = match_from(s, site, lookup, term + 1, item, id) || is_equal;
+        is_equal = match_from(s, site, lookup, term + 1, item, id, people) || is_equal;
         id->len = len;
     }
     json_decref(texts);
@@ -415,10 +551,10 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
 }
 
 bool subject_values_match(struct subject_search *s, const struct subject_site *site,
-                          uint32_t lookup, const json_t *item)
+                          uint32_t lookup, const json_t *item, json_t *people)
 {
     struct dr_str id = {0};
-    const bool is_equal = match_from(s, site, lookup, 0, item, &id);
+    const bool is_equal = match_from(s, site, lookup, 0, item, &id, people);
     dr_str_fini(&id);
     return is_equal;
 }
@@ -431,7 +567,7 @@ void subject_values_match_key(struct subject_search *s, const struct subject_sit
     const size_t froms = json_object_size(v->starts) == 0 ? 0 : v->has_wild_start ? bytes : 1;
     for (size_t from = 0; from < froms; from++) {
         for (size_t upto = is_whole ? bytes : from + 1; upto <= bytes; upto++) {
-            (void)mark_people(s, json_object_getn(v->starts, key + from, upto - from));
+            (void)mark_people(s, json_object_getn(v->starts, key + from, upto - from), NULL);
         }
     }
 }

@@ -1,0 +1,578 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks whether an item that was found also belongs to somebody else. An item belongs to whoever its
+ * nearest owning reference leads to: a comment to its author rather than to the author of its post,
+ * and a message to both its sender and its recipient. */
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "jobs/subject_erase/search_private.h"
+
+enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
+
+/* An owning reference to an SQL table: a link, or a lookup by a unique value. */
+struct edge {
+    const void *holder; /* the table of its items, or else their site */
+    const struct dr_sql_table *parent;
+    uint32_t count;
+    const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
+    const struct dr_subject_lookup *lookup; /* or NULL */
+    int rank;
+    json_t *owners; /* by value: true for the people, a text for somebody else, null for nobody */
+};
+
+struct judge {
+    struct subject_search *search;
+    struct edge *edge;
+    size_t edge_count, edge_room;
+    int *depth; /* of each table: the edges between it and the people's */
+    bool has_withheld;
+};
+
+/* The nearest reference to the people, and to somebody else. */
+struct verdict {
+    int own, other;
+    json_t *who; /* borrowed from an edge */
+};
+
+static const void *holder_of(const struct subject_site *site)
+{
+    return site->table != NULL ? (const void *)site->table : site;
+}
+
+static int *depth_of(const struct judge *j, const struct dr_sql_table *t)
+{
+    return &j->depth[subject_table_index(j->search, t)];
+}
+
+/* ---- edges ---- */
+
+static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *child)
+{
+    const struct dr_sql_foreign_key k = {.columns.count = e.count, .child_column = e.from};
+    const struct subject_reference r = {.parent = e.parent, .table = child, .key = &k};
+    e.rank = e.rank != 0 ? e.rank : subject_role_rank(j->search, &r);
+    if (subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
+        j->edge[j->edge_count++] = e;
+    }
+}
+
+static void add_link(struct judge *j, size_t n)
+{
+    const struct subject_link *l = j->search->link[n];
+    struct edge e = {
+        .holder = l->table, .parent = l->parent->table, .count = l->key->columns.count};
+    bool is_edge = !l->is_mention && !l->is_repeated && (l->child == NULL || !l->child->is_mention);
+    for (size_t i = 0; is_edge && i < n; i++) {
+        is_edge = j->search->link[i]->key != l->key || j->search->link[i]->is_mention;
+    }
+    for (uint32_t i = 0; i < e.count; i++) {
+        e.from[i] = l->key->child_column[i];
+        e.to[i] = l->key->parent_column[i];
+    }
+    if (is_edge) {
+        add_edge(j, e, l->table);
+    }
+}
+
+/* An identity stands for the column in which the people's own table has it. */
+static void find_identity(const struct subject_search *s, const char *identity, struct edge *e)
+{
+    for (size_t i = 0; e->parent == NULL && i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
+            const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
+            if (t != NULL && site->table != NULL && strcmp(t->piece[0].text, identity) == 0) {
+                e->parent = site->table;
+                e->to[0] = t->field;
+            }
+        }
+    }
+}
+
+static bool is_key(const struct dr_sql_table *t, const char *const *path, uint32_t count)
+{
+    return count > 0 && t->key.count == count &&
+           dr_sql_table_column(t, path[count - 1]) == &t->column[t->key.at[count - 1]];
+}
+
+/* False unless each term compares a field with a column of one table. */
+static bool read_lookup(const struct subject_search *s, const struct dr_subject_lookup *l,
+                        struct edge *e)
+{
+    *e = (struct edge){.lookup = l,
+                       .parent = l->source != NULL ? s->site[l->source->index]->table : NULL};
+    for (; e->count < l->term_count && !l->term[e->count].is_constant; e->count++) {
+        const struct dr_subject_term *t = &l->term[e->count];
+        e->from[e->count] = t->field;
+        e->to[e->count] = t->piece[0].text;
+        if (subject_identity_term(l) != NULL) {
+            find_identity(s, t->piece[0].text, e);
+        }
+        if (t->field == NULL || t->piece_count > 1 || e->parent == NULL ||
+            dr_sql_table_column(e->parent, e->to[e->count]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void add_lookups(struct judge *j, const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    const struct dr_sql_table named = {.listed_name = p->table};
+    for (uint32_t i = 0; !site->is_mention && i < p->lookup_count; i++) {
+        struct edge e;
+        if (read_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
+            subject_is_unique(e.parent, e.to, e.count)) {
+            e.holder = holder_of(site);
+            e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
+            add_edge(j, e, site->table != NULL ? site->table : &named);
+        }
+    }
+}
+
+static void measure_depths(struct judge *j)
+{
+    const struct subject_search *s = j->search;
+    for (size_t i = 0; i < s->table_count; i++) {
+        j->depth[i] =
+            s->table[i].table != NULL && subject_is_anchor(s, s->table[i].table) ? 0 : FAR;
+    }
+    for (bool has_changed = true; has_changed;) {
+        has_changed = false;
+        for (size_t i = 0; i < s->table_count; i++) {
+            for (size_t k = 0; k < j->edge_count; k++) {
+                const struct edge *e = &j->edge[k];
+                if (e->holder == s->table[i].table && *depth_of(j, e->parent) + 1 < j->depth[i]) {
+                    j->depth[i] = *depth_of(j, e->parent) + 1;
+                    has_changed = true;
+                }
+            }
+        }
+    }
+}
+
+/* ---- whose an item is ---- */
+
+/* Whether the row has the values of the lookup's "when". */
+static bool meets_conditions(struct subject_search *s, const struct edge *e, const json_t *row)
+{
+    bool is_met = true;
+    for (uint32_t i = e->count; is_met && e->lookup != NULL && i < e->lookup->term_count; i++) {
+        const struct dr_subject_term *t = &e->lookup->term[i];
+        json_t *texts = json_object();
+        subject_combine(s, row, &t->field, 1, texts);
+        is_met = json_object_get(texts, t->piece[0].text) != NULL ||
+                 (t->type == DR_SUBJECT_BOOLEAN &&
+                  json_object_get(texts, t->piece[0].text[0] == 't' ? "1" : "0") != NULL);
+        json_decref(texts);
+    }
+    return is_met;
+}
+
+static bool fits_parent(const struct edge *e, const json_t *tuple)
+{
+    struct dr_str text = {0};
+    bool fits = true;
+    for (uint32_t i = 0; fits && e->lookup != NULL && i < e->count; i++) {
+        const char *value = json_string_value(json_array_get(tuple, i));
+        dr_str_clear(&text);
+        dr_str_add(&text, value);
+        fits = subject_rows_fit(e->parent, &(struct dr_subject_term){.field = e->to[i]}, &text) &&
+               strcmp(dr_str_text(&text), value) == 0;
+    }
+    dr_str_fini(&text);
+    return fits;
+}
+
+struct gathering {
+    struct subject_search *search;
+    json_t *rows;
+};
+
+static void gather(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct gathering *g = arg;
+    (void)subject_have(g->search, json_object_setn_nocheck(g->rows, id, bytes, row) == 0);
+}
+
+static void note_owner(struct subject_search *s, struct edge *e, const json_t *parent, json_t *who)
+{
+    const char *value;
+    json_t *ignored;
+    json_t *values = json_object();
+    subject_combine(s, parent, e->to, e->count, values);
+    json_object_foreach(values, value, ignored)
+    {
+        subject_put(s, e->owners, value, json_incref(who));
+    }
+    json_decref(values);
+}
+
+static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, int depth);
+
+/* Returns true for the people, a text for somebody else, or null. */
+static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, const char *id,
+                          size_t bytes, const struct verdict *v)
+{
+    if (subject_is_own(j->search, t, id, bytes)) {
+        return json_true();
+    }
+    if (*depth_of(j, t) > 0) {
+        return v->who != NULL && v->other <= v->own ? json_incref(v->who)
+               : v->own < INT_MAX                   ? json_true()
+                                                    : json_null();
+    }
+    struct dr_str text = {0};
+    dr_str_addf(&text, "%s ", t->quoted);
+    dr_str_addn(&text, id, bytes);
+    json_t *who = text.is_short ? NULL : json_stringn_nocheck(text.data, text.len);
+    dr_str_fini(&text);
+    return who;
+}
+
+/* Calls itself for the parents' parents, which are nearer to the people each time. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static void find_owners(struct judge *j, struct edge *e, json_t *values)
+{
+    struct subject_search *s = j->search;
+    struct gathering parents = {s, json_object()};
+    json_t *tuples = json_array();
+    const char *id;
+    size_t bytes, n = 0;
+    json_t *item;
+    json_object_foreach(values, id, item)
+    {
+        if (json_object_get(e->owners, id) == NULL && fits_parent(e, item)) {
+            subject_push(s, tuples, json_incref(item));
+            subject_put(s, e->owners, id, json_null());
+        }
+    }
+    subject_rows_each(s, e->parent, e->to, e->count, tuples, gather, &parents);
+    struct verdict *v = weigh(j, e->parent, parents.rows, *depth_of(j, e->parent));
+    json_object_keylen_foreach(v != NULL ? parents.rows : NULL, id, bytes, item)
+    {
+        json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
+        note_owner(s, e, item, who);
+        json_decref(who);
+    }
+    dr_free(v);
+    json_decref(tuples);
+    json_decref(parents.rows);
+}
+
+static void note_own_parents(struct subject_search *s, struct edge *e)
+{
+    e->owners = json_object();
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        for (size_t n = 0;
+             site->table == e->parent && !site->is_mention && n < json_array_size(site->rows);
+             n++) {
+            note_owner(s, e, json_array_get(site->rows, n), json_true());
+        }
+    }
+}
+
+static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, struct verdict *v)
+{
+    const int distance = *depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+    const char *value;
+    json_t *ignored;
+    json_t *values = json_object();
+    if (meets_conditions(j->search, e, row)) {
+        subject_combine(j->search, row, e->from, e->count, values);
+    }
+    json_object_foreach(values, value, ignored)
+    {
+        json_t *who = json_object_get(e->owners, value);
+        v->own = json_is_true(who) && distance < v->own ? distance : v->own;
+        if (json_is_string(who) && distance < v->other) {
+            v->other = distance;
+            v->who = who;
+        }
+    }
+    json_decref(values);
+}
+
+/* A verdict for each of `rows`, {ID: ROW}, by the edges to tables above `depth`. dr_free it. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, int depth)
+{
+    struct subject_search *s = j->search;
+    const size_t count = json_object_size(rows);
+    struct verdict *v = dr_calloc(count + 1, sizeof *v);
+    const char *id;
+    json_t *row;
+    for (size_t n = 0; subject_have(s, v != NULL) && n < count; n++) {
+        v[n] = (struct verdict){.own = INT_MAX, .other = INT_MAX};
+    }
+    for (size_t i = 0; v != NULL && subject_ok(s) && count > 0 && i < j->edge_count; i++) {
+        struct edge *e = &j->edge[i];
+        if (e->holder != holder || *depth_of(j, e->parent) >= depth) {
+            continue;
+        }
+        json_t *values = json_object();
+        size_t n = 0;
+        json_object_foreach(rows, id, row)
+        {
+            subject_combine(s, meets_conditions(s, e, row) ? row : NULL, e->from, e->count, values);
+        }
+        if (e->owners == NULL) {
+            note_own_parents(s, e);
+        }
+        find_owners(j, e, values);
+        json_object_foreach(rows, id, row)
+        {
+            weigh_row(j, e, row, &v[n++]);
+        }
+        json_decref(values);
+    }
+    return v;
+}
+
+/* ---- sites ---- */
+
+static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
+{
+    for (uint32_t i = 0; i < key->count; i++) {
+        if (key->at[i] == column) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such as followers or likes. Nothing of the other person is lost with such a row. */
+static bool only_joins(const struct dr_sql_table *t)
+{
+    bool is_so = t != NULL && t->foreign_key_count > 1;
+    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        is_so = c->is_rowid || c->logical == DR_LOGICAL_TIMESTAMP ||
+                c->logical == DR_LOGICAL_TIMESTAMPTZ || (t->key.count == 1 && t->key.at[0] == i);
+        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
+            is_so = is_in_key(&t->foreign_key[k].columns, i);
+        }
+    }
+    return is_so;
+}
+
+static void withhold(struct judge *j, struct subject_site *site, const char *id, size_t bytes)
+{
+    j->has_withheld = subject_have(
+        j->search, json_object_setn_nocheck(site->withheld, id, bytes, json_true()) == 0);
+}
+
+static void touch(struct subject_search *s, const json_t *who)
+{
+    if (json_is_string(who)) {
+        (void)subject_have(s, json_object_setn_nocheck(s->touched, json_string_value(who),
+                                                       json_string_length(who), json_true()) == 0);
+    }
+}
+
+/* An export gives what is the person's as much as the other's, once the map has decided. */
+static bool must_withhold(const struct subject_search *s, const struct subject_site *site,
+                          bool is_also_own)
+{
+    const bool is_join = only_joins(site->table);
+    if (s->wants_items) {
+        return !is_also_own || (site->sharing == DR_SUBJECT_UNDECIDED && !is_join);
+    }
+    return site->sharing != DR_SUBJECT_SHARED_ERASE && !is_join &&
+           (site->action != DR_SUBJECT_KEEP || !is_also_own);
+}
+
+/* How near the lookups that are not edges bring an item to the people. */
+static int distance_by_lookups(const struct judge *j, const struct subject_site *site)
+{
+    int depth = FAR;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_place *source = site->place->lookup[i].source;
+        const struct dr_sql_table *t =
+            source != NULL ? j->search->site[source->index]->table : NULL;
+        const int own = t != NULL ? *depth_of(j, t) : source != NULL;
+        bool is_edge = false;
+        for (size_t k = 0; k < j->edge_count; k++) {
+            is_edge = is_edge || (j->edge[k].lookup == &site->place->lookup[i] &&
+                                  j->edge[k].rank != SUBJECT_RANK_VALUE);
+        }
+        depth = own < depth && !is_edge ? own : depth;
+    }
+    return depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE;
+}
+
+/* A row that a link has added to the people's own site is another person. */
+static void judge_site(struct judge *j, struct subject_site *site)
+{
+    struct subject_search *s = j->search;
+    const bool is_people = site->is_person || (site->root == site && site->table != NULL &&
+                                               *depth_of(j, site->table) == 0);
+    const int by_lookups = distance_by_lookups(j, site);
+    struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
+    const char *id;
+    size_t bytes, n = 0;
+    json_t *row;
+    json_object_keylen_foreach(v != NULL ? site->seen : NULL, id, bytes, row)
+    {
+        const bool is_looked_up = n < site->looked_up;
+        const struct verdict *own = &v[n++];
+        const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
+        if (is_people ? is_looked_up : own->who == NULL || own->other > distance) {
+            continue;
+        }
+        json_t *person = is_people ? json_stringn_nocheck(id, bytes) : NULL;
+        if (site->action != DR_SUBJECT_KEEP) {
+            touch(s, is_people ? person : own->who);
+        }
+        if (must_withhold(s, site, !is_people && own->other == distance)) {
+            withhold(j, site, id, bytes);
+        }
+        json_decref(person);
+    }
+    dr_free(v);
+}
+
+/* ---- rows that others refer to ---- */
+
+struct referrers {
+    struct subject_search *search;
+    const struct subject_link *link;
+    json_t *used; /* the values by which others refer; or NULL */
+};
+
+static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct referrers *r = arg;
+    const struct subject_link *l = r->link;
+    if (!subject_is_own(r->search, l->table, id, bytes)) {
+        subject_note_stranger(r->search, l->table, row, id, bytes);
+        subject_combine(r->search, r->used != NULL ? row : NULL, l->key->child_column,
+                        l->key->columns.count, r->used);
+    }
+}
+
+static void read_referrers(struct subject_search *s, const struct subject_link *l, json_t *used)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
+    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take_referrer,
+                      &(struct referrers){s, l, used});
+    json_decref(tuples);
+}
+
+/* Whether the person's items refer to the site's rows, as a user does to an address. */
+static bool is_referred_to(const struct judge *j, const struct subject_site *site)
+{
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        struct edge e;
+        const bool is_plain = read_lookup(j->search, &site->place->lookup[i], &e);
+        if (site->place->lookup[i].source != NULL && *depth_of(j, site->table) > 0 &&
+            !(is_plain && is_key(e.parent, e.to, e.count)) &&
+            is_key(site->table, e.from, e.count + !is_plain)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such a row is shared by whoever else refers to it. */
+static void judge_link(struct judge *j, const struct subject_link *l)
+{
+    struct subject_search *s = j->search;
+    const struct dr_sql_foreign_key *k = l->key;
+    json_t *used = json_object();
+    const char *id;
+    size_t bytes;
+    json_t *row;
+    read_referrers(s, l, used);
+    json_object_keylen_foreach(l->parent->seen, id, bytes, row)
+    {
+        json_t *value = json_object();
+        subject_combine(s, row, k->parent_column, k->columns.count, value);
+        if (json_object_size(value) > 0 &&
+            json_object_get(used, json_object_iter_key(json_object_iter(value))) != NULL) {
+            withhold(j, l->parent, id, bytes);
+        }
+        json_decref(value);
+    }
+    json_decref(used);
+}
+
+/* ---- counting ---- */
+
+static void count_others(struct judge *j)
+{
+    struct subject_search *s = j->search;
+    const char *name, *id;
+    size_t bytes;
+    json_t *rows, *row;
+    for (size_t i = 0; s->is_erasing && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        const bool is_cleared = l->is_mention ? l->parent->action == DR_SUBJECT_DELETE
+                                              : l->child != NULL && l->child->is_mention;
+        if (is_cleared && !l->is_repeated && *depth_of(j, l->table) < FAR) {
+            read_referrers(s, l, NULL);
+        }
+    }
+    json_object_foreach(s->strangers, name, rows)
+    {
+        const struct dr_sql_table *t = s->table[strtoul(name, NULL, 10)].table;
+        struct verdict *v = weigh(j, t, rows, *depth_of(j, t) > 0 ? FAR : 0);
+        size_t n = 0;
+        json_object_keylen_foreach(v != NULL ? rows : NULL, id, bytes, row)
+        {
+            json_t *who = owner_json(j, t, id, bytes, &v[n++]);
+            touch(s, who);
+            json_decref(who);
+        }
+        dr_free(v);
+    }
+    s->others = json_object_size(s->touched);
+}
+
+static void judge_all(struct judge *j)
+{
+    struct subject_search *s = j->search;
+    for (size_t i = 0; i < s->link_count; i++) {
+        add_link(j, i);
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        if (s->site[i]->table != NULL || s->site[i]->place->kind == DR_SUBJECT_MONGODB) {
+            add_lookups(j, s->site[i]);
+        }
+    }
+    measure_depths(j);
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        if (!s->site[i]->is_mention) {
+            judge_site(j, s->site[i]);
+        }
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (!l->is_repeated && (l->child == NULL || l->child->is_read) &&
+            l->parent->sharing != DR_SUBJECT_SHARED_ERASE && is_referred_to(j, l->parent)) {
+            judge_link(j, l);
+        }
+    }
+    if (subject_ok(s) && !j->has_withheld) {
+        count_others(j);
+    }
+}
+
+bool subject_owners_judge(struct subject_search *s)
+{
+    struct judge j = {.search = s, .depth = dr_calloc(s->table_count + 1, sizeof *j.depth)};
+    if (subject_have(s, j.depth != NULL)) {
+        judge_all(&j);
+    }
+    for (size_t i = 0; i < j.edge_count; i++) {
+        json_decref(j.edge[i].owners);
+    }
+    dr_free(j.edge);
+    dr_free(j.depth);
+    return j.has_withheld;
+}

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the people's own items before anything else is searched. One line of a request is one
+ * person, and that person's item gives the identities that the request lacks. */
+#include <stdio.h>
+#include <string.h>
+
+#include "engine/subject/guess.h"
+#include "jobs/subject_erase/search_private.h"
+
+enum { NOTE_BYTES = 300 };
+
+struct resolver {
+    struct subject_search *search;
+    const json_t *given;
+    json_t *doubted; /* as keys "POSITION IDENTITY": found values that also name somebody else */
+    size_t *own;     /* for each site and person: the number of their item from 1, or 0 */
+    bool *is_refused;
+    bool has_learned;
+};
+
+/* ---- sites ---- */
+
+const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l)
+{
+    return l->by == DR_SUBJECT_BY_FIELDS && l->source == NULL && l->term[0].piece_count == 1 &&
+                   (l->term_count == 1 || l->term[1].is_constant)
+               ? &l->term[0]
+               : NULL;
+}
+
+static bool compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
+{
+    const struct dr_sql_table *t = site->table;
+    return t == NULL ? strcmp(l->term[0].field, "_id") == 0
+                     : t->key.count == 1 &&
+                           dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
+}
+
+/* Orders and address books may have many items for one address, so they do not count. */
+static bool seems_people(const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    bool is_so =
+        dr_guess_holds_people(p->table) && (site->index == 0 || json_object_size(site->wanted) > 0);
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        if (p->lookup[i].source != NULL) {
+            return false;
+        }
+        is_so = is_so ||
+                (subject_identity_term(&p->lookup[i]) != NULL && compares_key(site, &p->lookup[i]));
+    }
+    return is_so;
+}
+
+void subject_people_choose_sites(struct subject_search *s)
+{
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        struct subject_site *site = s->site[i];
+        const struct dr_subject_place *p = site->place;
+        site->is_person = (p->kind == DR_SUBJECT_SQL || p->kind == DR_SUBJECT_MONGODB) &&
+                          subject_site_starts_at_identity(site) &&
+                          (p->people != NULL ? json_is_true(p->people) : seems_people(site));
+        for (uint32_t k = 0; site->is_person && k < p->lookup_count; k++) {
+            for (uint32_t n = 0; n < p->lookup[k].term_count; n++) {
+                const struct dr_subject_term *t = &p->lookup[k].term[n];
+                subject_put(s, site->wanted, t->field, json_string(t->where));
+            }
+        }
+    }
+}
+
+bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    const struct subject_site *first = NULL;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->is_person && site->table == t) {
+            return true;
+        }
+        if (site->table != NULL && (first == NULL || site->is_person)) {
+            first = site;
+        }
+    }
+    return first != NULL && first->table == t;
+}
+
+/* ---- whose an item is ---- */
+
+static const char *note_of(size_t person, const char *identity, char note[NOTE_BYTES])
+{
+    (void)snprintf(note, NOTE_BYTES, "%zu %s", person, identity);
+    return note;
+}
+
+/* A second item for the person. What was found on the way is given up before the line is. */
+static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t person)
+{
+    char note[NOTE_BYTES];
+    r->is_refused[person] = r->is_refused[person] || !r->has_learned;
+    for (uint32_t t = 0; r->has_learned && t < l->term_count; t++) {
+        for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
+            if (l->term[t].piece[i].is_reference) {
+                subject_put(r->search, r->doubted, note_of(person, l->term[t].piece[i].text, note),
+                            json_string(l->term[t].piece[i].text));
+            }
+        }
+    }
+}
+
+/* Looks at the items from `first` on. Returns whether somebody has two. */
+static bool assign(struct resolver *r, const struct subject_site *site, size_t first, size_t *own)
+{
+    struct subject_search *s = r->search;
+    json_t *people = json_array();
+    bool has_conflict = false;
+    for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
+        for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+            (void)json_array_clear(people);
+            (void)subject_values_match(s, site, i, json_array_get(site->rows, n), people);
+            for (size_t k = 0; k < json_array_size(people); k++) {
+                const size_t person = (size_t)json_integer_value(json_array_get(people, k));
+                own[person] = own[person] == 0 ? n + 1 : own[person];
+                if (own[person] != n + 1) {
+                    settle(r, &site->place->lookup[i], person);
+                    has_conflict = true;
+                }
+            }
+        }
+    }
+    json_decref(people);
+    return has_conflict;
+}
+
+/* ---- further identities ---- */
+
+static bool has_value(const json_t *values, const json_t *value)
+{
+    bool is_there = json_equal(values, value);
+    for (size_t i = 0; !is_there && i < json_array_size(values); i++) {
+        is_there = json_equal(json_array_get(values, i), value);
+    }
+    return is_there;
+}
+
+/* An empty list says that the person has no such identity. Returns whether a value is new. */
+static bool learn_term(struct subject_search *s, const struct dr_subject_term *t, const json_t *row,
+                       json_t *person)
+{
+    const char *name = t->piece[0].text;
+    struct dr_str form = {0};
+    json_t *texts = json_array();
+    bool is_new = false;
+    subject_extract(s, row, t->field, texts);
+    if (json_object_get(person, name) == NULL) {
+        subject_put(s, person, name, json_array());
+    }
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
+        json_t *values = json_object_get(person, name);
+        dr_str_clear(&form);
+        dr_str_add(&form, json_string_value(json_array_get(texts, i)));
+        json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
+        if (subject_have(s, !form.is_short) && value != NULL && !has_value(values, value)) {
+            is_new = true;
+            if (json_array_size(values) > 0) {
+                subject_push(s, values, json_incref(value));
+            } else {
+                subject_put(s, person, name,
+                            json_is_array(values) ? json_incref(value)
+                                                  : json_pack("[O, O]", values, value));
+            }
+        }
+        json_decref(value);
+    }
+    dr_str_fini(&form);
+    json_decref(texts);
+    return is_new;
+}
+
+static bool learn(struct resolver *r, const struct subject_site *site, const size_t *own)
+{
+    struct subject_search *s = r->search;
+    char note[NOTE_BYTES];
+    bool is_new = false;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
+        for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
+            if (own[n] != 0 &&
+                json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == NULL) {
+                is_new = learn_term(s, t, json_array_get(site->rows, own[n] - 1),
+                                    json_array_get(s->completed, n)) ||
+                         is_new;
+            }
+        }
+    }
+    return is_new;
+}
+
+/* ---- rounds ---- */
+
+/* Starts with what the request says. A refused line names nobody. */
+static void begin(struct resolver *r, size_t sites)
+{
+    struct subject_search *s = r->search;
+    const size_t count = json_array_size(r->given);
+    (void)json_array_clear(s->completed);
+    for (size_t i = 0; i < count; i++) {
+        subject_push(s, s->completed,
+                     r->is_refused[i] ? json_object() : json_copy(json_array_get(r->given, i)));
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        subject_site_clear(s, s->site[i]);
+    }
+    memset(r->own, 0, sites * count * sizeof *r->own);
+    memset(s->is_found, 0, count * sizeof *s->is_found);
+    r->has_learned = false;
+}
+
+/* A key may be given out again, so looking again must not ask for one that was found on the way. */
+static void note_asked(struct subject_search *s, struct subject_site *site)
+{
+    json_decref(site->asked);
+    site->asked = json_array();
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        subject_push(s, site->asked,
+                     subject_identity_term(l) != NULL && compares_key(site, l)
+                         ? json_copy(site->values[i].tuples)
+                         : json_null());
+    }
+}
+
+/* Returns whether another round is needed. */
+static bool run_round(struct resolver *r, size_t sites)
+{
+    struct subject_search *s = r->search;
+    const size_t count = json_array_size(r->given);
+    const size_t doubts = json_object_size(r->doubted);
+    bool has_conflict = false, is_new = false;
+    for (size_t i = 0, n = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->is_person) {
+            const size_t first = json_array_size(s->site[i]->rows);
+            subject_site_read(s, s->site[i]);
+            if (!r->has_learned) {
+                note_asked(s, s->site[i]);
+            }
+            has_conflict = assign(r, s->site[i], first, r->own + count * n++) || has_conflict;
+        }
+    }
+    if (has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
+        subject_fail(s, DR_BUSY, "the people's own items changed during the search; try again");
+    }
+    if (has_conflict) {
+        begin(r, sites);
+        return true;
+    }
+    for (size_t i = 0, n = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        is_new = (s->site[i]->is_person && learn(r, s->site[i], r->own + count * n++)) || is_new;
+    }
+    r->has_learned = true;
+    return is_new;
+}
+
+static void report(const struct resolver *r)
+{
+    struct subject_search *s = r->search;
+    const size_t count = json_array_size(r->given);
+    for (size_t i = 0; i < count; i++) {
+        if (r->is_refused[i]) {
+            subject_push(s, s->refused, json_integer((json_int_t)i + 1));
+        }
+    }
+    if (json_array_size(s->refused) == count) {
+        subject_fail(
+            s, DR_REFUSED,
+            "the identifiers lead to more than one person; use an identity that only one "
+            "has, or give the place \"people: false\" if a person has several items there");
+    }
+    if (json_object_size(r->doubted) > 0) {
+        subject_push(
+            s, s->warnings,
+            json_sprintf("the %s in the person's own item is not searched for, because "
+                         "somebody else has it too; people for whom that is so: %zu",
+                         json_string_value(json_object_iter_value(json_object_iter(r->doubted))),
+                         json_object_size(r->doubted)));
+    }
+}
+
+void subject_people_resolve(struct subject_search *s)
+{
+    const size_t count = json_array_size(s->people);
+    size_t sites = 0;
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        sites += s->site[i]->is_person;
+    }
+    if (sites == 0 || count == 0) {
+        return;
+    }
+    struct resolver r = {.search = s,
+                         .given = s->people,
+                         .doubted = json_object(),
+                         .own = dr_calloc(sites * count, sizeof *r.own),
+                         .is_refused = dr_calloc(count, sizeof *r.is_refused)};
+    s->people = s->completed = json_array();
+    if (subject_have(s, r.own != NULL && r.is_refused != NULL)) {
+        begin(&r, sites);
+        while (subject_ok(s) && run_round(&r, sites)) {
+        }
+        report(&r);
+    }
+    json_decref(r.doubted);
+    dr_free(r.own);
+    dr_free(r.is_refused);
+}

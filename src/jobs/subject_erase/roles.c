@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells owners from mentions. The map's word counts; otherwise the schema's, and then the names.
+ * A wrong guess of an owner is caught by owners.c, which looks at the rows. Pure. */
+#include <string.h>
+
+#include "engine/subject/guess.h"
+#include "jobs/subject_erase/search_private.h"
+#include "store/outline.h"
+
+enum strength { NONE, DOUBTFUL, FIRM, CASCADING };
+
+bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        const struct dr_sql_column *c = dr_sql_table_column(t, k->child_column[i]);
+        if (c == NULL || !c->is_nullable) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool subject_key_resets(const struct dr_sql_foreign_key *k)
+{
+    return k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT;
+}
+
+static bool has_column(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k,
+                       const char *name)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        if (dr_sql_table_column(t, name) == dr_sql_table_column(t, k->child_column[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_null_mask(const json_t *mask)
+{
+    return json_is_null(mask) ||
+           (json_is_string(mask) && strcmp(json_string_value(mask), "null") == 0);
+}
+
+bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
+{
+    const char *name;
+    json_t *mask;
+    json_object_foreach((json_t *)(site->is_listed ? site->place->mask : NULL), name, mask)
+    {
+        if (is_null_mask(mask) && has_column(site->table, k, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the map ---- */
+
+static size_t count_listed(const json_t *names, const struct subject_reference *r)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        count += has_column(r->table, r->key, json_string_value(json_array_get(names, i)));
+    }
+    return count;
+}
+
+/* Keys may share a column, such as the tenant's, so a mention wins. */
+enum subject_role subject_role_given(const struct subject_search *s,
+                                     const struct subject_reference *r)
+{
+    bool is_owner = false, has_owners = false;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->site[i]->place;
+        if (s->site[i]->table != r->table) {
+            continue;
+        }
+        const size_t owners = count_listed(p->owners, r), mentions = count_listed(p->mentions, r);
+        if (mentions > 0 && mentions >= owners) {
+            return SUBJECT_MENTION;
+        }
+        is_owner = is_owner || owners > 0;
+        has_owners = has_owners || p->owners != NULL;
+    }
+    return is_owner ? SUBJECT_OWNER : has_owners ? SUBJECT_MENTION : SUBJECT_NO_ROLE;
+}
+
+/* ---- names ---- */
+
+static bool names_owner(const char *column, const char *people)
+{
+    return !dr_guess_is_mention(column) &&
+           (dr_guess_is_id_of(column, people) ||
+            dr_outline_has_word(column, "author owner " DR_GUESS_PEOPLE));
+}
+
+/* order_items belong to their order, not to their product. */
+int subject_role_rank(const struct subject_search *s, const struct subject_reference *r)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    const bool is_direct = subject_is_anchor(s, r->parent);
+    bool is_named =
+        !is_direct && r->table != r->parent &&
+        strcasestr(r->table->listed_name, dr_guess_singular(r->parent->listed_name, word)) != NULL;
+    for (uint32_t i = 0; i < r->key->columns.count; i++) {
+        const char *column = r->key->child_column[i];
+        if (dr_guess_is_mention(column)) {
+            return SUBJECT_RANK_WEAK;
+        }
+        is_named = is_named || (is_direct && names_owner(column, r->parent->listed_name));
+    }
+    return is_named ? SUBJECT_RANK_NAMED : SUBJECT_RANK_PLAIN;
+}
+
+/* ---- the schema ---- */
+
+static bool is_listed_child(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        if (s->site[i]->table == t && s->site[i]->root != s->site[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* These never own, even as a table's only key: a reply is not its parent's, nor a customer the
+ * support agent's. */
+static bool is_plain_mention(const struct subject_search *s, const struct subject_reference *r)
+{
+    if (subject_key_resets(r->key) && !is_listed_child(s, r->table)) {
+        return true;
+    }
+    return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&
+           (r->table == r->parent || (subject_role_rank(s, r) == SUBJECT_RANK_WEAK &&
+                                      dr_guess_holds_people(r->table->listed_name)));
+}
+
+static enum strength strength_of(const struct subject_search *s, const struct subject_reference *r)
+{
+    const int rank = subject_role_rank(s, r);
+    if (subject_role_given(s, r) == SUBJECT_MENTION || is_plain_mention(s, r)) {
+        return NONE;
+    }
+    if (r->key->on_delete == DR_SQL_CASCADE) {
+        return CASCADING;
+    }
+    if (subject_key_resets(r->key) || subject_key_is_nullable(r->table, r->key)) {
+        return rank == SUBJECT_RANK_NAMED ? FIRM : rank == SUBJECT_RANK_WEAK ? NONE : DOUBTFUL;
+    }
+    return rank == SUBJECT_RANK_WEAK ? DOUBTFUL : FIRM;
+}
+
+static bool is_same_columns(const struct subject_reference *a, const struct subject_reference *b)
+{
+    bool is_same = a->key->columns.count == b->key->columns.count;
+    for (uint32_t i = 0; is_same && i < a->key->columns.count; i++) {
+        is_same = has_column(a->table, a->key, b->key->child_column[i]);
+    }
+    return is_same;
+}
+
+/* A comment is its author's although it also goes with its post. */
+static bool outweighs(const struct subject_search *s, const struct subject_reference *other,
+                      const struct subject_reference *r)
+{
+    const enum strength own = strength_of(s, r), theirs = strength_of(s, other);
+    if (own == NONE || theirs <= own) {
+        return own == NONE;
+    }
+    return other->parent == r->parent || subject_key_resets(r->key) ||
+           (subject_role_rank(s, r) != SUBJECT_RANK_NAMED &&
+            (theirs == CASCADING || subject_key_is_nullable(r->table, r->key)));
+}
+
+bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r)
+{
+    const enum subject_role given = subject_role_given(s, r);
+    if (given != SUBJECT_NO_ROLE || is_plain_mention(s, r)) {
+        return given == SUBJECT_OWNER;
+    }
+    for (size_t i = 0; i < s->reference_count; i++) {
+        const struct subject_reference *other = &s->reference[i];
+        if (other->table == r->table && other->parent != other->table &&
+            !is_same_columns(other, r) && outweighs(s, other, r)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- masks that only clear mentions ---- */
+
+static bool has_text(const json_t *list, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(json_string_value(json_array_get(list, i)), text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_field(const struct dr_subject_lookup *l, const char *name)
+{
+    for (uint32_t i = 0; i < l->term_count; i++) {
+        if (!l->term[i].is_constant && strcmp(l->term[i].field, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the site finds its items by this field, and the field does not sound like an owner. */
+static bool is_mentioning_field(const struct subject_search *s, const struct subject_site *site,
+                                const char *name)
+{
+    const struct dr_subject_place *p = site->place;
+    const char *people = s->site[0]->place->table != NULL ? s->site[0]->place->table : "";
+    const bool is_called_so = has_text(p->mentions, name) || dr_guess_is_mention(name);
+    bool is_found = false;
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        is_found = is_found || (has_field(&p->lookup[i], name) &&
+                                (is_called_so || p->lookup[i].source != NULL));
+    }
+    for (size_t i = 0; site->root != site && i < s->reference_count; i++) {
+        const struct subject_reference *r = &s->reference[i];
+        is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name));
+    }
+    return is_found && !has_text(p->owners, name) && (is_called_so || !names_owner(name, people));
+}
+
+bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    const char *name;
+    json_t *mask;
+    bool is_so = p->mask != NULL && (p->reason == NULL || p->mentions != NULL) &&
+                 json_object_size(site->wanted) == 0;
+    json_object_foreach((json_t *)p->mask, name, mask)
+    {
+        is_so = is_so && is_null_mask(mask) && is_mentioning_field(s, site, name);
+    }
+    for (uint32_t i = 0; is_so && i < p->lookup_count; i++) {
+        is_so = false;
+        json_object_foreach((json_t *)p->mask, name, mask)
+        {
+            is_so = is_so || has_field(&p->lookup[i], name);
+        }
+    }
+    return is_so;
+}

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks whether somebody else has a value too, before it is used to find further items: the id of a
+ * shared address, that of all guests, or the name of a default avatar. */
+#include <stdio.h>
+#include <string.h>
+
+#include "jobs/subject_erase/search_private.h"
+
+enum { STRANGERS_MAX = 100000, NUMBER_BYTES = 24 };
+
+bool subject_is_placeholder(const char *text)
+{
+    return strcmp(text, "-1") == 0 || text[strspn(text, "0-")] == '\0';
+}
+
+static bool has_item(const struct subject_site *site, const char *id, size_t bytes)
+{
+    return !site->is_mention && json_object_getn(site->withheld, id, bytes) == NULL &&
+           (json_object_getn(site->seen, id, bytes) != NULL ||
+            json_object_getn(site->seen_before, id, bytes) != NULL);
+}
+
+bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
+                    size_t bytes)
+{
+    for (size_t i = 0; i < s->site_count; i++) {
+        if (s->site[i]->table == t && has_item(s->site[i], id, bytes)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
+                           const char *id, size_t bytes)
+{
+    char name[NUMBER_BYTES];
+    (void)snprintf(name, sizeof name, "%zu", subject_table_index(s, t));
+    if (json_object_get(s->strangers, name) == NULL) {
+        subject_put(s, s->strangers, name, json_object());
+    }
+    json_t *rows = json_object_get(s->strangers, name);
+    if (json_object_size(rows) < STRANGERS_MAX) {
+        (void)subject_have(s, json_object_setn_nocheck(rows, id, bytes, row) == 0);
+    }
+}
+
+/* ---- asking the source ---- */
+
+struct probe {
+    struct subject_search *search;
+    const struct subject_site *source;
+    const char *const *path;
+    uint32_t count;
+    json_t *taken;
+};
+
+static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct probe *p = arg;
+    const struct dr_sql_table *t = p->source->table;
+    if (t != NULL ? subject_is_own(p->search, t, id, bytes) : has_item(p->source, id, bytes)) {
+        return;
+    }
+    subject_combine(p->search, row, p->path, p->count, p->taken);
+    if (t != NULL) {
+        subject_note_stranger(p->search, t, row, id, bytes);
+    }
+}
+
+/* Adds to p.taken what other items of the source have in common with one of `items`. Keys and
+ * objects cannot be searched by their contents. */
+static void probe(struct probe p, const json_t *items)
+{
+    struct dr_subject_term term[DR_KEY_PARTS_MAX];
+    struct dr_subject_place place = *p.source->place;
+    struct dr_subject_lookup lookup = {.source = p.source->place, .term = term};
+    json_t *asked = json_object();
+    const char *id;
+    json_t *tuple;
+    void *next;
+    for (; lookup.term_count < p.count; lookup.term_count++) {
+        const char *path = p.path[lookup.term_count];
+        term[lookup.term_count] = (struct dr_subject_term){
+            .field = path, .where = place.where, .piece_count = 1, .piece = {{path, true}}};
+    }
+    place.lookup = &lookup;
+    place.lookup_count = 1;
+    if (place.kind != DR_SUBJECT_REDIS && place.kind != DR_SUBJECT_OBJECTS) {
+        subject_site_stand_in(p.search, p.source, &place, items, take_item, &p);
+    }
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        subject_combine(p.search, json_array_get(items, i), p.path, p.count, asked);
+    }
+    json_object_foreach_safe(p.taken, next, id, tuple)
+    {
+        if (json_object_get(asked, id) == NULL) { /* another entry of a stranger's list */
+            (void)json_object_del(p.taken, id);
+        }
+    }
+    json_object_foreach(asked, id, tuple)
+    {
+        if (subject_is_placeholder(id)) {
+            subject_put(p.search, p.taken, id, json_true());
+        }
+    }
+    json_decref(asked);
+}
+
+static bool is_unique(const struct subject_site *source, const char *const *path, uint32_t count)
+{
+    const char *key = source->place->kind == DR_SUBJECT_MONGODB ? "_id" : "id";
+    for (uint32_t i = 0; source->table == NULL && i < count; i++) {
+        if (strcmp(path[i], key) == 0) {
+            return true;
+        }
+    }
+    return source->table != NULL && subject_is_unique(source->table, path, count);
+}
+
+/* As record.c names identifiers. */
+static void add_name(const struct subject_site *source, const char *path, struct dr_str *name)
+{
+    dr_str_addf(name, "%s%s%s%s", name->len > 0 ? "\n" : "", source != NULL ? source->name : "",
+                source != NULL ? "." : "", path);
+}
+
+const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
+                                    const char *const *path, uint32_t count)
+{
+    struct dr_str name = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        add_name(source, path[i], &name);
+    }
+    if (subject_have(s, !name.is_short) && json_object_get(s->shared_values, name.data) == NULL &&
+        !is_unique(source, path, count)) {
+        json_t *known = json_object_get(s->known, name.data);
+        json_t *items = json_copy(source->rows);
+        json_t *taken = json_object();
+        if (known != NULL) {
+            subject_push(s, items, json_pack("{s:O}", path[0], known));
+        }
+        if (subject_have(s, items != NULL)) {
+            probe((struct probe){s, source, path, count, taken}, items);
+        }
+        subject_put(s, s->shared_values, name.data, taken);
+        json_decref(items);
+    }
+    const json_t *taken = json_object_get(s->shared_values, dr_str_text(&name));
+    dr_str_fini(&name);
+    return taken;
+}
+
+/* ---- what only archives know ---- */
+
+/* Removes the values that an item of somebody else has in that field. */
+static void drop_taken(struct subject_search *s, const struct subject_site *source,
+                       const char *field, json_t *values)
+{
+    json_t *items = json_pack("[{s:O}]", field, values);
+    json_t *taken = json_object();
+    json_t *rest = json_array();
+    if (subject_have(s, items != NULL && taken != NULL)) {
+        probe((struct probe){s, source, &field, 1, taken}, items);
+    }
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        if (json_object_get(taken, json_string_value(json_array_get(values, i))) == NULL) {
+            subject_push(s, rest, json_incref(json_array_get(values, i)));
+        }
+    }
+    (void)json_array_clear(values);
+    (void)subject_have(s, json_array_extend(values, rest) == 0);
+    json_decref(rest);
+    json_decref(taken);
+    json_decref(items);
+}
+
+static void drop_taken_identity(struct subject_search *s, const char *identity, json_t *values)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
+            const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
+            if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
+                drop_taken(s, site, t->field, values);
+            }
+        }
+    }
+}
+
+const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
+                                      const char *path)
+{
+    struct dr_str name = {0};
+    add_name(source, path, &name);
+    json_t *recalled = json_object_get(s->recalled, dr_str_text(&name));
+    if (subject_have(s, !name.is_short) && recalled != NULL &&
+        json_object_get(s->usable, name.data) == NULL) {
+        json_t *values = json_copy(recalled);
+        if (source != NULL) {
+            drop_taken(s, source, path, values);
+        } else {
+            drop_taken_identity(s, path, values);
+        }
+        subject_put(s, s->usable, name.data, values);
+    }
+    const json_t *values = json_object_get(s->usable, dr_str_text(&name));
+    dr_str_fini(&name);
+    return values;
+}
