@@ -150,32 +150,36 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
     return rc;
 }
 
-static enum dr_code export(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err) {
-    char when[WHEN_BYTES]; const char *folder = dr_args_text(c->args, "output", NULL);
+static enum dr_code export_report(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+{
+    char when[WHEN_BYTES];
+    const char *folder = dr_args_text(c->args, "output", NULL);
     const char *format = dr_args_text(c->args, "format", formats[0]);
-    json_t *people = NULL, *found = NULL; struct dr_str text = {0};
-    if (strcmp(format, formats[0]) != 0 &&
-        strcmp(format, formats[1]) != 0){return dr_fail(err, DR_USAGE, "--format is json or html");}
-enum dr_code rc = search(c, DR_SUBJECT_ITEMS, &people, &found, err);
-if (rc != DR_OK) {
+    json_t *people = NULL, *found = NULL;
+    struct dr_str text = {0};
+    if (strcmp(format, formats[0]) != 0 && strcmp(format, formats[1]) != 0) {
+        return dr_fail(err, DR_USAGE, "--format is json or html");
+    }
+    enum dr_code rc = search(c, DR_SUBJECT_ITEMS, &people, &found, err);
+    if (rc != DR_OK) {
+        json_decref(people);
+        return rc;
+    }
+    json_t *report = json_pack("{s:O, s:s, s:O}", "about", json_array_get(people, 0), "created_at",
+                               dr_wall_text(dr_wall_now(), when, sizeof when), "places",
+                               json_object_get(found, "places"));
+    warn(c, found);
+    rc = report == NULL ? dr_fail_nomem(err) : dr_cli_audit_rows(c, 0, err);
+    if (rc == DR_OK && folder != NULL) {
+        rc = write_files(c, report, folder, err);
+    } else if (rc == DR_OK) {
+        render(report, format, &text);
+        rc = dr_cli_put_text(&text, err);
+    }
+    json_decref(report);
+    json_decref(found);
     json_decref(people);
     return rc;
-}
-json_t *report = json_pack("{s:O, s:s, s:O}", "about", json_array_get(people, 0), "created_at",
-                           dr_wall_text(dr_wall_now(), when, sizeof when), "places",
-                           json_object_get(found, "places"));
-warn(c, found);
-rc = report == NULL ? dr_fail_nomem(err) : dr_cli_audit_rows(c, 0, err);
-if (rc == DR_OK && folder != NULL) {
-    rc = write_files(c, report, folder, err);
-} else if (rc == DR_OK) {
-    render(report, format, &text);
-    rc = dr_cli_put_text(&text, err);
-}
-json_decref(report);
-json_decref(found);
-json_decref(people);
-return rc;
 }
 
 static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, {0}};
@@ -206,4 +210,4 @@ const struct dr_command dr_cli_subject_export_command = {
     "Only "
     "you can read the files, and none is replaced.",
     export_options,
-    .action = export};
+    .action = export_report};

@@ -25,6 +25,7 @@ static uint64_t count_in(const json_t *object, const char *key)
 
 static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
 {
+    static const char *const staying[] = {"held", "shared"};
     const json_t *place = json_array_get(places, row);
     const char *database = member(place, "database");
     dr_str_addf(&cell[0], "%s%s", *member(place, "child_of") != '\0' ? "  " : "",
@@ -38,9 +39,11 @@ static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
         dr_str_addc(&cell[3], '-');
     }
     dr_str_add(&cell[4], member(place, "action"));
-    if (count_in(place, "held") > 0) {
-        dr_str_add(&cell[4], ", held ");
-        dr_print_count(&cell[4], count_in(place, "held"));
+    for (size_t i = 0; i < sizeof staying / sizeof staying[0]; i++) {
+        if (count_in(place, staying[i]) > 0) {
+            dr_str_addf(&cell[4], ", %s ", staying[i]);
+            dr_print_count(&cell[4], count_in(place, staying[i]));
+        }
     }
     dr_str_addf(&cell[4], "%s%s", *member(place, "reason") != '\0' ? ": " : "",
                 member(place, "reason"));

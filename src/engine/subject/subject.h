@@ -19,9 +19,10 @@ enum dr_subject_detail {
 struct dr_subject_service {
     const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
     /* Looks everywhere. `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
-     *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "warnings": [TEXT],
+     *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "refused": [POSITION],
+     *    "others": N, "warnings": [TEXT],
      *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
-     *                "reason", "searched": BOOL, "count": N}]} */
+     *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
 };
