@@ -226,9 +226,6 @@ class Backup:
             if self.site.server:
                 subprocess.run([HERE / "sql_server.sh", verb, self.site.server.folder], check=True,
                                stdout=subprocess.DEVNULL)
-        # drover notices a restart by the server's start time, which MariaDB gives in whole seconds.
-        while self.site.dialect == "mariadb" and int(self.site.db.query("SHOW GLOBAL STATUS LIKE 'Uptime'")[0][1]) < 1:
-            time.sleep(0.05)
         self.site.db.close()
         control(how)
         subprocess.run(command, shell=True, check=True)

@@ -31,11 +31,12 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, COLUMN_COUNT };
     "CONCAT_WS(' ', @@server_uuid, @@global.read_only, " SERVER(started) ")"
 
 /* Outside Galera, MariaDB has no lasting id, and containers share host names, paths and ports. The
- * end of a UUID() is drawn at random when the server starts. */
+ * end of a UUID() is drawn at random when the server starts, which also shows a restart within one
+ * second. */
 #define MARIADB(started)                                                                           \
     "SELECT (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "   \
-    "'wsrep_cluster_state_uuid'), CONCAT(server, RIGHT(CAST(UUID() AS CHAR), 17)), DATABASE(), "   \
-    "CONCAT(server, ' ', @@global.read_only) FROM (SELECT " SERVER(started) " AS server) facts"
+    "'wsrep_cluster_state_uuid'), run, DATABASE(), CONCAT(run, ' ', @@global.read_only) "          \
+    "FROM (SELECT CONCAT(" SERVER(started) ", RIGHT(CAST(UUID() AS CHAR), 17)) AS run) facts"
 
 struct engine {
     const char *name;
