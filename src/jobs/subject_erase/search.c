@@ -96,6 +96,7 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
                                   .action = p->action,
                                   .reason = p->reason,
                                   .wanted = json_object(),
+                                  .claimed = json_object(),
                                   .withheld = json_object()};
     init_items(site);
     s->site[s->site_count++] = site;
@@ -249,29 +250,12 @@ static void read_places(struct subject_search *s)
 static void forget_pass(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
-        struct subject_site *site = s->site[i];
-        json_decref(site->seen_before);
-        site->seen_before = json_incref(site->seen);
-        subject_site_clear(s, site);
+        subject_site_clear(s, s->site[i]);
     }
     for (size_t i = 0; i < s->link_count; i++) {
         s->link[i]->followed = 0;
     }
     memset(s->is_found, 0, json_array_size(s->people) * sizeof *s->is_found);
-}
-
-/* A value may have seemed shared only because a later place had not found its row yet. */
-static bool has_shared_values(const struct subject_search *s)
-{
-    const char *name;
-    json_t *values;
-    json_object_foreach(s->shared_values, name, values)
-    {
-        if (json_object_size(values) > 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void count_shared(struct subject_site *site)
@@ -286,13 +270,11 @@ static void count_shared(struct subject_site *site)
     }
 }
 
-/* Each further pass leaves out more than the one before, so this ends. */
+/* What is claimed or withheld stays so, and each further pass has more of it. So this ends. */
 static void run_passes(struct subject_search *s)
 {
     read_places(s);
-    for (bool is_first = true;
-         subject_ok(s) && ((is_first && has_shared_values(s)) || subject_owners_judge(s));
-         is_first = false) {
+    while (subject_ok(s) && (subject_claim_strangers(s) || subject_owners_judge(s))) {
         forget_pass(s);
         read_places(s);
     }
@@ -347,7 +329,7 @@ void subject_search_fini(struct subject_search *s)
         fini_items(site);
         json_decref(site->wanted);
         json_decref(site->asked);
-        json_decref(site->seen_before);
+        json_decref(site->claimed);
         json_decref(site->withheld);
     }
     for (size_t i = 0; i < s->table_count; i++) {

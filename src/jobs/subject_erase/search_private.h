@@ -35,16 +35,16 @@ struct subject_site {
     /* For each lookup. Keys, patterns and prefixes are gathered in the first of their kind. */
     struct subject_values *values;
 
-    json_t *asked;  /* a person's site: the tuples of each lookup that compares its key, from the
-                       request */
-    json_t *wanted; /* as keys: the paths that other places take values from */
-    json_t *seen;   /* the items that were read by their ids: the row, or else true */
-    json_t *seen_before; /* the same of the pass before */
-    json_t *withheld;    /* as keys: the ids of rows that all passes leave out */
-    json_t *avoided;     /* as keys: the ids of items that this pass has left out */
-    json_t *rows;        /* the items that were read, as far as they are needed */
-    json_t *keys;        /* their keys, as a job lists them */
-    json_t *items;       /* the whole items, for an export */
+    json_t *asked;    /* a person's site: the tuples of each lookup that compares its key, from the
+                         request */
+    json_t *wanted;   /* as keys: the paths that other places take values from */
+    json_t *seen;     /* the items that were read by their ids: the row, or else true */
+    json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
+    json_t *withheld; /* as keys: the ids of rows that all passes leave out */
+    json_t *avoided;  /* as keys: the ids of items that this pass has left out */
+    json_t *rows;     /* the items that were read, as far as they are needed */
+    json_t *keys;     /* their keys, as a job lists them */
+    json_t *items;    /* the whole items, for an export */
     uint64_t count, held;
     size_t looked_up;     /* the first so many rows were found by lookups, the others by links */
     uint64_t going;       /* a child: what the plans of its parents delete */
@@ -230,6 +230,9 @@ bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t
 /* Remembers a row that is not the people's, to count its owner. */
 void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
                            const char *id, size_t bytes);
+/* A value may have seemed shared only because a later place had not found its row yet. Returns
+ * whether there are such rows, which the next pass then knows. */
+bool subject_claim_strangers(struct subject_search *s);
 
 /* ---- owners.c: whether an item also belongs to somebody else ---- */
 

@@ -6,7 +6,7 @@
 
 #include "jobs/subject_erase/search_private.h"
 
-enum { STRANGERS_MAX = 100000, NUMBER_BYTES = 24 };
+enum { STRANGERS_MAX = 10000, NUMBER_BYTES = 24 };
 
 bool subject_is_placeholder(const char *text)
 {
@@ -17,7 +17,7 @@ static bool has_item(const struct subject_site *site, const char *id, size_t byt
 {
     return !site->is_mention && json_object_getn(site->withheld, id, bytes) == NULL &&
            (json_object_getn(site->seen, id, bytes) != NULL ||
-            json_object_getn(site->seen_before, id, bytes) != NULL);
+            json_object_getn(site->claimed, id, bytes) != NULL);
 }
 
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
@@ -43,6 +43,38 @@ void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *
     if (json_object_size(rows) < STRANGERS_MAX) {
         (void)subject_have(s, json_object_setn_nocheck(rows, id, bytes, row) == 0);
     }
+}
+
+static bool claim(struct subject_search *s, struct subject_site *site, json_t *strangers)
+{
+    const size_t count = json_object_size(site->claimed);
+    const char *id;
+    size_t bytes;
+    json_t *ignored;
+    json_object_keylen_foreach(site->is_mention ? NULL : strangers, id, bytes, ignored)
+    {
+        if (json_object_getn(site->seen, id, bytes) != NULL) {
+            (void)subject_have(s, json_object_setn_nocheck(site->claimed, id, bytes, json_true()) ==
+                                      0);
+        }
+    }
+    return json_object_size(site->claimed) > count;
+}
+
+bool subject_claim_strangers(struct subject_search *s)
+{
+    char name[NUMBER_BYTES];
+    bool is_any = false;
+    for (size_t i = 0; i < s->site_count; i++) {
+        if (s->site[i]->table != NULL) {
+            (void)snprintf(name, sizeof name, "%zu", subject_table_index(s, s->site[i]->table));
+            is_any = claim(s, s->site[i], json_object_get(s->strangers, name)) || is_any;
+        }
+    }
+    if (is_any) {
+        (void)json_object_clear(s->strangers);
+    }
+    return is_any;
 }
 
 /* ---- asking the source ---- */
