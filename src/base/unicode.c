@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unicase.h>
+#include <unictype.h>
 #include <uninorm.h>
 #include <unistr.h>
 
@@ -31,4 +33,42 @@ size_t dr_unicode_valid_bytes(const char *data, size_t bytes)
 {
     const uint8_t *bad = bytes == 0 ? NULL : u8_check((const uint8_t *)data, bytes);
     return bad == NULL ? bytes : (size_t)((const char *)bad - data);
+}
+
+/* A letter beyond ASCII never becomes an ASCII letter, because no server would find that. */
+static ucs4_t fold(ucs4_t c)
+{
+    enum { ASCII_END = 0x80, INVALID = 0xfffd };
+    if (c < ASCII_END) {
+        return c <= ' ' ? ' ' : uc_tolower(c);
+    }
+    if (c == INVALID ||
+        uc_is_general_category_withtable(c, UC_CATEGORY_MASK_P | UC_CATEGORY_MASK_Z)) {
+        return ' ';
+    }
+    const ucs4_t small = uc_tolower(uc_toupper(c));
+    return small < ASCII_END ? c : small;
+}
+
+void dr_unicode_fold(const char *data, size_t bytes, struct dr_str *out)
+{
+    char buf[DR_COMPOSED_BYTES];
+    size_t end = 0;
+    dr_str_clear(out);
+    for (size_t at = 0; at < bytes;) {
+        ucs4_t c = 0;
+        at += (size_t)u8_mbtouc(&c, (const uint8_t *)data + at, bytes - at);
+        c = fold(c);
+        if (c != ' ' || end > 0) {
+            dr_str_addn(out, buf, (size_t)u8_uctomb((uint8_t *)buf, c, sizeof buf));
+            end = c != ' ' ? out->len : end;
+        }
+    }
+    if (end > 0 && !out->is_short) {
+        out->data[out->len = end] = '\0';
+        if (dr_unicode_compose(out->data, buf) == buf) {
+            dr_str_clear(out);
+            dr_str_add(out, buf);
+        }
+    }
 }

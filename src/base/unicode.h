@@ -4,7 +4,7 @@
 #ifndef DR_BASE_UNICODE_H
 #define DR_BASE_UNICODE_H
 
-#include <stddef.h>
+#include "base/str.h"
 
 enum { DR_COMPOSED_BYTES = 8192 };
 
@@ -13,5 +13,8 @@ enum { DR_COMPOSED_BYTES = 8192 };
 const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES]);
 /* The length of the beginning of `data` that is valid UTF-8. */
 size_t dr_unicode_valid_bytes(const char *data, size_t bytes);
+/* Sets `out` to a form for comparing texts: composed, in small letters and without blanks at its
+ * ends. NUL, invalid bytes, and punctuation and spaces beyond ASCII become blanks. */
+void dr_unicode_fold(const char *data, size_t bytes, struct dr_str *out);
 
 #endif

@@ -15,6 +15,7 @@
 #include "care/notify.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
+#include "engine/operation/certificate.h"
 #include "engine/operation/logins.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/worker/worker.h"
@@ -446,6 +447,24 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+/* Also with --quiet. A list with refused lines is done only in part. */
+static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
+{
+    struct dr_str text = {0};
+    json_t *verdict = dr_certificate_verdict(c->queue, op_id);
+    if (json_is_false(json_object_get(verdict, "verified"))) {
+        dr_certificate_print_verdict(verdict, &text);
+        (void)fprintf(stderr,
+                      "drover: warning: operation %lld is not verified; see drover report %lld\n%s",
+                      (long long)op_id, (long long)op_id, dr_str_text(&text));
+    }
+    if (json_array_size(json_object_get(verdict, "refused")) > 0) {
+        *exit_out = DR_EXIT_BLOCKED;
+    }
+    dr_str_fini(&text);
+    json_decref(verdict);
+}
+
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
                              struct dr_err *err)
 {
@@ -472,6 +491,9 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
         (void)fprintf(stderr, "drover: operation %lld is %s; see drover explain %lld\n",
                       (long long)op_id, dr_op_status_name(op.status), (long long)op_id);
+    }
+    if (op.status == DR_O_DONE && !is_undo_asked) {
+        warn_unless_verified(c, op_id, exit_out);
     }
     return c->is_json ? dr_cli_put_json(dr_show_op_json(c->queue, &op), err) : DR_OK;
 }

@@ -90,6 +90,21 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
 
 
 @case
+def documents_that_the_map_misses_are_not_certified(shop):
+    shop.documents.insert("shop", "letters", [
+        {"_id": 1, "to": [{"email": f"A <{email(4).upper()}>"}], "user_id": 4},
+        {"_id": 2, "to": [{"email": "x" + email(4)}], "user_id": 44}])
+    try:
+        shop.run(*erase(4))
+    finally:
+        shop.documents.run("shop", {"drop": "letters"})
+    facts = certificate(shop)
+    assert [(row["table"], row["column"], row["items"]) for row in facts["still_found"]] == [
+        ("shop.letters", "to.email", 1), ("shop.letters", "user_id", 1)], facts
+    assert not facts["verified"] and not facts["not_searched"] and not traces(shop, 4)
+
+
+@case
 def a_list_of_people_is_one_operation_that_becomes_final(shop):
     before = shop.dump()
     people = shop.folder / "people.csv"

@@ -78,6 +78,8 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"masked", "items that stay without their personal values"},
         {"kept", "items that stay unchanged, for the reasons below"},
         {"held", "items that stay because of a legal hold"},
+        {"shared", "items that stay because they also belong to somebody else"},
+        {"others", "other people whose items were changed or are shared"},
         {"references_cleared", "other rows that referred to a deleted row"},
         {"deleted", "rows, documents, keys, objects and points"},
         {"remaining", "rows that should have been deleted and still exist"},
@@ -160,7 +162,7 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
         }
         dr_html_add_element(out, "dt", label_of(key, word));
         dr_str_add(out, "<dd>");
-        if (json_is_array(value)) {
+        if (json_array_size(value) > 0) {
             add_table(out, value);
         } else {
             dr_html_add_element(out, "span", text_of(value, word));
@@ -277,6 +279,36 @@ static void print_list(json_t *list, struct dr_str *out)
         }
     }
     dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
+}
+
+json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
+{
+    static const char *const keys[] = {"verified", "result", "still_found", "not_searched",
+                                       "refused"};
+    struct dr_err ignored = {0};
+    json_t *facts = NULL, *verdict = NULL;
+    if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&
+        json_object_get(facts, "people") != NULL) {
+        verdict = json_object();
+    }
+    for (size_t i = 0; verdict != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+        (void)json_object_set(verdict, keys[i], json_object_get(facts, keys[i]));
+    }
+    json_decref(facts);
+    return verdict;
+}
+
+void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
+{
+    const char *key;
+    json_t *value;
+    dr_str_addf(out, "%s\n", verdict_of(verdict));
+    json_object_foreach(verdict, key, value)
+    {
+        if (json_array_size(value) > 0) {
+            print_list(value, out);
+        }
+    }
 }
 
 bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)

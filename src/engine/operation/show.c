@@ -6,8 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/keys.h"
 #include "base/named.h"
 #include "engine/operation/cause.h"
+#include "engine/operation/certificate.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
 #include "obs/log.h"
@@ -265,7 +267,9 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
     json_t *j = dr_show_op_brief_json(q, op);
-    if (json_object_update_new(j, dr_selection_json(q, op)) != 0) {
+    json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : NULL;
+    if ((verdict != NULL && json_object_set_new(j, "verdict", verdict) != 0) ||
+        json_object_update_new(j, dr_selection_json(q, op)) != 0) {
         json_decref(j);
         return NULL;
     }

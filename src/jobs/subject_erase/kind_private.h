@@ -9,11 +9,13 @@
 #include "jobs/subject_erase/search_private.h"
 
 #define SUBJECT_RUNNER "subject"
+#define SUBJECT_ADDRESSES "email" /* the kind of value that verify.c also finds inside texts */
 
 enum subject_stage {
     SUBJECT_STAGE_OTHERS,
     SUBJECT_STAGE_IDENTITIES,
     SUBJECT_STAGE_LOOK_AGAIN,
+    SUBJECT_STAGE_VERIFY,
     SUBJECT_STAGE_CERTIFY
 };
 
@@ -47,6 +49,11 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
                                     struct dr_err *err);
 /* plan.c */
 enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err);
+/* verify_plan.c: the commands of the independent search. They contain the people's values. */
+json_t *subject_verify_commands(struct subject_search *s);
+/* verify.c: runs such a command, and changes it. *out has the certificate's lists "still_found" and
+ * "not_searched"; release it also after a failure. Only reads; blocks. */
+enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
 
 extern const struct dr_runner subject_runner;
 extern const struct dr_form subject_form;

@@ -71,19 +71,57 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
                      step->stage == SUBJECT_STAGE_LOOK_AGAIN, "tables", tables);
 }
 
+/* Takes the reference of `command`. */
+static void add_own_step(struct dr_plan *p, enum subject_stage stage, const char *node,
+                         const char *title, json_t *command)
+{
+    const char *undo = p->request->irreversible ? NULL : "{\"" SUBJECT_RUNNER "\":\"withdraw\"}";
+    (void)dr_plan_add_step(p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
+                                                     .node = node,
+                                                     .query = dr_plan_json_text(p, command),
+                                                     .rollback_query = undo,
+                                                     .stage = stage,
+                                                     .is_estimate_known = true,
+                                                     .title = title});
+}
+
+/* Returns the number of steps. */
+static size_t add_searches(struct dr_plan *p, struct subject_search *s)
+{
+    json_t *commands = subject_verify_commands(s);
+    const size_t count = json_array_size(commands);
+    for (size_t i = 0; i < count; i++) {
+        json_t *command = json_array_get(commands, i);
+        const char *store =
+            dr_plan_text(p, "%.100s", json_string_value(json_object_get(command, "name")));
+        add_own_step(p, SUBJECT_STAGE_VERIFY, store, "search for what is left",
+                     json_incref(command));
+    }
+    json_decref(commands);
+    return count;
+}
+
 /* The last step knows all that the certificate needs, and no identifier. */
-static void add_certificate(struct dr_plan *p, struct subject_erasure *e)
+static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t searches)
 {
     struct subject_search *s = &e->search;
     json_t *sites = json_array();
     json_t *steps = json_array();
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        dr_json_push(&sites,
-                     json_pack("{s:s, s:s, s:s, s:s?, s:I, s:b, s:I}", "place", site->name, "store",
-                               site->place->store, "action", dr_subject_action_name(site->action),
-                               "reason", site->reason, "count", (json_int_t)site->count, "searched",
-                               site->is_searched, "root", (json_int_t)site->root->index));
+        const struct dr_sql_table *t = site->table;
+        const char *database = t != NULL ? t->schema : site->place->database;
+        const char *table = t != NULL ? t->listed_name : site->place->table;
+        dr_json_push(
+            &sites,
+            json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table",
+                      database != NULL && table != NULL ? dr_plan_text(p, "%s.%s", database, table)
+                                                        : NULL,
+                      "place", site->name, "store", site->place->store, "action",
+                      dr_subject_action_name(site->action), "reason", site->reason, "count",
+                      (json_int_t)site->count, "searched", site->is_searched && !site->is_partial,
+                      "root", (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
+                      "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP));
     }
     for (size_t i = 0; i < e->step_count; i++) {
         dr_json_push(&steps, step_json(s, &e->step[i]));
@@ -94,16 +132,10 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e)
                   json_object_get(p->facts, "found"), "note", p->request->note, "undo_days",
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
-    (void)dr_plan_add_step(p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
-                                                     .node = "drover",
-                                                     .query = dr_plan_json_text(p, command),
-                                                     .rollback_query = p->request->irreversible
-                                                                           ? NULL
-                                                                           : "{\"" SUBJECT_RUNNER
-                                                                             "\":\"withdraw\"}",
-                                                     .stage = SUBJECT_STAGE_CERTIFY,
-                                                     .is_estimate_known = true,
-                                                     .title = "write the certificate"});
+    dr_json_put(&command, "searches", json_integer((json_int_t)searches));
+    dr_json_put(&command, "others", json_integer((json_int_t)s->others));
+    dr_json_put(&command, "refused", json_incref(s->refused));
+    add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);
 }
 
 static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
@@ -111,11 +143,12 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     const struct subject_search *s = &e->search;
     struct dr_str missing = {0};
     uint64_t counts[DR_SUBJECT_KEEP + 1] = {0};
-    uint64_t held = 0;
+    uint64_t held = 0, shared = 0;
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         counts[site->action] += site->count > site->held ? site->count - site->held : 0;
         held += site->held;
+        shared += site->shared;
     }
     dr_plan_add_scope(p, "found", "%s to delete, %s to mask and %s to keep",
                       dr_plan_count_text(p, counts[DR_SUBJECT_DELETE]),
@@ -124,6 +157,14 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     if (e->cleared > 0) {
         dr_plan_add_scope(p, "also", "other rows that lose their reference to a deleted row: %s",
                           dr_plan_count_text(p, e->cleared));
+    }
+    if (s->others > 0) {
+        dr_plan_add_scope(p, "also", "other people whose items are changed or shared: %s",
+                          dr_plan_count_text(p, s->others));
+    }
+    if (shared > 0) {
+        dr_plan_add_scope(p, "also", "items that stay, because they also belong to others: %s",
+                          dr_plan_count_text(p, shared));
     }
     dr_plan_add_scope(p, "note",
                       "there is no transaction across stores; after a crash or an outage, the rest "
@@ -179,7 +220,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
                        "\"max_items\"",
                        e->uncounted->name);
     }
-    add_certificate(p, e);
+    add_certificate(p, e, add_searches(p, &e->search));
     add_scope(p, e);
     p->print_details = print_places;
     return subject_ok(&e->search) ? DR_OK : dr_fail_nomem(err);

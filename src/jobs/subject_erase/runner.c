@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the steps of an erasure: hands children to the engine, notes what looking again had to
- * leave, and writes the certificate. A worker's thread. */
+ * leave and what verify.c has found, and writes the certificate. A worker's thread. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +16,8 @@
 #include "jobs/subject_erase/kind_private.h"
 
 enum { BLOCK_BYTES = 1024, NAME_BYTES = 96, WHEN_BYTES = 40 };
+
+static const char *const counts[] = {"deleted", "masked", "kept", "held", "shared"};
 
 static json_int_t number_in(const json_t *object, const char *key)
 {
@@ -82,14 +84,32 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
     return rc;
 }
 
+static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease, json_t *command,
+                               struct dr_err *err)
+{
+    char name[NAME_BYTES];
+    json_t *left = NULL;
+    enum dr_code rc = subject_verify(command, &left, err);
+    char *text = rc == DR_OK ? dr_json_text_in_order(left) : NULL;
+    if (rc == DR_OK) {
+        rc = text == NULL ? dr_fail_nomem(err)
+                          : dr_queue_save_document(q, left_name(lease->op_id, lease->step_id, name),
+                                                   text, err);
+    }
+    dr_free(text);
+    json_decref(left);
+    return rc;
+}
+
 /* ---- the certificate ---- */
 
 struct certifier {
     struct dr_queue *queue;
     const struct dr_lease *lease;
     const json_t *sites;
-    json_t *places; /* a row for each site */
-    json_int_t cleared, remaining;
+    json_t *places;             /* a row for each site */
+    json_t *found, *unsearched; /* by the independent search */
+    json_int_t cleared, remaining, undecided;
     uint64_t older_archives;
     dr_wall_ms older_until;
     struct dr_err *err;
@@ -97,8 +117,9 @@ struct certifier {
 
 static json_t *row_json(const char *place, const char *store)
 {
-    return json_pack("{s:s*, s:s, s:i, s:i, s:i, s:i, s:b}", "place", place, "store", store,
-                     "deleted", 0, "masked", 0, "kept", 0, "held", 0, "verified", true);
+    return json_pack("{s:s*, s:s, s:i, s:i, s:i, s:i, s:i, s:b}", "place", place, "store", store,
+                     "deleted", 0, "masked", 0, "kept", 0, "held", 0, "shared", 0, "verified",
+                     true);
 }
 
 /* A purge with children has a certificate of its own, with the rows of each table. */
@@ -172,9 +193,43 @@ static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t st
                : rc;
 }
 
-static json_t *stores_json(const json_t *places)
+static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_err *err)
 {
-    static const char *const counts[] = {"deleted", "masked", "kept", "held"};
+    char name[NAME_BYTES];
+    json_t *left = NULL;
+    enum dr_code rc =
+        dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, err);
+    if (rc == DR_OK && left == NULL) {
+        rc = dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
+    } else if (rc == DR_OK &&
+               (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
+                json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0)) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(left);
+    return rc;
+}
+
+/* Whether a row of the independent search is about the store, and unless it is NULL, the table. */
+static bool is_listed(const struct certifier *c, const json_t *store, const json_t *table)
+{
+    const json_t *lists[] = {c->found, c->unsearched};
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; i < json_array_size(lists[k]); i++) {
+            const json_t *row = json_array_get(lists[k], i), *own = json_object_get(row, "table");
+            if (json_equal(json_object_get(row, "store"), store) &&
+                (table == NULL || json_equal(own, table) ||
+                 strstr(json_string_value(own), ".*") != NULL)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static json_t *stores_json(const struct certifier *c)
+{
+    const json_t *places = c->places;
     json_t *stores = json_array();
     for (size_t i = 0; stores != NULL && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
@@ -190,7 +245,7 @@ static json_t *stores_json(const json_t *places)
         for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
             add_to(json_array_get(stores, k), counts[n], number_in(place, counts[n]));
         }
-        if (json_is_false(json_object_get(place, "verified"))) {
+        if (json_is_false(json_object_get(place, "verified")) || is_listed(c, store, NULL)) {
             (void)json_object_set(json_array_get(stores, k), "verified", json_false());
         }
     }
@@ -198,7 +253,7 @@ static json_t *stores_json(const json_t *places)
 }
 
 /* Fills in what stays, and returns the reasons. A child is verified together with its root. */
-static json_t *finish_places(const struct certifier *c, json_int_t *unsearched_out)
+static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
 {
     json_t *reasons = json_array();
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
@@ -225,6 +280,19 @@ static json_t *finish_places(const struct certifier *c, json_int_t *unsearched_o
         }
         *unsearched_out += !is_searched;
     }
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        const json_t *site = json_array_get(c->sites, i), *table = json_object_get(site, "table");
+        const json_int_t shared = number_in(site, "shared");
+        const bool is_undecided =
+            shared > 0 && json_is_false(json_object_get(site, "keeps_shared"));
+        json_t *row = json_array_get(c->places, i);
+        add_to(row, "shared", shared);
+        c->undecided += is_undecided;
+        if (is_undecided ||
+            (table != NULL && is_listed(c, json_object_get(site, "store"), table))) {
+            (void)json_object_set(row, "verified", json_false());
+        }
+    }
     return reasons;
 }
 
@@ -234,15 +302,52 @@ static json_t *day_json(dr_wall_ms at)
     return json_stringn(dr_wall_text(at, when, sizeof when), strlen("2000-01-31"));
 }
 
-static const char *result_of(const struct certifier *c, const json_t *facts)
+/* Why the certificate cannot say that the people are gone, or NULL. */
+static const char *doubt_of(const struct certifier *c, const json_t *facts)
 {
+    bool is_all_kept = true, is_all_email = true;
+    for (size_t i = 0; i < json_array_size(c->found); i++) {
+        const json_t *row = json_array_get(c->found, i);
+        is_all_kept = is_all_kept && json_is_true(json_object_get(row, "kept"));
+        is_all_email = is_all_email && strcmp(json_string_value(json_object_get(row, "holds")),
+                                              SUBJECT_ADDRESSES) == 0;
+    }
     if (c->remaining > 0) {
         return "NOT VERIFIED. Rows remain, because other rows refer to them.";
+    }
+    if (json_array_size(json_object_get(facts, "refused")) > 0) {
+        return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
+               "lead to two people. Nothing was erased for those lines.";
+    }
+    if (!is_all_kept) {
+        return "NOT VERIFIED. A search afterwards still found the person's values. Add those "
+               "columns to the map, and erase again.";
+    }
+    if (json_array_size(c->unsearched) > 0) {
+        return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
     }
     if (number_in(facts, "places_not_searched") > 0) {
         return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
                "The others were erased, and a second search found nothing more in them.";
     }
+    if (c->undecided > 0) {
+        return "NOT VERIFIED. Items stay that also belong to somebody else. Give their places "
+               "\"shared\" in the map, and erase again.";
+    }
+    if (json_array_size(c->found) == 0) {
+        return NULL;
+    }
+    if (number_in(facts, "held") > 0) {
+        return "Erased, except what is listed as held or kept, which still identifies the person. "
+               "Erase again when the legal hold is released.";
+    }
+    return is_all_email
+               ? "Erased, except what is listed as kept, which still holds the person's email."
+               : "Erased, except what is listed as kept, which still identifies the person.";
+}
+
+static const char *result_of(const json_t *facts)
+{
     if (number_in(facts, "held") > 0) {
         return "Verified, except for items under a legal hold. Erase again when it is released.";
     }
@@ -252,10 +357,18 @@ static const char *result_of(const struct certifier *c, const json_t *facts)
                  "what is listed as kept.";
 }
 
-static json_t *facts_json(const struct certifier *c, const json_t *command,
+static json_t *positions_json(const json_t *positions)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(positions); i++) {
+        dr_json_push(&rows, json_pack("{s:O}", "position", json_array_get(positions, i)));
+    }
+    return rows;
+}
+
+static json_t *facts_json(struct certifier *c, const json_t *command,
                           const struct dr_erasure *record)
 {
-    static const char *const counts[] = {"deleted", "masked", "kept", "held"};
     char when[WHEN_BYTES];
     const dr_wall_ms now = dr_wall_now();
     json_int_t unsearched = 0;
@@ -280,19 +393,26 @@ static json_t *facts_json(const struct certifier *c, const json_t *command,
     dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
     dr_json_put(&facts, "older_archives_until",
                 c->older_archives > 0 ? day_json(c->older_until) : json_null());
-    dr_json_put(&facts, "verified", json_boolean(c->remaining == 0 && unsearched == 0));
-    dr_json_put(&facts, "stores", stores_json(c->places));
+    dr_json_put(&facts, "others", json_integer(number_in(command, "others")));
+    dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
+    const char *doubt = doubt_of(c, facts);
+    dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
+    dr_json_put(&facts, "still_found", json_incref(c->found));
+    dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
+    dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", json_incref(c->places));
     dr_json_put(&facts, "reasons", reasons);
-    dr_json_put(&facts, "result", json_string(result_of(c, facts)));
+    dr_json_put(&facts, "result", json_string(doubt != NULL ? doubt : result_of(facts)));
     return facts;
 }
 
-/* An operation's step ids are contiguous, and this step is the last. */
+/* An operation's step ids are contiguous, and this step is the last. The searches come before it;
+ * a plan of version 0.3.0 has none. */
 static enum dr_code certify(struct certifier *c, const json_t *command)
 {
     const json_t *steps = json_object_get(command, "steps");
-    const int64_t first = c->lease->step_id - (int64_t)json_array_size(steps);
+    const int64_t first_search = c->lease->step_id - number_in(command, "searches");
+    const int64_t first = first_search - (int64_t)json_array_size(steps);
     struct dr_erasure record;
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
         const json_t *site = json_array_get(c->sites, i);
@@ -304,6 +424,9 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
                           : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
         rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
+    }
+    for (int64_t id = first_search; rc == DR_OK && id < c->lease->step_id; id++) {
+        rc = add_search(c, id, c->err);
     }
     if (rc == DR_OK) {
         rc = dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until,
@@ -341,14 +464,20 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     enum dr_code rc = lease->is_undo
                           ? dr_certificate_withdraw(env->queue, lease->op_id, err)
                           : dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err);
-    if (rc == DR_OK && !lease->is_undo) {
+    if (rc == DR_OK && json_object_get(command, "kinds") != NULL) {
+        rc = run_search(env->queue, lease, command, err);
+    } else if (rc == DR_OK && !lease->is_undo) {
         struct certifier c = {.queue = env->queue,
                               .lease = lease,
                               .sites = json_object_get(command, "sites"),
                               .places = json_array(),
+                              .found = json_array(),
+                              .unsearched = json_array(),
                               .err = err};
         rc = certify(&c, command);
         json_decref(c.places);
+        json_decref(c.found);
+        json_decref(c.unsearched);
     }
     json_decref(command);
     report->is_done = rc == DR_OK;

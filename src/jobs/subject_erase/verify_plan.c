@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the commands of the independent search, which verify.c describes and runs. Pure. */
+#include <string.h>
+
+#include "jobs/subject_erase/kind_private.h"
+#include "store/outline.h"
+
+enum { VALUES_PER_STEP = 25000 }; /* of each kind */
+
+struct planner {
+    struct subject_search *search;
+    json_t *kinds;   /* as in a command */
+    json_t *kind_of; /* by identity, or by "PLACE.PATH": the name of its kind */
+};
+
+static json_t *member(struct subject_search *s, json_t *object, const char *key)
+{
+    if (json_object_get(object, key) == NULL) {
+        subject_put(s, object, key, json_object());
+    }
+    return json_object_get(object, key);
+}
+
+static const char *name_of(struct subject_search *s, const char *place, const char *path)
+{
+    const char *name = place == NULL ? path : dr_arena_printf(s->arena, "%s.%s", place, path);
+    return subject_have(s, name != NULL) ? name : "";
+}
+
+/* The values of an identity, or of a field in the people's own items. All addresses are one kind.
+ * Returns the kind, or NULL without values. */
+static json_t *add_kind(struct planner *p, const struct subject_site *site, const char *path)
+{
+    struct subject_search *s = p->search;
+    const char *name = name_of(s, site != NULL ? site->name : NULL, path);
+    json_t *texts = json_array(), *kind = NULL;
+    bool is_address = false;
+    subject_extract(s, site != NULL ? site->rows : s->people, path, texts);
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        is_address = is_address || strchr(json_string_value(json_array_get(texts, i)), '@') != NULL;
+    }
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        if (!subject_is_placeholder(text)) {
+            kind = member(s, p->kinds, is_address ? SUBJECT_ADDRESSES : name);
+            subject_put(s, member(s, kind, "values"), text, json_true());
+        }
+    }
+    if (kind != NULL) {
+        const bool is_id = site != NULL || dr_outline_has_word(path, "id uid uuid");
+        subject_put(s, p->kind_of, name, json_string(is_address ? SUBJECT_ADDRESSES : name));
+        subject_put(s, kind, "is_id", json_boolean(is_id && !is_address));
+    }
+    json_decref(texts);
+    return is_address ? NULL : kind;
+}
+
+static const char *key_of(const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    return t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : NULL;
+}
+
+static void add_kinds(struct planner *p)
+{
+    struct subject_search *s = p->search;
+    const char *path;
+    json_t *ignored;
+    for (uint32_t i = 0; i < s->map->identity_count; i++) {
+        (void)add_kind(p, NULL, s->map->identity[i]);
+    }
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        json_object_foreach(site->is_person ? site->wanted : NULL, path, ignored)
+        {
+            (void)add_kind(p, site, path);
+        }
+        json_t *ids = site->is_person && site->action == DR_SUBJECT_DELETE && key_of(site) != NULL
+                          ? add_kind(p, site, key_of(site))
+                          : NULL;
+        if (ids != NULL) {
+            subject_put(s, ids, "of",
+                        json_string(site->table ? site->table->listed_name : site->place->table));
+        }
+    }
+}
+
+/* An id says nothing without the other terms of its lookup, and is expected in rows that stay. */
+static void add_term(struct planner *p, const struct subject_site *site,
+                     const struct dr_subject_lookup *l, const struct dr_subject_term *t,
+                     json_t *table)
+{
+    struct subject_search *s = p->search;
+    const struct dr_sql_column *c = site->table ? subject_column_of(site->table, t->field) : NULL;
+    const char *column = c != NULL ? c->name : t->field;
+    const bool is_plain = l->term_count == 1 && t->piece_count == 1 &&
+                          strlen(column) == strlen(t->field) && site->shared == 0 &&
+                          (site->action == DR_SUBJECT_DELETE || site->is_mention);
+    json_t *kinds = member(s, member(s, table, "columns"), column);
+    for (uint32_t i = 0; i < t->piece_count; i++) {
+        const char *name = name_of(s, l->source != NULL ? l->source->name : NULL, t->piece[i].text);
+        const char *kind = json_string_value(json_object_get(p->kind_of, name));
+        if (t->piece[i].is_reference && kind != NULL &&
+            (is_plain ||
+             json_is_false(json_object_get(json_object_get(p->kinds, kind), "is_id")))) {
+            subject_put(s, kinds, kind, json_true());
+        }
+    }
+}
+
+static void add_site(struct planner *p, const struct subject_site *site, json_t *databases)
+{
+    struct subject_search *s = p->search;
+    const struct dr_subject_place *place = site->place;
+    const struct dr_sql_table *t = site->table;
+    const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
+    json_t *table = member(s, member(s, databases, database), t ? t->listed_name : place->table);
+    const uint64_t kept =
+        (site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count) +
+        (site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0);
+    subject_put(
+        s, table, "kept",
+        json_integer(json_integer_value(json_object_get(table, "kept")) + (json_int_t)kept));
+    if (site->is_person && key_of(site) != NULL) {
+        subject_put(s, table, "key", json_string(key_of(site)));
+        subject_put(s, table, "ids", json_string(name_of(s, site->name, key_of(site))));
+    }
+    for (uint32_t i = 0; site->root == site && i < place->lookup_count; i++) {
+        for (uint32_t k = 0; k < place->lookup[i].term_count; k++) {
+            add_term(p, site, &place->lookup[i], &place->lookup[i].term[k], table);
+        }
+    }
+}
+
+/* The kinds with up to VALUES_PER_STEP of their values, from number `first` on. */
+static json_t *slice_kinds(struct planner *p, size_t first)
+{
+    const char *name, *text;
+    json_t *kind, *ignored, *slice = json_object();
+    json_object_foreach(p->kinds, name, kind)
+    {
+        json_t *copy = json_copy(kind), *list = json_array();
+        size_t n = 0;
+        json_object_foreach(json_object_get(kind, "values"), text, ignored)
+        {
+            if (n >= first && n < first + VALUES_PER_STEP) {
+                dr_json_push(&list, json_string(text));
+            }
+            n++;
+        }
+        dr_json_put(&copy, "values", list);
+        if (n > first) {
+            subject_put(p->search, slice, name, json_incref(copy));
+        }
+        json_decref(copy);
+    }
+    return slice;
+}
+
+json_t *subject_verify_commands(struct subject_search *s)
+{
+    struct planner p = {s, json_object(), json_object()};
+    json_t *stores = json_object(), *commands = json_array(), *store;
+    const char *url;
+    add_kinds(&p);
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        const struct dr_subject_place *place = s->site[i]->place;
+        if (place->kind == DR_SUBJECT_SQL || place->kind == DR_SUBJECT_MONGODB) {
+            store = member(s, stores, place->url);
+            subject_put(s, store, SUBJECT_RUNNER, json_string("verify"));
+            subject_put(s, store, "store", json_string(place->url));
+            subject_put(s, store, "name", json_string(place->store));
+            subject_put(s, store, "is_sql", json_boolean(place->kind == DR_SUBJECT_SQL));
+            add_site(&p, s->site[i], member(s, store, "databases"));
+        }
+    }
+    for (size_t first = 0, count = 1; subject_ok(s) && count > 0; first += VALUES_PER_STEP) {
+        json_t *kinds = slice_kinds(&p, first);
+        count = json_object_size(kinds);
+        json_object_foreach(count > 0 ? stores : NULL, url, store)
+        {
+            json_t *command = json_copy(store);
+            dr_json_put(&command, "kinds", json_incref(kinds));
+            subject_push(s, commands, command);
+        }
+        json_decref(kinds);
+    }
+    json_decref(stores);
+    json_decref(p.kinds);
+    json_decref(p.kind_of);
+    return commands;
+}
