@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Erasures in the sample shop: one person with 1,000 items, and many people against the same deletions as separate
-jobs, which are handed every identifier. bench_subject.py DROVER PEOPLE"""
+jobs, which are handed every identifier. Before that, the statements for one user of a site with 142 tables.
+
+bench_subject.py DROVER PEOPLE; with 0 people, the last part is left out."""
 import json
 import os
 import pathlib
 import resource
+import subprocess
 import sys
 import tempfile
 import time
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
+import wide_site  # type: ignore[import]  # noqa: E402
 from shop import Shop, email  # type: ignore[import]  # noqa: E402
+from sql_database import Database  # type: ignore[import]  # noqa: E402
 
 EACH = 3
 OBJECTS_MAX = 6000
@@ -48,6 +53,22 @@ def measure(shop: Shop, *words: object) -> tuple[float, float, int]:
     return time.monotonic() - begin, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, items
 
 
+def one_user(drover: str, db: Database) -> None:
+    def run(*words: str) -> str:
+        return subprocess.check_output([drover, *words], env={**os.environ, "DROVER_DATA": f"{db.folder}-data"}, text=True)
+
+    db.sql(wide_site.script(db.dialect))
+    path = pathlib.Path(f"{db.folder}-map.yaml")
+    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": run("subject", "map", "--url", db.url)}
+    for user, (title, text) in enumerate(maps.items(), 1):
+        path.write_text(text.replace(db.url.replace(f":{db.password_url}@", "@"), db.url))
+        begin = time.monotonic()
+        with wide_site.statements(db) as statements:
+            done = run("subject", "erase", f"email={wide_site.email(user)}", "--map", str(path), "--yes", "--json")
+        print(f"{db.kind}, {title} map, {json.loads(done)['items']['done']} rows among {wide_site.TABLES} tables: "
+              f"{len(statements)} statements, {time.monotonic() - begin:.2f} s", flush=True)
+
+
 def one_person(shop: Shop) -> None:
     shop.new_data_folder()
     shop.fill(each=100)
@@ -76,9 +97,19 @@ def many_people(shop: Shop, count: int) -> None:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder, Shop(os.path.abspath(sys.argv[1]), folder) as shop:
+    drover, people = os.path.abspath(sys.argv[1]), int(sys.argv[2])
+    for kind, options in wide_site.SERVER_OPTIONS.items():
+        with tempfile.TemporaryDirectory() as folder:
+            os.chmod(folder, 0o755)  # the server runs as another user
+            db = Database(kind, f"{folder}/{kind}", options)
+            try:
+                one_user(drover, db)
+            finally:
+                db.stop()
+    with tempfile.TemporaryDirectory() as folder, Shop(drover, folder) as shop:
         one_person(shop)
-        many_people(shop, int(sys.argv[2]))
+        if people > 0:
+            many_people(shop, people)
 
 
 if __name__ == "__main__":
