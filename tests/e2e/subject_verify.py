@@ -13,16 +13,16 @@ def found(facts):
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def values_that_the_map_misses_are_counted_and_not_certified(s):
-    s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email varchar(60));
-        CREATE TABLE mails (id int PRIMARY KEY, to_email varchar(60), member_id int, github_member_id int);
+    s.sql(f"""CREATE TABLE students (id int PRIMARY KEY, email varchar(60));
+        CREATE TABLE notices (id int PRIMARY KEY, to_email varchar(60), student_id int, github_student_id int);
         CREATE TABLE hooks (id int PRIMARY KEY, payload json);
-        INSERT INTO members VALUES (1, 'zoë@v.example'), (2, 'bob@v.example');
-        INSERT INTO mails VALUES (1, ' ZOË@V.example ', 1, 1), (2, 'Zoë <zoë@v.example>, x@y', 2, 1),
+        INSERT INTO students VALUES (1, 'zoë@v.example'), (2, 'bob@v.example');
+        INSERT INTO notices VALUES (1, ' ZOË@V.example ', 1, 1), (2, 'Zoë <zoë@v.example>, x@y', 2, 1),
             (3, 'jozoë@v.example', 11, 1), (4, 'zoë@v.example.org', NULL, 1), (5, 'a.zoë@v.example', NULL, 1);
         INSERT INTO hooks VALUES (1, '{{"to": ["zo{chr(92) * (2 if s.dialect == "mariadb" else 1)}u00eb@v.example"]}}'),
                                  (2, '{{"to": "bob@v.example.org"}}');""")
-    s.write_map("\n  members: {store: db, find: [{email: email}, {id: id}]}")
-    expected = {("mails", "to_email"): 2, ("mails", "member_id"): 1, ("hooks", "payload"): 1}
+    s.write_map("\n  students: {store: db, find: [{email: email}, {id: id}]}")
+    expected = {("notices", "to_email"): 2, ("notices", "student_id"): 1, ("hooks", "payload"): 1}
     said = s.subject("erase", "id=1", "--yes", "--quiet", "--json")
     facts = s.certificate()
     assert (found(facts), facts["verified"], facts["not_searched"]) == (expected, False, [])
@@ -31,30 +31,30 @@ def values_that_the_map_misses_are_counted_and_not_certified(s):
     s.drover("rollback", "1", "--yes")
     many = [f"email=nobody{n}@v.example" for n in range(30)]  # so the columns are read in full
     s.reset()
-    s.write_map("\n  members: {store: db, find: [{email: email}, {id: id}]}")
-    assert found(s.erase_and_undo(["email=zoë@v.example", *many], {"members": "2"})) == expected
-    s.sql("DROP TABLE mails; DROP TABLE hooks;")
-    assert s.erase_and_undo(["id=1"], {"members": "2"})["verified"]
+    s.write_map("\n  students: {store: db, find: [{email: email}, {id: id}]}")
+    assert found(s.erase_and_undo(["email=zoë@v.example", *many], {"students": "2"})) == expected
+    s.sql("DROP TABLE notices; DROP TABLE hooks;")
+    assert s.erase_and_undo(["id=1"], {"students": "2"})["verified"]
 
 
 @case("sqlite", long=ALL)
 def kept_rows_may_hold_the_id_but_not_the_address(s):
-    s.sql("""CREATE TABLE clients (id int PRIMARY KEY, email varchar(60));
-        CREATE TABLE receipts (id int PRIMARY KEY, client_id int, email varchar(60));
-        INSERT INTO clients VALUES (1, 'ann@k.example'), (2, 'bob@k.example'), (3, 'eve@k.example');
+    s.sql("""CREATE TABLE patients (id int PRIMARY KEY, email varchar(60));
+        CREATE TABLE receipts (id int PRIMARY KEY, patient_id int, email varchar(60));
+        INSERT INTO patients VALUES (1, 'ann@k.example'), (2, 'bob@k.example'), (3, 'eve@k.example');
         INSERT INTO receipts VALUES (1, 1, 'ann@k.example'), (2, 2, NULL);""")
     s.write_map("""
-      clients: {store: db, find: [{email: email}, {id: id}]}
-      receipts: {store: db, find: {client_id: clients.id}, action: keep, reason: tax}""")
-    assert s.erase_and_undo(["id=2"], {"clients": "1 3"})["verified"]
-    facts = s.erase_and_undo(["id=1"], {"clients": "2 3"})
+      patients: {store: db, find: [{email: email}, {id: id}]}
+      receipts: {store: db, find: {patient_id: patients.id}, action: keep, reason: tax}""")
+    assert s.erase_and_undo(["id=2"], {"patients": "1 3"})["verified"]
+    facts = s.erase_and_undo(["id=1"], {"patients": "2 3"})
     assert (found(facts), facts["verified"], facts["still_found"][0]["kept"]) == (
         {("receipts", "email"): 1}, False, True)
     people = s.map.with_suffix(".csv")
     people.write_text("id,email\n1,bob@k.example\n3,\n")
     s.subject("erase", "--people-from", str(people), "--yes", code=BLOCKED)
     assert (s.certificate()["refused"], s.certificate()["verified"]) == ([{"position": 1}], False)
-    assert s.rows("clients", columns="id") == ["1", "2"]
+    assert s.rows("patients", columns="id") == ["1", "2"]
 
 
 @case("postgres")

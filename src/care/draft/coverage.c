@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the tables that look personal and that no map reaches. Reached tables get the mark
- * "is_placed". Any thread. */
+/* Finds what maps leave out: tables that look personal, and columns that may name a person. Any
+ * thread. */
 #include <sys/stat.h>
 
 #include "base/named.h"
@@ -20,7 +20,7 @@ struct check {
 
 /* The store that is being looked at. */
 struct site {
-    const char *name, *url;
+    const char *name, *url, *database;
     json_t *outline;
 };
 
@@ -38,59 +38,107 @@ static bool is_same_store(const char *a, const char *b)
     return strcmp(x, y) == 0 || dr_url_is_same_place(x, y);
 }
 
-static bool reach(const json_t *outline, json_t *table)
+/* Takes `columns`. */
+static void add_finding(struct check *c, const char *type, const char *store, const char *database,
+                        const char *table, json_t *columns, const char *place)
 {
-    json_t *queue = json_pack("[O]", table);
-    for (size_t i = 0; i < json_array_size(queue); i++) {
-        json_t *parent = json_array_get(queue, i);
-        const json_t *children = json_object_get(parent, "children");
-        if (is_marked(parent, "is_placed")) {
-            continue;
-        }
-        if (json_object_set_new(parent, "is_placed", json_true()) != 0) {
-            dr_json_push(&queue, NULL);
-            break;
-        }
-        for (size_t k = 0; k < json_array_size(children); k++) {
-            const json_t *entry = json_array_get(children, k);
-            if (!is_marked(json_object_get(entry, "link"), "is_reset")) {
-                dr_json_push(&queue, json_incref(draft_child(outline, entry)));
-            }
-        }
-    }
-    const bool is_whole = queue != NULL;
-    json_decref(queue);
-    return is_whole;
+    dr_json_push(&c->findings, json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store",
+                                         store, "database", database, "table", table, "columns",
+                                         columns, "place", place));
 }
 
-static void report_missing(struct check *c, const struct site *s, const struct dr_subject_place *p)
+/* The table of a place in this store, or NULL. */
+static json_t *table_of(const struct site *s, const struct dr_subject_place *p)
 {
-    dr_json_push(&c->findings,
-                 json_pack("{s:s, s:s, s:s, s:s, s:[], s:s}", "type", "missing", "store", s->name,
-                           "database", p->database != NULL ? p->database : database_of(s->outline),
-                           "table", p->table, "columns", "place", p->where));
-    dr_str_addf(c->text, "%s: there is no table ", p->where);
-    draft_add_name(c->text, p->table);
-    dr_str_addf(c->text, " in %s\n", s->name);
+    return p->table != NULL && is_same_store(p->url, s->url)
+               ? draft_find_table(s->outline, p->database, p->table)
+               : NULL;
+}
+
+static void mark_relations(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    json_t *own = table_of(s, p);
+    for (size_t i = 0; own != NULL && i < json_array_size(p->relations); i++) {
+        const json_t *relation = json_array_get(p->relations, i);
+        const char *name = json_string_value(json_object_get(relation, "table"));
+        const json_t *table = name != NULL ? draft_find_table(s->outline, p->database, name) : own;
+        json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
+                                 "database", p->database, "table", json_object_get(relation, "of"));
+        c->text->is_short |=
+            table != NULL && (json_array_append((json_t *)links_of(table), link) != 0 ||
+                              !draft_add_child(s->outline, table, link));
+        json_decref(link);
+    }
+}
+
+static void mark_roles(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    const json_t *links = links_of(table_of(s, p));
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        json_t *link = json_array_get(links, i);
+        bool is_owner = false, is_mention = p->owners != NULL || is_marked(link, "is_mention");
+        for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
+            is_owner = is_owner || draft_is_among(p->owners, json_array_get(columns_of(link), k));
+            is_mention =
+                is_mention || draft_is_among(p->mentions, json_array_get(columns_of(link), k));
+        }
+        if (!is_marked(link, "is_owner")) { /* in another place */
+            set_mark(c->text, link, "is_owner", is_owner);
+            set_mark(c->text, link, "is_mention", is_mention && !is_owner);
+        }
+    }
+}
+
+/* Marks what the lookups compare. Returns whether every row has a person that they find it by. */
+static bool mark_lookups(struct check *c, const json_t *table, const struct dr_subject_place *p)
+{
+    bool is_owned = p->root == NULL &&
+                    (p->people != NULL ? json_is_true(p->people) : dr_guess_holds_people(p->table));
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        bool is_total = true;
+        for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
+            char name[URL_BYTES];
+            const struct dr_subject_term *t = &p->lookup[i].term[k];
+            dr_copy_text(name, sizeof name, t->field != NULL ? t->field : "");
+            if (draft_column(table, name) == NULL) { /* a JSON path */
+                name[strcspn(name, ".")] = '\0';
+            }
+            json_t *column = draft_column(table, name);
+            set_mark(c->text, t->is_constant ? NULL : column, "is_searched", true);
+            is_total = is_total && !t->is_constant && draft_is_required(table, name) &&
+                       !dr_guess_is_email(column);
+        }
+        is_owned = is_owned || is_total;
+    }
+    return is_owned;
 }
 
 /* MongoDB makes a collection at its first write, so it may well be absent. */
-static void mark_places(struct check *c, const struct site *s, const struct dr_subject_map *m,
-                        const char *database)
+static void mark_place(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
-    const bool has_all_schemas = database[0] == '\0' && draft_is_engine(s->outline, "postgres");
-    const char *here = database[0] != '\0' ? database : database_of(s->outline);
-    for (uint32_t i = 0; i < m->place_count; i++) {
-        const struct dr_subject_place *p = m->place[i];
-        if (p->table == NULL || !is_same_store(p->url, s->url)) {
-            continue;
-        }
-        json_t *table = draft_find_table(s->outline, p->database, p->table);
-        const char *home = p->database != NULL ? p->database : database_of(s->outline);
-        if (table != NULL) {
-            c->text->is_short |= !reach(s->outline, table);
-        } else if (p->kind == DR_SUBJECT_SQL && (has_all_schemas || strcmp(home, here) == 0)) {
-            report_missing(c, s, p);
+    const bool has_all_schemas = s->database[0] == '\0' && draft_is_engine(s->outline, "postgres");
+    const char *here = s->database[0] != '\0' ? s->database : database_of(s->outline);
+    const char *home = p->database != NULL ? p->database : database_of(s->outline);
+    json_t *table = table_of(s, p);
+    if (table != NULL && (p->root == NULL || (!is_marked(table, "is_placed") &&
+                                              (p->mentions == NULL || p->owners != NULL)))) {
+        json_decref(draft_reach(c->text, s->outline, table, mark_lookups(c, table, p)));
+    } else if (table == NULL && p->kind == DR_SUBJECT_SQL && is_same_store(p->url, s->url) &&
+               (has_all_schemas || strcmp(home, here) == 0)) {
+        add_finding(c, "missing", s->name, home, p->table, json_array(), p->where);
+        dr_str_addf(c->text, "%s: there is no table ", p->where);
+        draft_add_name(c->text, p->table);
+        dr_str_addf(c->text, " in %s\n", s->name);
+    }
+}
+
+static void for_each_place(struct check *c, const struct site *s,
+                           void (*mark)(struct check *, const struct site *,
+                                        const struct dr_subject_place *))
+{
+    for (size_t i = 0; i < c->query->map_count; i++) {
+        for (uint32_t k = 0; k < c->query->map[i]->place_count; k++) {
+            mark(c, s, c->query->map[i]->place[k]);
         }
     }
 }
@@ -112,6 +160,25 @@ static bool names_store(const struct dr_subject_map *m, const char *name, const 
     return is_it;
 }
 
+/* What TABLE or TABLE.COLUMN names, or NULL. MongoDB's fields have dots of their own. */
+static json_t *find_excused(const struct site *s, const char *given)
+{
+    char name[URL_BYTES];
+    const json_t *first = json_array_get(json_object_get(s->outline, "tables"), 0);
+    const char *database = draft_is_engine(s->outline, "mongodb") ? database_of(first) : NULL;
+    dr_copy_text(name, sizeof name, given);
+    for (char *end = name + strlen(name); end != NULL; end = strrchr(name, '.')) {
+        const char *rest = given + (end - name);
+        *end = '\0';
+        json_t *table = draft_find_table(s->outline, NULL, name);
+        table = table != NULL ? table : draft_find_table(s->outline, database, name);
+        if (table != NULL) {
+            return *rest == '\0' ? table : draft_column(table, rest + 1);
+        }
+    }
+    return NULL;
+}
+
 static void mark_excuses(struct check *c, const struct site *s, const struct dr_subject_map *m)
 {
     const char *store, *name;
@@ -120,12 +187,7 @@ static void mark_excuses(struct check *c, const struct site *s, const struct dr_
     {
         json_object_foreach(names_store(m, store, s) ? reasons : NULL, name, reason)
         {
-            json_t *table = draft_find_table(s->outline, NULL, name);
-            const json_t *first = json_array_get(json_object_get(s->outline, "tables"), 0);
-            if (table == NULL && first != NULL && draft_is_engine(s->outline, "mongodb")) {
-                table = draft_find_table(s->outline, database_of(first), name);
-            }
-            c->text->is_short |= table != NULL && json_object_set(table, "excuse", reason) != 0;
+            set_mark(c->text, find_excused(s, name), "is_excused", true);
         }
     }
 }
@@ -136,18 +198,29 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
     c->tables++;
     if (is_marked(table, "is_placed")) {
         c->covered++;
-    } else if (json_string_length(json_object_get(table, "excuse")) > 0) {
+    } else if (is_marked(table, "is_excused")) {
         c->excused++;
     } else if (columns == NULL || json_array_size(columns) > 0) {
-        dr_json_push(&c->findings, json_pack("{s:s, s:s, s:s, s:s, s:O, s:n}", "type", "unmapped",
-                                             "store", s->name, "database", database_of(table),
-                                             "table", name_of(table), "columns", columns, "place"));
+        add_finding(c, "unmapped", s->name, database_of(table), name_of(table),
+                    json_incref(columns), NULL);
         dr_str_addf(c->text, "%s: ", s->name);
         draft_add_table(c->text, s->outline, table);
         draft_add_names(c->text, " is in no map, but has ", columns);
         dr_str_addc(c->text, '\n');
     }
     json_decref(columns);
+    for (size_t i = 0; !is_marked(table, "is_excused") && i < json_array_size(columns_of(table));
+         i++) {
+        const json_t *column = json_array_get(columns_of(table), i);
+        const struct draft_doubt *doubt = draft_doubt_about(table, column);
+        if (doubt != NULL) {
+            add_finding(c, doubt->type, s->name, database_of(table), name_of(table),
+                        json_pack("[s]", name_of(column)), NULL);
+            dr_str_addf(c->text, "%s: ", s->name);
+            draft_add_column(c->text, s->outline, table, name_of(column));
+            dr_str_addf(c->text, " %s\n", doubt->text);
+        }
+    }
 }
 
 /* Whether this database of this store has been checked. Notes that it has. */
@@ -168,7 +241,7 @@ static bool is_repeat(struct check *c, const char *url, const char *database)
 static enum dr_code check_store(struct check *c, const char *name, const char *url,
                                 const char *database, struct dr_err *err)
 {
-    struct site s = {.name = name, .url = url};
+    struct site s = {.name = name, .url = url, .database = database};
     if (is_repeat(c, url, database)) {
         return DR_OK;
     }
@@ -179,8 +252,10 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
     } else if (database[0] != '\0' || !is_repeat(c, url, database_of(s.outline)) ||
                database_of(s.outline)[0] == '\0') {
         const json_t *tables = json_object_get(s.outline, "tables");
+        for_each_place(c, &s, mark_relations);
+        for_each_place(c, &s, mark_roles);
+        for_each_place(c, &s, mark_place);
         for (size_t i = 0; i < c->query->map_count; i++) {
-            mark_places(c, &s, c->query->map[i], database);
             mark_excuses(c, &s, c->query->map[i]);
         }
         for (size_t i = 0; i < json_array_size(tables); i++) {
@@ -194,6 +269,10 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
 static enum dr_code check_place(struct check *c, const struct dr_subject_place *p,
                                 struct dr_err *err)
 {
+    if (p->review != NULL) {
+        add_finding(c, "review", p->store, p->database, p->table, json_array(), p->where);
+        dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
+    }
     if (p->kind == DR_SUBJECT_MONGODB) {
         return check_store(c, p->store, p->url, p->database, err);
     }

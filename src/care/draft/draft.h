@@ -27,9 +27,8 @@ struct dr_coverage_query {
     const struct dr_draft_source *source; /* further stores, which no map needs to name */
     size_t source_count;
 };
-/* {"tables", "covered", "not_personal": counts, "findings": [{"type": "unmapped" | "missing",
- * "store", "database", "table", "columns", "place"}]}. "missing" is a place whose SQL table does
- * not exist. `text_out` gets the same for people. */
+/* {"tables", "covered", "not_personal": counts, "findings": [{"type", "store", "database", "table",
+ * "columns", "place"}]}; docs/drafts.md has the types. `text_out` gets the same for people. */
 DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
                                          struct dr_str *text_out, struct dr_err *err);
 

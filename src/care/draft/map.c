@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drafts a subject map: the table of people with its children, then the tables that name a person
- * without a foreign key. A table that has been written gets the mark "is_placed". Any thread. */
+ * without a foreign key. What cannot be judged goes under "review". Any thread. */
 #include <ctype.h>
 
 #include "base/named.h"
@@ -8,9 +8,11 @@
 
 enum { NAME_BYTES = 200, NUMBER_BYTES = 16 };
 
+static const char review_indent[] = "          ";
 static const char heading[] =
     "# A draft by `drover subject map`, from foreign keys and the names of columns. Read every\n"
-    "# place, and choose delete, mask or keep. Add caches, files and other stores. Then:\n"
+    "# place, and choose delete, mask or keep. Decide each review and remove it. Add caches,\n"
+    "# files and other stores. Then:\n"
     "#   drover subject check --map FILE\n"
     "#   drover subject find --map FILE IDENTITY=VALUE\n";
 
@@ -23,21 +25,42 @@ struct drafter {
     char id_identity[DR_GUESS_WORD_BYTES + sizeof "_id"];
     json_t *used; /* names of places */
     struct dr_str places;
+    size_t review_at;       /* in `places`: where the first place's review goes */
+    struct dr_str review;   /* its sentences, one a line */
     bool has_email, has_id; /* the identities that places use */
 };
 
-static const json_t *columns_of(const json_t *table)
+/* Deleting such a row would take the data of many people with it. */
+static const char shared_things[] =
+    "organization organisation org company companie team tenant workspace group project shop store "
+    "supplier vendor product page category categorie channel forum site";
+static const char records[] = "invoice bill order payment transaction receipt refund consent";
+
+/* ---- judging ---- */
+
+/* The column with a row's own address: "email" rather than "parent_email". Or NULL. */
+static const json_t *own_email(const json_t *table)
 {
-    return json_object_get(table, "columns");
+    const json_t *best = NULL;
+    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
+        const json_t *column = json_array_get(columns_of(table), i);
+        if (dr_guess_is_email(column) && !dr_guess_is_mention(name_of(column)) &&
+            (best == NULL || strlen(name_of(column)) < strlen(name_of(best)))) {
+            best = column;
+        }
+    }
+    return best;
 }
 
-static bool has_email(const json_t *table)
+static bool is_called(const json_t *table, const char *words)
 {
-    bool is_found = false;
-    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
-        is_found = is_found || dr_guess_is_email(json_array_get(columns_of(table), i));
-    }
-    return is_found;
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(dr_guess_singular(name_of(table), word), words);
+}
+
+static bool is_staff(const json_t *table)
+{
+    return table != NULL && is_called(table, "employee staff admin agent");
 }
 
 static json_t *choose_people(const json_t *tables)
@@ -46,10 +69,11 @@ static json_t *choose_people(const json_t *tables)
     size_t best_score = 0;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *t = json_array_get(tables, i);
-        const size_t signs = 2 * (size_t)dr_guess_holds_people(name_of(t)) + has_email(t) +
-                             (has_email(t) && dr_outline_has_word(name_of(t), "account accounts"));
-        const size_t score =
-            signs * DR_OUTLINE_TABLES_MAX + json_array_size(json_object_get(t, "children"));
+        const bool has_email = own_email(t) != NULL;
+        const size_t signs = 2 * (size_t)dr_guess_holds_people(name_of(t)) + has_email +
+                             (has_email && dr_outline_has_word(name_of(t), "account accounts"));
+        const size_t score = (2 * signs - is_staff(t)) * DR_OUTLINE_TABLES_MAX +
+                             json_array_size(json_object_get(t, "children"));
         if (signs > 1 && score > best_score && !draft_is_ours(t)) {
             best = t;
             best_score = score;
@@ -58,13 +82,83 @@ static json_t *choose_people(const json_t *tables)
     return best;
 }
 
-static void mark_placed(struct drafter *d, json_t *table)
+/* Whether the table only joins others: it has several keys, and nothing else but times. */
+static bool only_joins(const json_t *table)
 {
-    d->places.is_short |= json_object_set_new(table, "is_placed", json_true()) != 0;
+    bool does = json_array_size(links_of(table)) > 1;
+    for (size_t i = 0; does && i < json_array_size(columns_of(table)); i++) {
+        const json_t *column = json_array_get(columns_of(table), i);
+        does = draft_link(table, name_of(column)) != NULL || dr_guess_has_class(column, "time") ||
+               draft_is_among(json_object_get(table, "key"), json_object_get(column, "name"));
+    }
+    return does;
+}
+
+static bool is_shared(const json_t *table)
+{
+    return is_called(table, shared_things) && !only_joins(table) &&
+           !dr_outline_has_word(name_of(table), DR_GUESS_PEOPLE " favorite favourite saved");
+}
+
+static bool is_mention(const struct drafter *d, const json_t *table, const json_t *link)
+{
+    const char *column = draft_link_column(link);
+    const json_t *parent = draft_parent(d->outline, link);
+    const bool is_required = draft_is_required(table, column);
+    if (table == d->people || is_shared(table) || is_marked(link, "is_reset") ||
+        (parent == table && !is_required)) {
+        return true;
+    }
+    bool is_served = false; /* a customer's rental also names the clerk */
+    for (size_t i = 0;
+         parent != d->people && is_staff(parent) && i < json_array_size(links_of(table)); i++) {
+        is_served =
+            is_served || draft_parent(d->outline, json_array_get(links_of(table), i)) == d->people;
+    }
+    return !is_marked(link, "is_cascade") &&
+           (!is_required || is_served || dr_guess_is_mention(column));
+}
+
+/* Why a link's role is only a guess, or NULL. */
+static const char *doubt_about_role(const struct drafter *d, const json_t *table,
+                                    const json_t *link)
+{
+    const char *column = draft_link_column(link);
+    if (!is_marked(link, "is_mention")) {
+        return dr_guess_is_mention(column) ? "cascades, but its name suggests a mention" : NULL;
+    }
+    if (draft_is_required(table, column)) {
+        return "is taken as a mention but cannot be NULL, so reassign such rows first or make it "
+               "an owner";
+    }
+    return is_marked(link, "is_reset") || dr_guess_is_mention(column) ||
+                   is_marked(table, "is_owned") || draft_parent(d->outline, link) == table
+               ? NULL
+               : "is taken as a mention, so the rows stay; make it an owner if they are the "
+                 "person's";
+}
+
+/* ---- writing ---- */
+
+static void add_doubt(const struct drafter *d, struct dr_str *review, const json_t *table,
+                      const char *column, const char *text)
+{
+    dr_str_add(review, review_indent);
+    draft_add_column(review, d->outline, table, column);
+    dr_str_addf(review, " %s.\n", text);
+}
+
+static void add_review(struct dr_str *out, const char *indent, struct dr_str *review)
+{
+    if (review->len > 0) {
+        dr_str_addf(out, "%sreview: >-\n%s", indent, dr_str_text(review));
+    }
+    out->is_short |= review->is_short;
+    dr_str_fini(review);
 }
 
 /* Writes "NAME:" with a name that no other place has, and leaves it in `name`. */
-static void add_place_name(struct drafter *d, const char *indent, json_t *table,
+static void add_place_name(struct drafter *d, const char *indent, const json_t *table,
                            char name[NAME_BYTES + NUMBER_BYTES])
 {
     size_t length = 0;
@@ -76,76 +170,55 @@ static void add_place_name(struct drafter *d, const char *indent, json_t *table,
         (void)snprintf(name + length, NUMBER_BYTES, "_%u", n);
     }
     dr_json_put(&d->used, name, json_true());
-    mark_placed(d, table);
     dr_str_add(&d->places, indent);
     draft_add_name(&d->places, name);
     dr_str_add(&d->places, ":\n");
 }
 
-static void add_action(struct drafter *d, const char *indent, const json_t *table)
+/* The roles of the keys to tables that have the person's rows, the action, and what is in doubt. */
+static void add_decisions(struct drafter *d, const char *indent, json_t *table, bool is_root,
+                          bool is_deleted, struct dr_str *review)
 {
-    const bool is_record = dr_outline_has_word(
-        name_of(table), "invoice invoices payment payments transaction transactions ledger "
-                        "receipt receipts refund refunds audit audits consent consents");
-    dr_str_addf(&d->places, "%saction: delete%s\n", indent,
-                is_record ? "  # the law may require these: consider mask or keep" : "");
-}
-
-/* Deleting such a row would take the data of many people with it. */
-static bool is_shared(const json_t *table)
-{
-    char word[DR_GUESS_WORD_BYTES];
-    return dr_outline_has_word(dr_guess_singular(name_of(table), word),
-                               "organization organisation org company companie team tenant "
-                               "workspace group project shop store supplier vendor");
-}
-
-static const json_t *column_named(const json_t *table, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
-        if (strcmp(name_of(json_array_get(columns_of(table), i)), name) == 0) {
-            return json_array_get(columns_of(table), i);
+    json_t *roles[2] = {json_array(), json_array()};
+    bool is_guess = is_root && table != d->people;
+    for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
+        json_t *link = json_array_get(links_of(table), i);
+        const char *doubt = doubt_about_role(d, table, link);
+        if (!is_marked(draft_parent(d->outline, link), "is_placed")) {
+            continue;
+        }
+        dr_json_push(&roles[is_marked(link, "is_mention")], json_string(draft_link_column(link)));
+        is_guess = is_guess || !(is_marked(link, "is_mention") || is_marked(link, "is_cascade"));
+        if (doubt != NULL && !is_marked(link, "is_reviewed")) {
+            add_doubt(d, review, table, draft_link_column(link), doubt);
+            set_mark(review, link, "is_reviewed", true);
         }
     }
-    return NULL;
-}
-
-static const char *first_column(const json_t *link)
-{
-    const char *name = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
-    return name != NULL ? name : "";
-}
-
-/* A mention that may be NULL is cut. */
-static void add_mention(struct drafter *d, const char *indent, const json_t *table,
-                        const char *column)
-{
-    dr_str_addf(&d->places,
-                "%s# These rows seem to belong to others, and only mention the person.\n", indent);
-    if (is_marked(column_named(table, column), "is_nullable")) {
-        dr_str_addf(&d->places, "%saction: mask\n%smask: {", indent, indent);
-        draft_add_name(&d->places, column);
-        dr_str_add(&d->places, ": null}\n");
-    } else {
-        dr_str_addf(&d->places, "%saction: keep\n%sreason: not decided yet\n", indent, indent);
+    for (int i = 0; i < 2; i++) {
+        if (json_array_size(roles[i]) > 0) {
+            dr_str_add(&d->places, indent);
+            draft_add_names(&d->places, i == 0 ? "owners: [" : "mentions: [", roles[i]);
+            dr_str_add(&d->places, "]\n");
+        }
+        d->places.is_short |= roles[i] == NULL;
+        json_decref(roles[i]);
+    }
+    if (is_deleted) {
+        dr_str_addf(&d->places, "%saction: delete\n", indent);
+        set_mark(review, is_guess ? table : NULL, "is_guess", true);
+    }
+    if (is_deleted &&
+        (is_called(table, records) || dr_outline_has_word(name_of(table), "audit ledger"))) {
+        dr_str_addf(review, "%sThe law may require these records; consider mask or keep.\n",
+                    review_indent);
     }
 }
 
-static bool is_of_others(const json_t *child, const json_t *link)
-{
-    return dr_guess_is_mention(first_column(link)) || is_shared(child);
-}
-
-static void add_child(struct drafter *d, const json_t *root, json_t *child, const json_t *parent,
-                      const json_t *link)
+static void add_child(struct drafter *d, const json_t *root, json_t *child, bool is_deleted)
 {
     static const char indent[] = "        ";
     char name[NAME_BYTES + NUMBER_BYTES];
-    dr_str_add(&d->places, "      # by ");
-    draft_add_name(&d->places, first_column(link));
-    dr_str_add(&d->places, " to ");
-    draft_add_table(&d->places, d->outline, parent);
-    dr_str_addc(&d->places, '\n');
+    struct dr_str review = {0};
     add_place_name(d, "      ", child, name);
     if (strcmp(database_of(child), database_of(root)) != 0) {
         draft_add_key(&d->places, indent, "database", database_of(child));
@@ -153,92 +226,94 @@ static void add_child(struct drafter *d, const json_t *root, json_t *child, cons
     if (strcmp(name, name_of(child)) != 0) {
         draft_add_key(&d->places, indent, "table", name_of(child));
     }
-    if (is_of_others(child, link)) {
-        add_mention(d, indent, child, first_column(link));
-    } else {
-        add_action(d, indent, child);
-    }
+    add_decisions(d, indent, child, false, is_deleted, &review);
+    add_review(&d->places, indent, &review);
 }
 
-/* Breadth first; `queue` grows meanwhile. Mentions come last, so that a table which the person also
- * owns rows of is listed as theirs. */
-static void add_children(struct drafter *d, json_t *root)
+/* `tables` are a root and what it owns. Those that only mention them are added. */
+static void add_children(struct drafter *d, json_t *tables)
 {
-    json_t *queue = json_pack("[O]", root);
-    bool has_heading = false;
-    for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < json_array_size(queue); i++) {
-            const json_t *parent = json_array_get(queue, i);
-            const json_t *children = json_object_get(parent, "children");
-            for (size_t k = 0; queue != NULL && k < json_array_size(children); k++) {
-                const json_t *link = json_object_get(json_array_get(children, k), "link");
-                json_t *child = draft_child(d->outline, json_array_get(children, k));
-                if (is_marked(child, "is_placed") || is_marked(link, "is_reset") ||
-                    is_of_others(child, link) != (pass == 1)) {
-                    continue;
-                }
-                dr_str_add(&d->places, has_heading ? "" : "    children:\n");
-                has_heading = true;
-                add_child(d, root, child, parent, link);
-                if (pass == 0) {
-                    dr_json_push(&queue, json_incref(child));
-                }
-            }
+    const size_t owned_count = json_array_size(tables);
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i);
+        const json_t *children = i < owned_count ? json_object_get(table, "children") : NULL;
+        for (size_t k = 0; k < json_array_size(children); k++) {
+            json_t *child = draft_child(d->outline, json_array_get(children, k));
+            d->places.is_short |=
+                !draft_is_among(tables, child) && json_array_append(tables, child) != 0;
+        }
+        dr_str_add(&d->places, i == 1 ? "    children:\n" : "");
+        if (i > 0) {
+            add_child(d, json_array_get(tables, 0), table, i < owned_count);
         }
     }
-    d->places.is_short |= queue == NULL;
-    json_decref(queue);
 }
 
-static void add_term(struct dr_str *terms, const char *column, const char *source)
-{
-    dr_str_add(terms, "      - ");
-    draft_add_name(terms, column);
-    dr_str_add(terms, ": ");
-    draft_add_name(terms, source);
-    dr_str_addc(terms, '\n');
-}
-
-/* The columns by which a person is found in the table. */
-static void find_terms(struct drafter *d, const json_t *table, struct dr_str *terms)
+/* Writes the columns by which a person is found. Returns whether every row has such a person. */
+static bool find_terms(struct drafter *d, const json_t *table, bool is_people, struct dr_str *terms)
 {
     const bool has_key = d->people_key != NULL;
+    bool is_owned = is_people;
     char *by_key = has_key ? dr_asprintf("%s.%s", d->people_place, d->people_key) : NULL;
     terms->is_short = has_key && by_key == NULL;
     for (size_t i = 0; i < json_array_size(columns_of(table)) && !terms->is_short; i++) {
-        const json_t *column = json_array_get(columns_of(table), i);
-        const char *name = name_of(column);
-        if (dr_guess_is_mention(name)) {
+        json_t *column = json_array_get(columns_of(table), i);
+        const char *name = name_of(column), *source = NULL;
+        if (dr_guess_is_mention(name) || draft_is_polymorphic(table, column)) {
             continue;
         }
-        if (dr_guess_is_email(column)) {
-            add_term(terms, name, "email");
+        if (is_people ? column == own_email(table) : dr_guess_is_email(column)) {
             d->has_email = true;
         } else if (table == d->people ? has_key && strcmp(name, d->people_key) == 0
                                       : d->people == NULL && dr_guess_refers_to(column, "user")) {
-            add_term(terms, name, d->id_identity);
+            source = d->id_identity;
             d->has_id = true;
-        } else if (table != d->people && has_key && !draft_is_reset(table, name) &&
+        } else if (!is_people && has_key && draft_link(table, name) == NULL &&
                    dr_guess_refers_to(column, name_of(d->people))) {
-            add_term(terms, name, by_key);
+            source = by_key;
+        } else {
+            continue;
         }
+        set_mark(terms, column, "is_searched", true);
+        is_owned = is_owned || (source != NULL && draft_is_required(table, name));
+        dr_str_add(terms, "      - ");
+        draft_add_name(terms, name);
+        dr_str_add(terms, source != NULL ? ": " : ": {from: email, ignore_case: true}");
+        if (source != NULL) {
+            draft_add_name(terms, source);
+        }
+        dr_str_addc(terms, '\n');
     }
     dr_free(by_key);
+    return is_owned;
 }
 
+/* A child that also names a person in another way gets a second place. */
 static void add_place(struct drafter *d, json_t *table)
 {
     char own[NAME_BYTES + NUMBER_BYTES];
     char *name = table == d->people ? d->people_place : own;
-    struct dr_str terms = {0};
-    find_terms(d, table, &terms);
+    struct dr_str terms = {0}, review = {0};
+    const bool is_first = d->places.len == 0;
+    const bool seems_people = is_staff(table) || dr_guess_holds_people(name_of(table));
+    const bool is_people = table == d->people || (seems_people && own_email(table) != NULL &&
+                                                  !is_marked(table, "is_placed") &&
+                                                  json_object_get(table, "children") != NULL);
+    const bool is_owned = find_terms(d, table, is_people, &terms);
     if (terms.len > 0) {
+        json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);
         add_place_name(d, "  ", table, name);
         draft_add_key(&d->places, "    ", "store", d->store);
         draft_add_address(&d->places, "    ", d->outline, table, name);
+        dr_str_add(&d->places, is_people      ? "    people: true\n"
+                               : seems_people ? "    people: false\n"
+                                              : "");
         dr_str_addf(&d->places, "    find:\n%s", dr_str_text(&terms));
-        add_action(d, "    ", table);
-        add_children(d, table);
+        add_decisions(d, "    ", table, true, true, is_first ? &d->review : &review);
+        add_review(&d->places, "    ", &review);
+        d->review_at = is_first ? d->places.len : d->review_at;
+        add_children(d, tables);
+        json_decref(tables);
     } else if (table == d->people) {
         d->people = NULL;
     }
@@ -246,22 +321,39 @@ static void add_place(struct drafter *d, json_t *table)
     dr_str_fini(&terms);
 }
 
-static void add_leftovers(const struct drafter *d, const json_t *tables, struct dr_str *out)
+/* A table that is not a place has no review of its own, so the first place's names it. */
+static void review_tables(struct drafter *d, const json_t *tables)
 {
-    const char *lead = "\n# These look personal, but it is not clear whose rows they hold. Add "
-                       "a place for each,\n# or give a reason under not_personal.\n";
+    bool has_guess = false;
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        if (is_marked(json_array_get(tables, i), "is_guess")) {
+            dr_str_addf(&d->review, "%s%s", has_guess ? ", " : review_indent,
+                        has_guess
+                            ? ""
+                            : "Check that the application does not keep or protect the rows of ");
+            draft_add_table(&d->review, d->outline, json_array_get(tables, i));
+            has_guess = true;
+        }
+    }
+    dr_str_add(&d->review, has_guess ? ".\n" : "");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
         json_t *columns = draft_personal_columns(table);
         if (json_array_size(columns) > 0 && !is_marked(table, "is_placed")) {
-            dr_str_addf(out, "%s#   ", lead);
-            draft_add_table(out, d->outline, table);
-            draft_add_names(out, ": ", columns);
-            dr_str_addc(out, '\n');
-            lead = "";
+            dr_str_add(&d->review, review_indent);
+            draft_add_table(&d->review, d->outline, table);
+            draft_add_names(&d->review, " is not searched, but has ", columns);
+            dr_str_add(&d->review, ".\n");
         }
-        out->is_short |= columns == NULL;
+        d->review.is_short |= columns == NULL;
         json_decref(columns);
+        for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
+            const json_t *column = json_array_get(columns_of(table), k);
+            const struct draft_doubt *doubt = draft_doubt_about(table, column);
+            if (doubt != NULL) {
+                add_doubt(d, &d->review, table, name_of(column), doubt->text);
+            }
+        }
     }
 }
 
@@ -269,6 +361,13 @@ static void add_places(struct drafter *d, const json_t *tables)
 {
     char word[DR_GUESS_WORD_BYTES];
     d->people = choose_people(tables);
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
+        for (size_t k = 0; k < json_array_size(links_of(table)); k++) {
+            json_t *link = json_array_get(links_of(table), k);
+            set_mark(&d->places, link, "is_mention", is_mention(d, table, link));
+        }
+    }
     const json_t *key = json_object_get(d->people, "key");
     d->people_key = json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
     (void)snprintf(d->id_identity, sizeof d->id_identity, "%s_id",
@@ -277,16 +376,13 @@ static void add_places(struct drafter *d, const json_t *tables)
         add_place(d, d->people);
     }
     d->people_key = d->people != NULL ? d->people_key : NULL;
-    /* Parents come first, so that their children are listed below them. */
-    for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < json_array_size(tables); i++) {
-            json_t *table = json_array_get(tables, i);
-            if (!is_marked(table, "is_placed") && !draft_is_ours(table) && !is_shared(table) &&
-                (pass == 1 || json_array_size(json_object_get(table, "parents")) == 0)) {
-                add_place(d, table);
-            }
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i);
+        if (table != d->people && !draft_is_ours(table) && !is_shared(table)) {
+            add_place(d, table);
         }
     }
+    review_tables(d, tables);
 }
 
 enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,
@@ -315,10 +411,12 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
             draft_add_store(out, "  ", d.store, source->url);
             dr_str_addc(out, '\n');
         }
-        dr_str_addf(out, "places:\n%s", dr_str_text(&d.places));
-        add_leftovers(&d, json_object_get(outline, "tables"), out);
+        dr_str_addf(out, "places:\n%.*s", (int)d.review_at, dr_str_text(&d.places));
+        add_review(out, "    ", &d.review);
+        dr_str_add(out, dr_str_text(&d.places) + d.review_at);
     }
 out:
+    dr_str_fini(&d.review);
     dr_str_fini(&d.places);
     json_decref(d.used);
     json_decref(outline);

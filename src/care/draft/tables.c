@@ -58,17 +58,27 @@ json_t *draft_child(const json_t *outline, const json_t *entry)
                           (size_t)json_integer_value(json_object_get(entry, "child")));
 }
 
-static bool add_child(const json_t *outline, size_t index, json_t *link)
+json_t *draft_parent(const json_t *outline, const json_t *link)
 {
-    json_t *parent = draft_find_table(outline, database_of(link),
-                                      json_string_value(json_object_get(link, "table")));
-    if (parent != NULL && json_object_get(parent, "children") == NULL &&
-        json_object_set_new(parent, "children", json_array()) != 0) {
+    return draft_find_table(outline, database_of(link),
+                            json_string_value(json_object_get(link, "table")));
+}
+
+bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
+{
+    json_t *parent = draft_parent(outline, link);
+    json_int_t index = 0;
+    while (json_array_get(json_object_get(outline, "tables"), (size_t)index) != table) {
+        index++;
+    }
+    if (json_object_set_new(link, "is_mention", json_boolean(is_marked(link, "is_reset"))) != 0 ||
+        (parent != NULL && json_object_get(parent, "children") == NULL &&
+         json_object_set_new(parent, "children", json_array()) != 0)) {
         return false;
     }
-    return parent == NULL || json_array_append_new(json_object_get(parent, "children"),
-                                                   json_pack("{s:I, s:O}", "child",
-                                                             (json_int_t)index, "link", link)) == 0;
+    return parent == NULL ||
+           json_array_append_new(json_object_get(parent, "children"),
+                                 json_pack("{s:I, s:O}", "child", index, "link", link)) == 0;
 }
 
 enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
@@ -77,9 +87,11 @@ enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
     enum dr_code rc = dr_outline_read(source->url, source->database, is_measured, outline_out, err);
     const json_t *tables = json_object_get(*outline_out, "tables");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
-        const json_t *links = json_object_get(json_array_get(tables, i), "parents");
+        const json_t *table = json_array_get(tables, i), *links = links_of(table);
         for (size_t k = 0; rc == DR_OK && k < json_array_size(links); k++) {
-            rc = add_child(*outline_out, i, json_array_get(links, k)) ? DR_OK : dr_fail_nomem(err);
+            rc = draft_add_child(*outline_out, table, json_array_get(links, k))
+                     ? DR_OK
+                     : dr_fail_nomem(err);
         }
     }
     return rc;
@@ -90,17 +102,77 @@ bool draft_is_ours(const json_t *table)
     return dr_glob_match("drover_*", name_of(table));
 }
 
-bool draft_is_reset(const json_t *table, const char *column)
+json_t *draft_column(const json_t *table, const char *name)
 {
-    const json_t *links = json_object_get(table, "parents");
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
-        const char *first = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
-        if (is_marked(link, "is_reset") && first != NULL && strcmp(first, column) == 0) {
+    json_t *found = NULL;
+    for (size_t i = 0; name != NULL && i < json_array_size(columns_of(table)); i++) {
+        json_t *column = json_array_get(columns_of(table), i);
+        if (found == NULL ? strcasecmp(name_of(column), name) == 0
+                          : strcmp(name_of(column), name) == 0) {
+            found = column;
+        }
+    }
+    return found;
+}
+
+bool draft_is_among(const json_t *list, const json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *other = json_array_get(list, i);
+        if (other == item || (json_is_string(item) && json_equal(other, item))) {
             return true;
         }
     }
     return false;
+}
+
+json_t *draft_link(const json_t *table, const char *column)
+{
+    const json_t *name = json_object_get(draft_column(table, column), "name");
+    for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
+        if (draft_is_among(columns_of(json_array_get(links_of(table), i)), name)) {
+            return json_array_get(links_of(table), i);
+        }
+    }
+    return NULL;
+}
+
+const char *draft_link_column(const json_t *link)
+{
+    const json_t *last = json_array_get(columns_of(link), json_array_size(columns_of(link)) - 1);
+    return last != NULL ? json_string_value(last) : "";
+}
+
+bool draft_is_required(const json_t *table, const char *column)
+{
+    const json_t *c = draft_column(table, column);
+    return c != NULL && (!is_marked(c, "is_nullable") ||
+                         draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
+}
+
+static json_t *mark_reached(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned)
+{
+    json_t *queue = json_pack("[O]", root);
+    for (size_t i = 0; i < json_array_size(queue); i++) {
+        const json_t *children = json_object_get(json_array_get(queue, i), "children");
+        set_mark(text, json_array_get(queue, i), is_owned ? "is_owned" : "is_placed", true);
+        for (size_t k = 0; k < json_array_size(children); k++) {
+            const json_t *link = json_object_get(json_array_get(children, k), "link");
+            json_t *child = draft_child(outline, json_array_get(children, k));
+            if (!is_marked(link, "is_mention") && !draft_is_among(queue, child) &&
+                (!is_owned || draft_is_required(child, draft_link_column(link)))) {
+                text->is_short |= json_array_append(queue, child) != 0;
+            }
+        }
+    }
+    text->is_short |= queue == NULL;
+    return queue;
+}
+
+json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned)
+{
+    json_decref(is_owned ? mark_reached(text, outline, root, true) : NULL);
+    return mark_reached(text, outline, root, false);
 }
 
 static bool names_a_person(const json_t *column)
@@ -120,11 +192,11 @@ static bool names_a_person(const json_t *column)
 static bool looks_personal(const json_t *table, const json_t *column)
 {
     const char *name = name_of(column);
-    if (dr_guess_has_class(column, "flag")) {
+    if (dr_guess_has_class(column, "flag") || is_marked(column, "is_excused")) {
         return false;
     }
     if (names_a_person(column)) {
-        return !draft_is_reset(table, name);
+        return !is_marked(draft_link(table, name), "is_mention");
     }
     return (dr_guess_has_class(column, "text json other") &&
             dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||
@@ -166,7 +238,7 @@ bool draft_holds_users(const json_t *table)
 
 json_t *draft_personal_columns(const json_t *table)
 {
-    const json_t *columns = json_object_get(table, "columns");
+    const json_t *columns = columns_of(table);
     json_t *names = json_array();
     for (size_t i = 0; i < json_array_size(columns) && !draft_is_ours(table); i++) {
         const json_t *column = json_array_get(columns, i);

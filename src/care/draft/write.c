@@ -78,6 +78,14 @@ void draft_add_table(struct dr_str *out, const json_t *outline, const json_t *ta
     draft_add_name(out, name_of(table));
 }
 
+void draft_add_column(struct dr_str *out, const json_t *outline, const json_t *table,
+                      const char *column)
+{
+    draft_add_table(out, outline, table);
+    dr_str_addc(out, '.');
+    draft_add_name(out, column);
+}
+
 void draft_add_address(struct dr_str *out, const char *indent, const json_t *outline,
                        const json_t *table, const char *implied)
 {

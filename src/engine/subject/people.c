@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads whom a request is about. No message shows a value, since messages reach logs. Pure. */
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/csv.h"
@@ -8,7 +9,7 @@
 #include "engine/draft.h"
 #include "engine/subject/subject.h"
 
-enum { TITLE_ROWS_MAX = 20, NOT_THERE = -1 };
+enum { TITLE_ROWS_MAX = 20, HEADING_BYTES = 256, NOT_THERE = -1 };
 
 struct people {
     const struct dr_subject_map *map;
@@ -105,21 +106,40 @@ static enum dr_code read_object(const struct people *p, const json_t *given)
 
 /* ---- files ---- */
 
+/* 2 if the cell is the identity's name, 1 for a longer form such as "E-mail address", or 0. */
+static int heading_rank(const char *cell, const char *identity)
+{
+    static const char *const endings[] = {"", "address", "addresses", "number"};
+    char heading[HEADING_BYTES];
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        (void)snprintf(heading, sizeof heading, "%s%s", identity, endings[i]);
+        if (dr_csv_is_heading(cell, heading)) {
+            return i == 0 ? 2 : 1;
+        }
+    }
+    return 0;
+}
+
 /* Sets the columns if the row names an identity, and none twice. */
 static bool is_header(struct people *p, const struct dr_csv *c, const char *only)
 {
     size_t found = 0;
     for (uint32_t k = 0; k < p->map->identity_count; k++) {
         const char *name = p->map->identity[k];
+        int best = 0;
+        bool is_twice = false;
         p->column[k] = NOT_THERE;
         for (size_t i = 0; i < c->count && (only == NULL || strcmp(only, name) == 0); i++) {
-            if (dr_csv_is_heading(dr_csv_cell(c, i), name)) {
-                if (p->column[k] != NOT_THERE) {
-                    return false;
-                }
+            const int rank = heading_rank(dr_csv_cell(c, i), name);
+            if (rank > 0 && rank >= best) {
+                is_twice = rank == best;
+                best = rank;
                 p->column[k] = (long)i;
                 found++;
             }
+        }
+        if (is_twice) {
+            return false;
         }
     }
     p->width = c->count;
@@ -195,7 +215,7 @@ static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
     }
     for (uint32_t k = 0; rc == DR_OK && k < p->map->identity_count; k++) {
         const char *cell = p->column[k] == NOT_THERE ? "" : dr_csv_cell(c, (size_t)p->column[k]);
-        if (person == NULL && dr_csv_is_heading(cell, p->map->identity[k])) {
+        if (person == NULL && heading_rank(cell, p->map->identity[k]) > 0) {
             return DR_OK; /* files that were joined repeat their header */
         }
         rc = *cell == '\0' ? DR_OK : read_cell(p, c->line, p->map->identity[k], cell, &person);

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the columns in which a map may miss a person. Drafts and checks report the same. Pure. */
+#include <stdio.h>
+
+#include "care/draft/draft_private.h"
+
+enum { NAME_BYTES = 256 };
+
+static bool has_column_like(const json_t *table, const char *words)
+{
+    bool has = false;
+    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
+        has = has || dr_outline_has_word(name_of(json_array_get(columns_of(table), i)), words);
+    }
+    return has;
+}
+
+/* "owner_id" next to "owner_type", or Django's "object_id" next to "content_type_id". */
+bool draft_is_polymorphic(const json_t *table, const json_t *column)
+{
+    char type[NAME_BYTES];
+    const char *name = name_of(column);
+    const int stem = (int)strlen(name) - (int)strlen("id");
+    const json_t *key = json_object_get(table, "key");
+    if (stem < 2 || !dr_outline_has_word(name, "id pk") || draft_link(table, name) != NULL ||
+        (json_array_size(key) == 1 && draft_is_among(key, json_object_get(column, "name")))) {
+        return false;
+    }
+    (void)snprintf(type, sizeof type, "%.*stype", stem, name);
+    return draft_column(table, type) != NULL || (dr_outline_has_word(name, "object_id object_pk") &&
+                                                 has_column_like(table, "content_type ctype"));
+}
+
+const struct draft_doubt *draft_doubt_about(const json_t *table, const json_t *column)
+{
+    static const struct draft_doubt polymorphic = {"polymorphic",
+                                                   "may refer to a person (polymorphic reference)"},
+                                    address = {"unsearched",
+                                               "holds addresses, but no lookup searches it"},
+                                    key_value = {"key_value",
+                                                 "may hold addresses (key-value rows)"},
+                                    json = {"json", "may hold addresses (JSON)"};
+    const bool is_owned = is_marked(table, "is_owned");
+    if (is_marked(column, "is_searched") || is_marked(column, "is_excused") ||
+        draft_is_ours(table)) {
+        return NULL;
+    }
+    if (draft_is_polymorphic(table, column)) {
+        return &polymorphic;
+    }
+    if (dr_guess_is_email(column)) { /* any other table is reported as a whole */
+        return is_marked(table, "is_placed") && !is_owned ? &address : NULL;
+    }
+    if (!dr_guess_may_hide_values(name_of(table), column)) {
+        return NULL;
+    }
+    if (dr_guess_has_class(column, "json") ||
+        dr_outline_has_word(name_of(column), "json payload metadata")) {
+        return is_owned ? NULL : &json;
+    }
+    /* The attributes of a post or an order often name somebody other than its owner. */
+    return has_column_like(table, "key name attribute field property") &&
+                   !(is_owned && has_column_like(table, DR_GUESS_PEOPLE))
+               ? &key_value
+               : NULL;
+}
