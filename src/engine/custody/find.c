@@ -150,7 +150,7 @@ static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *
         s->without_archive++;
         return DR_OK;
     }
-    if (s->has_more) {
+    if (s->has_more || op->has_children) { /* its parts have the archives */
         return DR_OK;
     }
     struct visit v = {.about = dr_look_about(s->queue, op)};

@@ -22,6 +22,27 @@ static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more
     return DR_OK;
 }
 
+/* The row is at a place that deletes, and at none of those with a value that is not the person's.
+ */
+static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item item,
+                              bool *is_theirs_out, struct dr_err *err)
+{
+    bool is_theirs = false, is_shared = false;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        const char *path = json_object_iter_key(json_object_iter(json_object_get(place, "match")));
+        if (erasure_item_fits(&item, m, place)) {
+            is_theirs = is_theirs || erasure_place_does(place, "delete");
+        } else if (json_object_get(place, "table") != NULL && !erasure_place_does(place, "clear") &&
+                   erasure_place_has_table(place, item.row->table) && path != NULL &&
+                   erasure_item_has(&item, path)) {
+            is_shared = true;
+        }
+    }
+    *is_theirs_out = is_theirs && !is_shared;
+    return erasure_item_fini(&item, err);
+}
+
 static bool has_only_theirs(const struct search *s, const struct dr_op *op)
 {
     struct dr_err ignored = {0};
@@ -32,7 +53,9 @@ static bool has_only_theirs(const struct search *s, const struct dr_op *op)
     enum dr_code rc = dr_look_open_whole(s->queue, op, &rows, &ignored);
     while (rc == DR_OK && is_theirs && (rc = dr_rows_next(rows, &row, &ignored)) == DR_OK &&
            row != NULL) {
-        rc = erasure_marks_reject(s->marks, row, op->created_at, &is_theirs, &ignored);
+        const struct erasure_item item = {
+            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        rc = judge_row(s->marks, item, &is_theirs, &ignored);
         count += row->position.part <= 1;
     }
     const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){0};

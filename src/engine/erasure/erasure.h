@@ -19,7 +19,11 @@
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
  * - table: a table or collection, with or without its schema; none for keys and objects.
- * - action: delete, mask or keep.
+ * - action: delete, mask, keep, or clear: the row is somebody else's, and only gets NULL in the
+ *   columns that are the keys of `clears`.
+ * - agrees: {COLUMN: IDENTITY}, where a person's row is matched by its key; optional. If the row
+ * has such values and the record has too, one must be the same. Otherwise the key was given out
+ * again.
  * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
  *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
  *   byte, and \ quotes the next character. Alternatives are further places.
@@ -43,6 +47,18 @@ DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
 /* Adds to the records what only archives know of their people. Call it before an archive goes. It
  * reads every archive that can have such identifiers, once for each erasure. */
 DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
+/* Follows the people of that JSON through the archives, and stores nothing. *out has the
+ * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
+ */
+DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t **out,
+                                          bool *has_unread_out, struct dr_err *err);
+/* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
+ * that person which is open or done. */
+DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
+                                               enum dr_code (*visit)(void *arg, size_t person,
+                                                                     const struct dr_erasure *e,
+                                                                     struct dr_err *err),
+                                               void *arg, struct dr_err *err);
 
 /* --- showing ---------------------------------------------------------------------------------- */
 

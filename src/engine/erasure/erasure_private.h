@@ -16,6 +16,7 @@ struct erasure_marks {
     struct dr_erasure_draft stored; /* the first of them */
     json_t *places;
     json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
+    json_t *former;   /* the same, with the time until which a value was somebody else's */
     json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
     dr_wall_ms until; /* the latest of those times */
     uint64_t added;   /* hashes that tracing has found */
@@ -25,8 +26,11 @@ DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasu
                                        bool may_merge, struct erasure_marks **list,
                                        struct dr_err *err);
 void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
-/* The stored form of `sets`; dr_free it. NULL when memory is short. */
-char *erasure_sets_text(const json_t *sets);
+/* Marks for a record that is not stored yet. */
+DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
+                                         struct dr_err *err);
+/* The stored form of `sets` and `former`; dr_free it. NULL when memory is short. */
+char *erasure_sets_text(const json_t *sets, const json_t *former);
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
 /* Whether any set of the list has the value. */
@@ -57,16 +61,23 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     const json_t *columns; /* of the place that was tried last */
     json_t *document;
     struct dr_str text;
+    /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
+     * of them is on record. Only the first is no fit. */
+    bool is_successor, is_unconfirmed;
     bool is_short;
 };
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
 bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table);
-bool erasure_place_is_kept(const json_t *place);
+bool erasure_place_does(const json_t *place, const char *action);
+/* The item's value in that column, or NULL. */
+const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
+                                           uint32_t *column_out);
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place);
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+bool erasure_item_has(struct erasure_item *item, const char *path);
 
 /* Joins the names of place.together, and their members of `values`. False if one is missing. */
 bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
@@ -84,12 +95,8 @@ bool erasure_may_have_items(const struct dr_op *op); /* in an archive of its own
 /* dr_erasure_trace, even if this process has just done it. */
 DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);
 
-/* ---- sieve.c, emptied.c ---- */
+/* ---- emptied.c ---- */
 
-/* Whether the row must stay away. `at` is its time if it has none. */
-DR_MUST enum dr_code erasure_marks_reject(const struct erasure_marks *list,
-                                          const struct dr_archived_row *row, dr_wall_ms at,
-                                          bool *is_out, struct dr_err *err);
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,
                                             const char *by, struct dr_err *err);
 

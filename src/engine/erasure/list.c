@@ -104,6 +104,37 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
     return gather((struct listing){.queue = q, .identity = identity}, list_erasure, out, err);
 }
 
+struct comparison {
+    struct dr_queue *queue;
+    const json_t *people;
+    enum dr_code (*visit)(void *arg, size_t person, const struct dr_erasure *e, struct dr_err *err);
+    void *arg;
+};
+
+static enum dr_code compare_people(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct comparison *c = arg;
+    struct erasure_marks *m = NULL;
+    enum dr_code rc = e->state == DR_ERASURE_OPEN || e->state == DR_ERASURE_DONE
+                          ? erasure_marks_add(c->queue, e, false, &m, err)
+                          : DR_OK;
+    for (size_t i = 0; rc == DR_OK && m != NULL && i < json_array_size(c->people); i++) {
+        rc = has_identity(m, json_array_get(c->people, i)) ? c->visit(c->arg, i, e, err) : DR_OK;
+    }
+    erasure_marks_destroy(m);
+    return rc;
+}
+
+enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
+                                       enum dr_code (*visit)(void *arg, size_t person,
+                                                             const struct dr_erasure *e,
+                                                             struct dr_err *err),
+                                       void *arg, struct dr_err *err)
+{
+    return dr_queue_each_erasure(q, 0, compare_people, &(struct comparison){q, people, visit, arg},
+                                 err);
+}
+
 /* ---- a copy outside the state ---- */
 
 static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)

@@ -62,22 +62,33 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
 
 /* ---- storing ---- */
 
-/* {IDENTIFIER: its hashes, one after the other} */
-char *erasure_sets_text(const json_t *sets)
+/* {IDENTIFIER: its hashes, one after the other}. A former value is under "IDENTIFIER\tTIME". */
+char *erasure_sets_text(const json_t *sets, const json_t *former)
 {
-    const char *name = NULL;
-    json_t *set = NULL;
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *until = NULL;
     json_t *packed = json_object();
+    struct dr_str all = {0};
     json_object_foreach((json_t *)sets, name, set)
     {
-        struct dr_str all = {0};
-        for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at)) {
-            dr_str_add(&all, json_object_iter_key(at));
+        dr_str_clear(&all);
+        json_object_foreach(set, hash, until)
+        {
+            dr_str_add(&all, hash);
         }
         dr_json_put(&packed, name, all.is_short ? NULL : json_string(dr_str_text(&all)));
-        dr_str_fini(&all);
+        json_object_foreach(json_object_get(former, name), hash, until)
+        {
+            dr_str_clear(&all);
+            dr_str_addf(&all, "%s\t%lld", name, (long long)json_integer_value(until));
+            const char *others = json_string_value(json_object_get(packed, dr_str_text(&all)));
+            dr_json_put(&packed, dr_str_text(&all),
+                        all.is_short ? NULL
+                                     : json_sprintf("%s%s", others != NULL ? others : "", hash));
+        }
     }
     char *text = packed == NULL ? NULL : dr_json_text(packed);
+    dr_str_fini(&all);
     json_decref(packed);
     return text;
 }
@@ -98,7 +109,7 @@ static char *hash_identifiers(const json_t *identifiers, const char *key)
             is_fine = text == NULL || erasure_sets_add(sets, name, key, text, strlen(text), 0);
         }
     }
-    char *text = is_fine ? erasure_sets_text(sets) : NULL;
+    char *text = is_fine ? erasure_sets_text(sets, NULL) : NULL;
     json_decref(sets);
     return text;
 }
@@ -170,10 +181,16 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, const char *text, dr_
     const enum dr_code rc = parse_stored(text, &packed, err);
     json_object_foreach(packed, name, all)
     {
+        char own[ERASURE_VALUE_BYTES_MAX];
+        const char *tab = strchr(name, '\t');
+        int64_t time = until;
+        const bool is_former = tab != NULL && dr_parse_i64(tab + 1, &time);
+        (void)snprintf(own, sizeof own, "%.*s",
+                       (int)(is_former ? (size_t)(tab - name) : strlen(name)), name);
         for (size_t at = 0; is_fine && at + DIGITS <= json_string_length(all); at += DIGITS) {
             char hash[DR_KEYED_HASH_BYTES] = "";
             memcpy(hash, json_string_value(all) + at, DIGITS);
-            is_fine = add_hash(m->sets, name, hash, until);
+            is_fine = add_hash(is_former ? m->former : m->sets, own, hash, time);
         }
     }
     json_decref(packed);
@@ -189,7 +206,8 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
     struct erasure_marks *m = may_merge ? *list : NULL;
     enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &d, err);
     while (rc == DR_OK && m != NULL &&
-           (strcmp(m->stored.key, d.key) != 0 || strcmp(m->stored.places, d.places) != 0)) {
+           (json_object_size(m->former) > 0 || strstr(d.hashes, "\\t") != NULL ||
+            strcmp(m->stored.key, d.key) != 0 || strcmp(m->stored.places, d.places) != 0)) {
         m = m->next;
     }
     if (rc != DR_OK || m != NULL) {
@@ -203,10 +221,27 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
         return dr_fail_nomem(err);
     }
     d.record = *e;
-    *m = (struct erasure_marks){.next = *list, .stored = d, .sets = json_object()};
+    *m = (struct erasure_marks){
+        .next = *list, .stored = d, .sets = json_object(), .former = json_object()};
     *list = m;
     rc = m->sets == NULL ? dr_fail_nomem(err) : parse_stored(d.places, &m->places, err);
     return rc == DR_OK ? unpack_hashes(m, d.hashes, until, err) : rc;
+}
+
+enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
+                                 struct dr_err *err)
+{
+    struct erasure_marks *m = *out = dr_malloc(sizeof *m);
+    if (m == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *m = (struct erasure_marks){.places = json_incref(json_object_get(erasure, "places")),
+                                .sets = json_object(),
+                                .former = json_object()};
+    memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
+    m->stored.hashes = hash_identifiers(json_object_get(erasure, "identifiers"), m->stored.key);
+    return m->stored.hashes == NULL ? dr_fail_nomem(err)
+                                    : unpack_hashes(m, m->stored.hashes, INT64_MAX, err);
 }
 
 void erasure_marks_destroy(struct erasure_marks *list)
@@ -217,6 +252,7 @@ void erasure_marks_destroy(struct erasure_marks *list)
         dr_erasure_draft_fini(&m->stored);
         json_decref(m->places);
         json_decref(m->sets);
+        json_decref(m->former);
         json_decref(m->nearby);
         dr_free(m);
     }

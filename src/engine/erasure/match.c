@@ -14,10 +14,10 @@ static const char *member(const json_t *object, const char *key)
     return json_string_value(json_object_get(object, key));
 }
 
-bool erasure_place_is_kept(const json_t *place)
+bool erasure_place_does(const json_t *place, const char *action)
 {
-    const char *action = member(place, "action");
-    return action != NULL && strcmp(action, "keep") == 0;
+    const char *own = member(place, "action");
+    return own != NULL && strcmp(own, action) == 0;
 }
 
 bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table)
@@ -122,8 +122,8 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
 }
 
 /* SQLite and MariaDB ignore the case of a name. NULL if the row has no such value. */
-static const struct dr_value *find_column(const struct erasure_item *item, const char *name,
-                                          uint32_t *column_out)
+const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
+                                           uint32_t *column_out)
 {
     const struct dr_archived_row *row = item->row;
     const struct dr_sql_shape *shape = &row->table->shape;
@@ -145,7 +145,7 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
 {
     uint32_t column = 0;
     json_error_t error;
-    const struct dr_value *v = find_column(item, name, &column);
+    const struct dr_value *v = erasure_item_column(item, name, &column);
     if (v == NULL || v->type != DR_V_TEXT) {
         return NULL;
     }
@@ -225,8 +225,8 @@ bool erasure_item_values(struct erasure_item *item, const char *path, erasure_ta
                (strcmp(path, "id") == 0 && take_from_json(item, "payload.id", take, arg));
     }
     const bool is_column =
-        find_column(item, path, &column) != NULL ||
-        (*split_path(path, name) == '\0' && find_column(item, name, &column) != NULL);
+        erasure_item_column(item, path, &column) != NULL ||
+        (*split_path(path, name) == '\0' && erasure_item_column(item, name, &column) != NULL);
     return is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
                ? take_cell(item, column, take, arg)
                : take_from_json(item, path, take, arg);
@@ -249,7 +249,9 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     }
     const json_t *until =
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
-    return until != NULL && json_integer_value(until) >= a->item->at;
+    const json_t *former = json_object_get(json_object_get(a->marks->former, name), hash);
+    return until != NULL && json_integer_value(until) >= a->item->at &&
+           (former == NULL || json_integer_value(former) < a->item->at);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
@@ -339,6 +341,43 @@ static bool is_one_person(const struct attempt *a, const json_t *place)
     return is_so;
 }
 
+static bool take_any(DR_UNUSED void *arg, DR_UNUSED const char *value, size_t bytes)
+{
+    return bytes > 0;
+}
+
+bool erasure_item_has(struct erasure_item *item, const char *path)
+{
+    return erasure_item_values(item, path, take_any, NULL);
+}
+
+/* Keys are given out again, so one of the item's other identities must be the person's too. */
+static bool agrees(struct attempt *a, const json_t *place)
+{
+    struct erasure_item *item = a->item;
+    const char *path = NULL;
+    json_t *name = NULL;
+    bool has_value = false, has_record = false;
+    json_object_foreach(json_object_get(place, "agrees"), path, name)
+    {
+        char template[NAME_BYTES];
+        (void)snprintf(template, sizeof template, "{%s}", json_string_value(name));
+        a->template = template;
+        if (erasure_item_values(item, path, take_attempt, a)) {
+            a->template = NULL;
+            return true;
+        }
+        a->template = NULL;
+        if (erasure_item_has(item, path)) {
+            has_value = true;
+            has_record |= json_object_get(a->marks->sets, json_string_value(name)) != NULL;
+        }
+    }
+    item->is_unconfirmed = has_value && !has_record;
+    item->is_successor = has_record;
+    return !has_record;
+}
+
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place)
 {
@@ -346,6 +385,7 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
     json_t *match = json_object_get(place, "match");
     const char *path = NULL;
     json_t *template = NULL;
+    item->is_successor = item->is_unconfirmed = false;
     if (!erasure_place_has_table(place, item->row->table)) {
         return false;
     }
@@ -358,5 +398,5 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
             return false;
         }
     }
-    return json_object_size(item->fitting) > 0 && is_one_person(&a, place);
+    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) && agrees(&a, place);
 }

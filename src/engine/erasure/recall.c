@@ -183,16 +183,17 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
     bool is_theirs = false;
     for (size_t i = 0; i < json_array_size(place->places); i++) {
         const json_t *way = json_array_get(place->places, i);
-        if (!erasure_item_fits(item, m, way)) {
+        if (!erasure_item_fits(item, m, way) && !item->is_successor) {
             continue;
         }
-        if (place->starts_at_identity && key != NULL && !has_values(m, key)) {
+        if (item->is_successor || item->is_unconfirmed ||
+            (place->starts_at_identity && key != NULL && !has_values(m, key))) {
             note_values(r, r->taken, item->fitting);
             continue;
         }
         is_theirs = true;
         note_values(r, r->confirmed, item->fitting);
-        if (!erasure_place_is_kept(way)) {
+        if (!erasure_place_does(way, "keep")) {
             note_found(r, item->fitting);
         }
     }

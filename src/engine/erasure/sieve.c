@@ -2,9 +2,14 @@
 /* Finds the items of erased people in an archive. No state; any thread. */
 #include "engine/erasure/sieve.h"
 
+#include <stdio.h>
+
 #include "base/date.h"
+#include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/step/step.h"
+
+enum { NAME_BYTES = 32 };
 
 struct sieve {
     struct dr_queue *queue;
@@ -12,6 +17,8 @@ struct sieve {
     struct erasure_origin origin;
     struct erasure_marks *list;
     bool needs_trace;
+    json_t *mentions; /* in an undo: for dr_restore.mentions, by their place */
+    bool is_aimed;    /* the rows go to another table */
 };
 
 static void destroy(void *arg)
@@ -19,6 +26,7 @@ static void destroy(void *arg)
     struct sieve *s = arg;
     if (s != NULL) {
         erasure_marks_destroy(s->list);
+        json_decref(s->mentions);
         dr_free(s);
     }
 }
@@ -78,7 +86,7 @@ static bool concerns(void *arg, const struct dr_archived_table *table)
     for (const struct erasure_marks *m = ((struct sieve *)arg)->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if (!erasure_place_is_kept(place) && erasure_place_has_table(place, table)) {
+            if (!erasure_place_does(place, "keep") && erasure_place_has_table(place, table)) {
                 return true;
             }
         }
@@ -86,26 +94,81 @@ static bool concerns(void *arg, const struct dr_archived_table *table)
     return false;
 }
 
-enum dr_code erasure_marks_reject(const struct erasure_marks *list,
-                                  const struct dr_archived_row *row, dr_wall_ms at, bool *is_out,
-                                  struct dr_err *err)
+/* The names that an archive has for the columns. Their values are added to `id`. */
+static json_t *columns_json(const struct erasure_item *item, json_t *paths, struct dr_str *id)
 {
-    struct erasure_item item = {.row = row, .at = row->archived_at != 0 ? row->archived_at : at};
-    *is_out = false;
-    for (const struct erasure_marks *m = list; m != NULL && !*is_out; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby) && !*is_out; i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            *is_out = !erasure_place_is_kept(place) && erasure_item_fits(&item, m, place);
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    json_t *names = json_array();
+    json_object_foreach(paths, path, ignored)
+    {
+        uint32_t at = 0;
+        const struct dr_value *value = erasure_item_column(item, path, &at);
+        if (value != NULL) {
+            dr_json_push(&names, json_string(item->row->table->shape.column[at].name));
+            dr_values_encode(value, 1, id);
         }
     }
-    return erasure_item_fini(&item, err);
+    return names;
 }
 
+/* A reader gets the row without the mention. An undo has frames of its own, so it gets a note. */
+static void clear_mention(struct sieve *s, struct erasure_item *item, const json_t *place)
+{
+    char name[NAME_BYTES];
+    struct dr_str id = {0}, unused = {0};
+    json_t *clears = json_object_get(place, "clears");
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    (void)snprintf(name, sizeof name, "%p", (const void *)place);
+    json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
+    if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
+        (void)json_object_set_new(s->mentions, name,
+                                  json_pack("{s:s*, s:O, s:o, s:{}}", "table",
+                                            s->is_aimed ? NULL : item->row->table->shape.table,
+                                            "columns", columns, "clears",
+                                            columns_json(item, clears, &unused), "values"));
+    }
+    json_t *values = json_object_get(json_object_get(s->mentions, name), "values");
+    item->is_short |=
+        s->mentions != NULL && (id.is_short || json_object_setn_nocheck(values, dr_str_text(&id),
+                                                                        id.len, json_true()) != 0);
+    json_object_foreach(clears, path, ignored)
+    {
+        uint32_t at = 0;
+        struct dr_value *value = (struct dr_value *)erasure_item_column(item, path, &at);
+        if (value != NULL) {
+            *value = (struct dr_value){.type = DR_V_NULL};
+        }
+    }
+    json_decref(columns);
+    dr_str_fini(&id);
+    dr_str_fini(&unused);
+}
+
+/* Mentions are cleared in a second round, because a row may be the person's by the same column. */
 static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
                             struct dr_err *err)
 {
-    const struct sieve *s = arg;
-    return erasure_marks_reject(s->list, row, s->origin.at, is_out, err);
+    struct sieve *s = arg;
+    struct erasure_item item = {.row = row,
+                                .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    *is_out = false;
+    for (int round = 0; round < 1 + (row->table->kind == DR_ARCHIVED_SQL_ROW); round++) {
+        for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+            for (size_t i = 0; i < json_array_size(m->nearby) && !*is_out; i++) {
+                const json_t *place = json_array_get(m->nearby, i);
+                const bool fits = !erasure_place_does(place, "keep") &&
+                                  erasure_place_does(place, "clear") == (round == 1) &&
+                                  erasure_item_fits(&item, m, place);
+                *is_out = fits && round == 0;
+                if (fits && round == 1) {
+                    clear_mention(s, &item, place);
+                }
+            }
+        }
+    }
+    return erasure_item_fini(&item, err);
 }
 
 static struct erasure_origin origin_in_manifest(const json_t *facts)
@@ -185,8 +248,12 @@ enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struc
     }
     if (rows != NULL) {
         dr_rows_name_store(rows, op.store_url);
-        rc = list_rejected(s, rows, out, err);
+        s->mentions = json_object();
+        s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
+        rc = s->mentions == NULL ? dr_fail_nomem(err) : list_rejected(s, rows, out, err);
     }
+    json_decref(env->undo->restore.mentions);
+    env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);
     dr_rows_close(rows);
     destroy(s);
     return rc;

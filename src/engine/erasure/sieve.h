@@ -15,7 +15,8 @@ struct dr_step_env;
 DR_MUST enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op,
                                      struct dr_rows *rows, struct dr_err *err);
 
-/* The items that the undo of an erase step must leave out. Release *out with dr_choice_fini. */
+/* The items that the undo of an erase step must leave out. Release *out with dr_choice_fini. Also
+ * sets the mentions that the undo must clear. */
 DR_MUST enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env,
                                               const struct dr_lease *l, struct dr_choice *out,
                                               struct dr_err *err);

@@ -2,6 +2,8 @@
 /* Follows erased people through the archives. An order that was purged last week is known only to
  * its archive, and so are the identifiers by which its items belong to the person. Their hashes are
  * added to the record, until a pass finds no more. Any thread. */
+#include <string.h>
+
 #include "base/hash.h"
 #include "engine/custody/look.h"
 #include "engine/erasure/erasure_private.h"
@@ -12,7 +14,9 @@ enum { REST_FACTOR = 10 };
 struct tracing {
     struct dr_queue *queue;
     struct erasure_marks *list;
-    uint64_t work; /* a hash of the erasures in the list */
+    uint64_t work;     /* a hash of the erasures in the list */
+    json_t *plain;     /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    bool seeks_former; /* the first pass only looks for former owners of the people's keys */
     bool has_added;
     bool has_unread; /* so it is tried again the next time */
 };
@@ -41,6 +45,8 @@ bool erasure_may_have_items(const struct dr_op *op)
 
 struct gift {
     struct erasure_marks *marks;
+    json_t *plain;
+    dr_wall_ms former_until; /* not 0: the values were somebody else's */
     const char *name;
     json_t *values; /* the row's, by their identifiers */
     bool is_short;
@@ -49,9 +55,20 @@ struct gift {
 static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
 {
     struct erasure_marks *m = g->marks;
-    const size_t before = json_object_size(json_object_get(m->sets, name));
-    g->is_short |= !erasure_sets_add(m->sets, name, m->stored.key, value, bytes, m->until);
-    m->added += json_object_size(json_object_get(m->sets, name)) - before;
+    json_t *sets = g->former_until != 0 ? m->former : m->sets;
+    const size_t before = json_object_size(json_object_get(sets, name));
+    g->is_short |= !erasure_sets_add(sets, name, m->stored.key, value, bytes,
+                                     g->former_until != 0 ? g->former_until : m->until);
+    if (json_object_size(json_object_get(sets, name)) == before) {
+        return;
+    }
+    m->added++;
+    if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
+        (void)json_object_set_new(g->plain, name, json_array());
+    }
+    g->is_short |=
+        g->plain != NULL && json_array_append_new(json_object_get(g->plain, name),
+                                                  json_stringn_nocheck(value, bytes)) != 0;
 }
 
 static bool take_gift(void *arg, const char *value, size_t bytes)
@@ -76,9 +93,13 @@ static void add_combinations(struct gift *g)
     }
 }
 
-static void take_gifts(struct erasure_marks *m, struct erasure_item *item, json_t *gives)
+static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct erasure_item *item,
+                       json_t *gives)
 {
-    struct gift g = {.marks = m, .values = json_object()};
+    struct gift g = {.marks = m,
+                     .plain = t->seeks_former ? NULL : t->plain,
+                     .former_until = t->seeks_former ? item->at : 0,
+                     .values = json_object()};
     const char *path = NULL;
     json_t *name = NULL;
     json_object_foreach(gives, path, name)
@@ -99,8 +120,9 @@ static void follow_row(struct tracing *t, struct erasure_marks *m, struct erasur
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
         json_t *gives = json_object_get(place, "gives");
-        if (json_object_size(gives) > 0 && erasure_item_fits(item, m, place)) {
-            take_gifts(m, item, gives);
+        const bool fits = json_object_size(gives) > 0 && erasure_item_fits(item, m, place);
+        if (t->seeks_former ? json_object_size(gives) > 0 && item->is_successor : fits) {
+            take_gifts(t, m, item, gives);
         }
     }
     t->has_added |= m->added > before;
@@ -111,7 +133,8 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if (json_object_size(json_object_get(place, "gives")) > 0 &&
+            if (json_object_size(json_object_get(place, t->seeks_former ? "agrees" : "gives")) >
+                    0 &&
                 erasure_place_has_table(place, table)) {
                 return true;
             }
@@ -141,7 +164,8 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     struct tracing *t = arg;
     struct dr_rows *rows = NULL;
     bool is_concerned = false;
-    if (!erasure_may_have_items(op)) {
+    if (!erasure_may_have_items(op) || /* only a row that has gone has left its key to another */
+        (t->seeks_former && (strstr(op->kind, "mask") != NULL || op->status != DR_O_DONE))) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
@@ -170,7 +194,7 @@ static enum dr_code store_marks(const struct tracing *t, const struct erasure_ma
     if (m->added == 0 && !is_complete) {
         return DR_OK;
     }
-    char *text = erasure_sets_text(m->sets);
+    char *text = erasure_sets_text(m->sets, m->former);
     const enum dr_code rc = text == NULL ? dr_fail_nomem(err)
                                          : dr_queue_trace_erasure(t->queue, e->id, m->stored.hashes,
                                                                   text, is_complete, err);
@@ -178,16 +202,38 @@ static enum dr_code store_marks(const struct tracing *t, const struct erasure_ma
     return rc;
 }
 
-static enum dr_code trace(struct tracing *t, struct dr_err *err)
+static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
+    t->seeks_former = true;
+    enum dr_code rc = t->list != NULL ? dr_each_op(t->queue, follow_op, t, err) : DR_OK;
+    t->seeks_former = false;
     for (t->has_added = t->list != NULL; rc == DR_OK && t->has_added;) {
         t->has_added = false;
         rc = dr_each_op(t->queue, follow_op, t, err);
     }
+    return rc;
+}
+
+static enum dr_code trace(struct tracing *t, struct dr_err *err)
+{
+    enum dr_code rc = follow_all(t, err);
     for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
         rc = store_marks(t, m, err);
     }
+    return rc;
+}
+
+enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t **out,
+                                  bool *has_unread_out, struct dr_err *err)
+{
+    struct tracing t = {.queue = q, .plain = *out = json_object()};
+    enum dr_code rc =
+        *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
+    if (rc == DR_OK) {
+        rc = follow_all(&t, err);
+    }
+    *has_unread_out = t.has_unread;
+    erasure_marks_destroy(t.list);
     return rc;
 }
 

@@ -37,6 +37,8 @@ void dr_undo_fini(struct dr_undo *u)
     dr_cipher_key_wipe(&u->key);
     dr_later_destroy(u->later);
     u->later = NULL;
+    json_decref(u->restore.mentions);
+    u->restore.mentions = NULL;
 }
 
 void dr_undo_discard(struct dr_undo *u)

@@ -361,6 +361,7 @@ static void leave_out_erased(struct family_run *r, uint64_t progress)
     size_t known = SIZE_MAX;
     if (family_ok(&r->db)) {
         r->db.rc = dr_erasure_find_left_out(r->env, r->lease, &c->erased, &r->db.err);
+        r->restorer.restore.mentions = r->env->undo->restore.mentions;
     }
     while (family_ok(&r->db) && c->erased.frame_count > 0 && known != c->erased_parents.count) {
         known = c->erased_parents.count;

@@ -223,6 +223,10 @@ static void choose_read(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
+        site->is_related = site->has_links;
+        for (size_t k = 0; k < s->link_count; k++) {
+            site->is_related = site->is_related || s->link[k]->table == site->table;
+        }
         site->is_read = site->table != NULL &&
                         (!s->is_erasing || s->has_holds || site->root == site ||
                          site->has_own_job || site->action != DR_SUBJECT_DELETE ||

@@ -28,7 +28,7 @@ const struct dr_subject_term *subject_identity_term(const struct dr_subject_look
                : NULL;
 }
 
-static bool compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
+bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
 {
     const struct dr_sql_table *t = site->table;
     return t == NULL ? strcmp(l->term[0].field, "_id") == 0
@@ -46,8 +46,8 @@ static bool seems_people(const struct subject_site *site)
         if (p->lookup[i].source != NULL) {
             return false;
         }
-        is_so = is_so ||
-                (subject_identity_term(&p->lookup[i]) != NULL && compares_key(site, &p->lookup[i]));
+        is_so = is_so || (subject_identity_term(&p->lookup[i]) != NULL &&
+                          subject_compares_key(site, &p->lookup[i]));
     }
     return is_so;
 }
@@ -223,7 +223,7 @@ static void note_asked(struct subject_search *s, struct subject_site *site)
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         subject_push(s, site->asked,
-                     subject_identity_term(l) != NULL && compares_key(site, l)
+                     subject_identity_term(l) != NULL && subject_compares_key(site, l)
                          ? json_copy(site->values[i].tuples)
                          : json_null());
     }

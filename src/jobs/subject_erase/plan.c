@@ -6,9 +6,10 @@
 #include "engine/plan/builder.h"
 #include "jobs/subject_erase/kind_private.h"
 
-static bool has_relatives(const struct dr_sql_table *t)
+static bool has_relatives(const struct subject_site *site)
 {
-    return t->child_count + t->foreign_key_count + t->trigger_count > 0 ||
+    const struct dr_sql_table *t = site->table;
+    return site->is_related || t->child_count + t->foreign_key_count + t->trigger_count > 0 ||
            t->dialect == DR_SQL_SQLITE;
 }
 
@@ -19,7 +20,7 @@ static bool are_related(const struct subject_site *a, const struct subject_site 
         return false;
     }
     if (a->table != NULL) {
-        return a->table == b->table || (has_relatives(a->table) && has_relatives(b->table));
+        return a->table == b->table || (has_relatives(a) && has_relatives(b));
     }
     return a->place->table == NULL || strcmp(a->place->table, b->place->table) == 0;
 }

@@ -144,16 +144,35 @@ static void add_together(struct recorder *r, const json_t *items, json_t **place
     dr_json_put(place, "together", r->name.is_short ? NULL : json_copy(r->names));
 }
 
-/* `items` have given the values. Takes the reference of `match`. */
-static void add_place(struct recorder *r, const struct subject_site *site, const json_t *items,
-                      json_t *match)
+/* The compared columns that a mask names, or else those that can be NULL. */
+static json_t *clears_json(const struct subject_site *site, json_t *match)
+{
+    const char *name;
+    json_t *ignored;
+    json_t *clears = json_object();
+    json_object_foreach(match, name, ignored)
+    {
+        const struct dr_sql_column *c =
+            site->table != NULL ? dr_sql_table_column(site->table, name) : NULL;
+        if (c != NULL && c->is_nullable &&
+            (site->root != site || json_object_get(site->place->mask, name) != NULL)) {
+            dr_json_put(&clears, name, json_true());
+        }
+    }
+    return clears;
+}
+
+/* `items` have given the values. Takes the reference of `match`. Returns the place, borrowed. */
+static json_t *add_place(struct recorder *r, const struct subject_site *site, const json_t *items,
+                         json_t *match)
 {
     const struct dr_subject_place *p = site->place;
     const char *database = site->table != NULL ? site->table->schema : p->database;
     const char *table = site->table != NULL ? site->table->listed_name : p->table;
-    json_t *place = json_pack("{s:s, s:s, s:s, s:o, s:O}", "name", site->name, "store", p->url,
-                              "action", dr_subject_action_name(site->action), "match", match,
-                              "gives", json_array_get(r->gives, site->index));
+    json_t *place =
+        json_pack("{s:s, s:s, s:s, s:o, s:O}", "name", site->name, "store", p->url, "action",
+                  site->is_mention ? "clear" : dr_subject_action_name(site->action), "match", match,
+                  "gives", json_array_get(r->gives, site->index));
     if (table != NULL) {
         dr_json_put(&place, "table",
                     database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
@@ -170,7 +189,40 @@ static void add_place(struct recorder *r, const struct subject_site *site, const
     }
     (void)json_array_clear(r->names);
     (void)json_array_clear(r->paths);
+    if (site->is_mention) {
+        dr_json_put(&place, "gives", json_object());
+        dr_json_put(&place, "clears", clears_json(site, json_object_get(place, "match")));
+    }
     subject_push(r->search, r->places, place);
+    return subject_ok(r->search) ? place : NULL;
+}
+
+/* A person's item gives the other identities, by a second place. Those tell the person from
+ * another with the same key. A masked item no longer has them. */
+static void add_identities(struct recorder *r, const struct subject_site *site,
+                           const struct dr_subject_lookup *l, json_t *place)
+{
+    json_t *all = json_object(), *others = json_object();
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
+        if (t != NULL) {
+            dr_json_put(&all, t->field, json_string(t->piece[0].text));
+        }
+        if (t != NULL && !subject_compares_key(site, &site->place->lookup[i])) {
+            dr_json_put(&others, t->field, json_string(t->piece[0].text));
+        }
+    }
+    if (site->action == DR_SUBJECT_DELETE && subject_compares_key(site, l)) {
+        subject_put(r->search, place, "agrees", json_incref(others));
+    }
+    if (json_object_size(all) > 1) {
+        json_t *second = json_copy(place);
+        dr_json_put(&second, "action", json_string("keep"));
+        dr_json_put(&second, "gives", json_incref(all));
+        subject_push(r->search, r->places, second);
+    }
+    json_decref(all);
+    json_decref(others);
 }
 
 static void add_lookup(struct recorder *r, const struct subject_site *site,
@@ -194,7 +246,10 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
         put_text(r, match, column_of(r, site, t->field));
     }
-    add_place(r, site, source != NULL ? source->rows : r->search->people, match);
+    json_t *place = add_place(r, site, source != NULL ? source->rows : r->search->people, match);
+    if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
+        add_identities(r, site, l, place);
+    }
 }
 
 static void add_link(struct recorder *r, const struct subject_link *l)
@@ -204,7 +259,25 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
         put_text(r, match, l->key->child_column[i]);
     }
-    add_place(r, l->child, l->parent->rows, match);
+    struct subject_site mentioning = *l->parent;
+    mentioning.name = "";
+    mentioning.table = l->table;
+    mentioning.is_mention = true;
+    (void)add_place(r, l->child != NULL ? l->child : &mentioning, l->parent->rows, match);
+}
+
+/* What others have too does not identify anybody. */
+static void drop_shared(const struct recorder *r)
+{
+    const char *name, *value;
+    json_t *values, *ignored;
+    json_object_foreach(r->search->shared_values, name, values)
+    {
+        json_object_foreach(values, value, ignored)
+        {
+            (void)json_object_del(json_object_get(r->identifiers, name), value);
+        }
+    }
 }
 
 static json_t *identifiers_json(const struct recorder *r)
@@ -241,10 +314,13 @@ json_t *subject_record(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        if (s->link[i]->child != NULL && !s->link[i]->is_repeated) {
-            add_link(&r, s->link[i]);
+        const struct subject_link *l = s->link[i];
+        if (!l->is_repeated &&
+            (l->child != NULL || (l->is_mention && l->parent->action == DR_SUBJECT_DELETE))) {
+            add_link(&r, l);
         }
     }
+    drop_shared(&r);
     json_t *record =
         !subject_ok(s)
             ? NULL

@@ -269,6 +269,11 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
                    number_in(row, "held") == 0 && rest > 0) {
             add_to(row, "held", rest); /* a held row keeps its whole family */
         }
+        const json_int_t left = rest - number_in(row, "masked");
+        if (left > 0 &&
+            number_in(row, "held") > left) { /* several lookups have found the same items */
+            add_to(row, "held", left - number_in(row, "held"));
+        }
         if (json_is_string(json_object_get(site, "reason")) && number_in(site, "count") > 0) {
             dr_json_push(&reasons,
                          json_pack("{s:O, s:O, s:O}", "place", json_object_get(site, "place"),

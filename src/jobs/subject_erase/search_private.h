@@ -54,6 +54,7 @@ struct subject_site {
     bool is_read;         /* otherwise `count` comes from the plans of its jobs */
     bool has_own_job;     /* otherwise it is kept, or goes with its parent */
     bool has_links;       /* some table refers to its own */
+    bool is_related;      /* a link leads to its table, or from it */
     bool is_releasing;    /* its mask lets go of rows that are deleted */
     bool is_person;       /* each of its items is one person, whom an identity names */
     bool is_mention;      /* its items are other people's; its mask only clears references */
@@ -209,6 +210,7 @@ void subject_people_choose_sites(struct subject_search *s);
 void subject_people_resolve(struct subject_search *s);
 /* The term that compares a field with one identity, if the lookup has nothing else that varies. */
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
+bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
 

@@ -15,7 +15,10 @@ struct preparer {
     struct subject_erasure *erasure;
     struct subject_search *search;
     const struct dr_context *context;
-    json_t *warnings; /* as keys */
+    json_t *warnings;  /* as keys */
+    json_t *databases; /* their ids, by URL */
+    json_t *recalled;
+    bool *was_erased; /* of each person: by an erasure that can still be rolled back */
 };
 
 /* ---- dry plans ---- */
@@ -210,9 +213,8 @@ static void add_all_steps(struct preparer *p)
 }
 
 /* An older archive may have reached the same database by another URL. */
-static void identify_stores(struct subject_search *s, const json_t *places)
+static void identify_stores(struct subject_search *s, json_t *known, const json_t *places)
 {
-    json_t *known = json_object();
     for (size_t i = 0; subject_ok(s) && i < json_array_size(places); i++) {
         json_t *place = json_array_get(places, i);
         const char *url = json_string_value(json_object_get(place, "store"));
@@ -227,28 +229,118 @@ static void identify_stores(struct subject_search *s, const json_t *places)
         }
         subject_put(s, place, "database_id", json_incref(json_object_get(known, url)));
     }
-    json_decref(known);
 }
 
 /* A command that is typed again after a crash would miss what only the erased items led to. */
-static enum dr_code refuse_unfinished(struct dr_queue *q, const json_t *person, struct dr_err *err)
+static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasure *e,
+                                 struct dr_err *err)
 {
-    json_t *earlier = NULL;
-    enum dr_code rc = dr_erasure_list(q, person, &earlier, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(earlier); i++) {
-        const int64_t id =
-            json_integer_value(json_object_get(json_array_get(earlier, i), "operation"));
-        struct dr_op op;
-        if (id != 0 && dr_queue_op(q, id, &op, NULL) == DR_OK && op.ended_at == 0 &&
-            op.status != DR_O_PLANNED) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "operation %" PRId64 " erases this person and has not ended; finish it "
-                         "with drover run %" PRId64 ", or roll it back",
-                         id, id);
-        }
+    const struct preparer *p = arg;
+    struct dr_op op;
+    p->was_erased[person] = p->was_erased[person] || e->state == DR_ERASURE_DONE;
+    if (e->state != DR_ERASURE_OPEN || p->request->is_dry_run ||
+        dr_queue_op(p->context->queue, e->op_id, &op, NULL) != DR_OK || op.ended_at != 0 ||
+        op.status == DR_O_PLANNED) {
+        return DR_OK;
     }
-    json_decref(earlier);
-    return rc;
+    return dr_fail(err, DR_REFUSED,
+                   "operation %" PRId64
+                   " erases person %zu of this request and has not ended; finish it "
+                   "with drover run %" PRId64 ", or roll it back",
+                   op.id, person + 1, op.id);
+}
+
+static json_t *make_record(const struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    json_t *record = subject_ok(s) ? subject_record(s) : NULL;
+    identify_stores(s, p->databases, json_object_get(record, "places"));
+    return record;
+}
+
+/* Searches again if the archives of earlier operations know further identifiers. */
+static void ask_archives(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    json_t *record = make_record(p);
+    bool has_unread = false;
+    if (subject_ok(s)) {
+        s->rc = dr_erasure_recollect(p->context->queue, record, &p->recalled, &has_unread, &s->err);
+    }
+    s->recalled = p->recalled;
+    if (subject_ok(s) && json_object_size(s->recalled) > 0) {
+        subject_search_repeat(s);
+    }
+    if (has_unread) {
+        s->site[0]->is_partial = true;
+        subject_push(
+            s, s->warnings,
+            json_string(
+                "an earlier archive could not be read, so what only it leads to is not found"));
+    }
+    json_decref(record);
+}
+
+/* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
+ * its people are not recorded again. */
+static json_t *record_new_people(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    const json_t *all = s->people;
+    json_t *people = json_array();
+    bool is_idle = true, is_repeat = json_array_size(all) > 0;
+    for (size_t i = 0; i < p->erasure->step_count; i++) {
+        const struct subject_step *step = &p->erasure->step[i];
+        is_idle =
+            is_idle && step->estimated == 0 &&
+            (step->site->action != DR_SUBJECT_DELETE || step->site->count == step->site->held);
+    }
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const bool is_old = p->was_erased[i] && (is_idle || !s->is_found[i]);
+        subject_push(s, people, is_old ? json_object() : json_incref(json_array_get(all, i)));
+        is_repeat = is_repeat && is_old && is_idle;
+    }
+    s->people = people;
+    json_t *record = make_record(p);
+    s->people = all;
+    if (is_repeat) {
+        (void)json_object_clear(json_object_get(record, "identifiers"));
+    }
+    json_decref(people);
+    return record;
+}
+
+static void prepare(struct preparer *p, bool has_holds)
+{
+    struct subject_erasure *e = p->erasure;
+    struct subject_search *s = p->search;
+    const bool has_queue = p->context != NULL && p->context->queue != NULL;
+    *s = (struct subject_search){.map = e->map,
+                                 .people = e->people,
+                                 .known = e->known,
+                                 .is_erasing = true,
+                                 .has_holds = has_holds,
+                                 .keeps_connections = true};
+    if (subject_have(s, p->was_erased != NULL) && has_queue && !e->is_replay) {
+        s->rc = dr_erasure_each_of_people(p->context->queue, e->people, note_earlier, p, &s->err);
+    }
+    if (subject_ok(s)) {
+        subject_search_run(s);
+    }
+    if (subject_ok(s) && has_queue && !e->is_replay) {
+        ask_archives(p);
+    }
+    subject_tables_close(s);
+    if (subject_ok(s)) {
+        add_all_steps(p);
+    }
+    if (subject_ok(s)) {
+        p->request->erasure = record_new_people(p);
+    }
+    if (subject_ok(s) && e->received_ms != 0) {
+        subject_put(s, p->request->erasure, "received_ms", json_integer(e->received_ms));
+    }
+    s->recalled = NULL;
 }
 
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
@@ -262,9 +354,6 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     }
     if (e->is_replay) {
         rc = subject_replay_prepare(r, context, err);
-    } else if (context != NULL && context->queue != NULL && !r->is_dry_run &&
-               json_array_size(e->people) > 0) {
-        rc = refuse_unfinished(context->queue, json_array_get(e->people, 0), err);
     }
     json_t *holds = NULL;
     if (rc == DR_OK && context != NULL && context->queue != NULL) {
@@ -275,25 +364,17 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     if (rc != DR_OK) {
         return rc;
     }
-    struct preparer p = {r, e, s, context, json_object()};
-    *s = (struct subject_search){.map = e->map,
-                                 .people = e->people,
-                                 .known = e->known,
-                                 .is_erasing = true,
-                                 .has_holds = has_holds};
-    subject_search_run(s);
-    if (subject_ok(s)) {
-        add_all_steps(&p);
-    }
-    if (subject_ok(s)) {
-        r->erasure = subject_record(s);
-    }
-    if (subject_ok(s)) {
-        identify_stores(s, json_object_get(r->erasure, "places"));
-    }
-    if (subject_ok(s) && e->received_ms != 0) {
-        subject_put(s, r->erasure, "received_ms", json_integer(e->received_ms));
-    }
+    struct preparer p = {.request = r,
+                         .erasure = e,
+                         .search = s,
+                         .context = context,
+                         .warnings = json_object(),
+                         .databases = json_object(),
+                         .was_erased = dr_calloc(json_array_size(e->people) + 1, sizeof(bool))};
+    prepare(&p, has_holds);
+    dr_free(p.was_erased);
+    json_decref(p.recalled);
+    json_decref(p.databases);
     json_decref(p.warnings);
     if (!subject_ok(s) && err != NULL) {
         *err = s->err;

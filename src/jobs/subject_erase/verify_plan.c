@@ -36,6 +36,7 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     json_t *texts = json_array(), *kind = NULL;
     bool is_address = false;
     subject_extract(s, site != NULL ? site->rows : s->people, path, texts);
+    subject_extract(s, json_object_get(s->usable, name), "", texts);
     for (size_t i = 0; i < json_array_size(texts); i++) {
         is_address = is_address || strchr(json_string_value(json_array_get(texts, i)), '@') != NULL;
     }

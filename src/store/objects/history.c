@@ -33,20 +33,28 @@ bool objects_agree(const json_t *a, const json_t *b, const char *const *keys)
     return true;
 }
 
-/* Some servers list the delete markers after the versions, so the order is made here. */
+/* Some servers list the delete markers after the versions, and some call several versions the
+ * latest. So the order is made here. Times may be equal; then the version without an id is the
+ * older one. */
 static enum dr_code add_listed(void *arg, const struct dr_s3_object *object, struct dr_err *err)
 {
-    const struct objects_reading *r = arg;
+    struct objects_reading *r = arg;
     const size_t count = json_array_size(r->history);
     if (count == DR_OBJECTS_VERSIONS_MAX) {
         return dr_fail(err, DR_REFUSED, "an object has more than %d versions",
                        DR_OBJECTS_VERSIONS_MAX);
     }
-    size_t at = object->is_latest ? count : 0;
-    while (at + 1 < count && objects_number(json_array_get(r->history, at), "changed_ms") <
-                                 (uint64_t)object->modified_at) {
-        at++;
+    const size_t end = count - (count > 0 && r->has_latest && !object->is_latest);
+    size_t at = object->is_latest && (count == 0 || !r->has_latest) ? count : 0;
+    for (; at < end; at++) {
+        const json_t *other = json_array_get(r->history, at);
+        const char *id = objects_text(other, "id");
+        const bool is_first = id != NULL && strcmp(id, "null") == 0 && object->is_latest;
+        if (objects_number(other, "changed_ms") >= (uint64_t)object->modified_at + is_first) {
+            break;
+        }
     }
+    r->has_latest = object->is_latest || (count > 0 && r->has_latest);
     json_t *version =
         json_pack("{s:s*, s:b, s:s, s:I, s:I}", "id", object->version, "marker", object->is_marker,
                   "etag", object->etag, "bytes", (json_int_t)object->bytes, "changed_ms",

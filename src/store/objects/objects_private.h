@@ -75,6 +75,7 @@ struct objects_reading {
     struct dr_str *content;       /* if hashed: gets the bytes; or NULL */
     const struct dr_parts *parts; /* or gets them instead; or NULL */
     json_t *history;              /* out: the oldest first; empty if there is no such name */
+    bool has_latest;              /* the listing has called the last of them the latest */
 };
 /* DR_BUSY if the object changes meanwhile. Release r->history in any case. */
 DR_MUST enum dr_code objects_read(const struct objects_store *s, struct objects_reading *r,

@@ -47,7 +47,11 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
     }
     const char *key = read_key(w, entry, is_folder ? "Prefix" : "Key");
     if (key == NULL || strncmp(key, w->prefix, strlen(w->prefix)) != 0) {
-        return fail_listing(w, "a key outside the prefix", err);
+        return w->prefix[0] != '/'
+                   ? fail_listing(w, "a key outside the prefix", err)
+                   : dr_fail(err, DR_INPUT,
+                             "%.300s drops the / at the start of a name; write names without it",
+                             w->s3->url);
     }
     const char *name = key + strlen(w->s3->prefix);
     if (w->listing->is_one_name && strcmp(key, w->prefix) != 0) {

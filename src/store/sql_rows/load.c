@@ -304,6 +304,55 @@ static void give_results(struct sql_run *r, const struct sql_target *t)
     }
 }
 
+/* The position of the column; shape->column_count if there is none. */
+static uint32_t find_column(const struct dr_sql_shape *shape, const json_t *name)
+{
+    uint32_t i = 0;
+    while (i < shape->column_count && strcmp(shape->column[i].name, json_string_value(name)) != 0) {
+        i++;
+    }
+    return i;
+}
+
+static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, const json_t *mention)
+{
+    const json_t *columns = json_object_get(mention, "columns");
+    const json_t *clears = json_object_get(mention, "clears");
+    const uint32_t count = part->shape->column_count;
+    struct dr_str id = {0};
+    for (size_t n = 0; n < part->row_count; n++) {
+        struct dr_value *value = (struct dr_value *)part->row[n].value;
+        dr_str_clear(&id);
+        for (size_t i = 0; value != NULL && i < json_array_size(columns); i++) {
+            const uint32_t at = find_column(part->shape, json_array_get(columns, i));
+            dr_values_encode(value + at, at < count, &id);
+        }
+        const bool is_named =
+            sql_rows_have(r, !id.is_short) && id.len > 0 &&
+            json_object_getn(json_object_get(mention, "values"), id.data, id.len) != NULL;
+        for (size_t i = 0; is_named && i < json_array_size(clears); i++) {
+            const uint32_t at = find_column(part->shape, json_array_get(clears, i));
+            if (at < count) {
+                value[at] = (struct dr_value){.type = DR_V_NULL};
+            }
+        }
+    }
+    dr_str_fini(&id);
+}
+
+static void clear_mentions(struct sql_run *r, const struct dr_sql_part *part, json_t *mentions)
+{
+    const char *name;
+    json_t *mention;
+    json_object_foreach(mentions, name, mention)
+    {
+        const char *table = json_string_value(json_object_get(mention, "table"));
+        if (table == NULL || strcmp(table, part->shape->table) == 0) {
+            clear_mention(r, part, mention);
+        }
+    }
+}
+
 static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                              enum purpose purpose, struct dr_err *err)
 {
@@ -316,6 +365,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
+        clear_mentions(r, t->part, load->restore != NULL ? load->restore->mentions : NULL);
         sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;
