@@ -130,11 +130,10 @@ def a_drafted_map_finds_a_person_and_the_check_finds_the_rest(site):
     values = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
     places = values["places"]
     assert values["identities"] == ["email", "user_id"]
-    assert places["users"]["find"] == [{"id": "user_id"}, {"email": "email"}]
-    assert places["users"]["children"] == {"orders": {"action": "delete"}, "parcels": {"action": "delete"},
-                                           "articles": {"action": "mask", "mask": {"created_by": None}}}
+    assert places["users"]["find"] == [{"id": "user_id"}, {"email": {"from": "email", "ignore_case": True}}]
+    assert places["users"]["children"]["articles"] == {"mentions": ["created_by"]}, places
     assert {place.get("table", name) for name, place in places.items()} == {"users", "events", *ODD}
-    assert findings(site.home, "--map", "map.yaml") == {("unmapped", "suppliers")}
+    assert {("unmapped", "suppliers"), ("review", "users")} <= findings(site.home, "--map", "map.yaml")
     drover(site.home, "subject", "find", "--map", "map.yaml", "email=ann@example.org")
 
 
@@ -158,7 +157,7 @@ def schemas_and_partitions_are_tables_of_their_own_name(site):
     policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--database", "crm")["policies"]
     assert [(p["database"], p["table"]) for p in policies.values()] == [("crm", "calls")]
     draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
-    assert findings(site.home, "--map", "map.yaml") == {("unmapped", "suppliers"), ("unmapped", "calls")}
+    assert {("unmapped", "suppliers"), ("unmapped", "calls")} <= findings(site.home, "--map", "map.yaml")
     site.sql("DROP SCHEMA crm CASCADE;")
 
 

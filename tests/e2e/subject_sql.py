@@ -305,6 +305,75 @@ def a_map_names_relations_json_paths_and_several_types(s):
 
 
 @case("sqlite")
+def no_second_way_leads_to_somebody_elses_row(s):
+    s.sql("""CREATE TABLE guests (id int PRIMARY KEY, email text, flat int REFERENCES flats);
+        CREATE TABLE flats (id int PRIMARY KEY, guest_id int NOT NULL REFERENCES guests);
+        CREATE TABLE staff (id int PRIMARY KEY, email text);
+        CREATE TABLE gifts (id int PRIMARY KEY, guest_id int REFERENCES guests ON DELETE SET NULL, email text);
+        INSERT INTO guests VALUES (1, 'a@g', NULL), (2, 'b@g', 5), (3, 'c@g', 5); INSERT INTO flats VALUES (5, 2);
+        INSERT INTO staff VALUES (1, 'boss@g'); INSERT INTO gifts VALUES (1, 2, 'a@g'), (2, NULL, 'a@g');""")
+    s.write_map("""
+      guests: {store: db, find: [{email: email}, {id: id}]}
+      staff: {store: db, find: [{email: email}, {id: id}]}
+      gifts: {store: db, find: {email: email}}
+      flats: {store: db, find: {id: guests.flat}, shared: keep}""")
+    s.erase_and_undo(["email=a@g"], {"guests": "2 3", "staff": "1", "gifts": "1"})
+    s.subject("erase", "email=b@g", "--yes", code=REFUSED)
+
+
+def purge(s, table, where, *options):
+    s.drover("sql", "purge", "--url", s.url, "--table", table, "--where", where, "--allow-scan", "--yes", *options)
+
+
+@case("sqlite", "postgres", long=ALL)
+def an_older_archive_gives_a_mention_back_as_null_and_outlasts_the_erasure(s):
+    s.sql(f"""CREATE TABLE clerks (id int PRIMARY KEY); INSERT INTO clerks VALUES (1), (2);
+        CREATE TABLE cases (id int PRIMARY KEY, assigned_to int, {refers("assigned_to", "clerks")});
+        INSERT INTO cases VALUES (1, 1), (2, 1), (3, 1), (4, 2), (5, 2);""")
+    s.write_map("\n  clerks: {store: db, find: {id: id}, children: {cases: {mentions: assigned_to}}}")
+    purge(s, "cases", "id < 3")
+    purge(s, "cases", "id < 5", "--with-children")
+    number = json.JSONDecoder().raw_decode(s.subject("erase", "id=1", "--yes", "--json"))[0]["id"]
+    s.drover("archive", "find", "--table", "cases", "--key", "4")
+    s.drover("subject", "finalize", str(number), "--yes")
+    for operation in "21":
+        s.drover("rollback", operation, "--yes")
+    assert s.rows("cases", "assigned_to IS NULL", "id") == ["1", "2", "3"] and len(s.rows("cases")) == 5
+
+
+@case("sqlite")
+def a_repeated_request_changes_nothing_and_archives_lead_to_live_rows(s):
+    s.sql("""CREATE TABLE students_old (id int PRIMARY KEY, email text);
+        CREATE TABLE marks (id int PRIMARY KEY, of_id int);
+        INSERT INTO students_old VALUES (1, 'a@s'), (2, 'b@s'), (3, 'c@s'); INSERT INTO marks VALUES (1, 1), (2, 2);""")
+    s.write_map("""
+      pupils: {store: db, table: students_old, find: [{email: email}, {id: id}]}
+      marks: {store: db, find: {of_id: pupils.id}}""")
+    for _ in range(2):
+        s.subject("erase", "email=a@s", "--yes")
+    s.drover("rollback", "1", "--yes")
+    assert (len(s.rows("students_old")), len(s.rows("marks"))) == (3, 2)
+    purge(s, "students_old", "id < 3")
+    s.sql("INSERT INTO students_old VALUES (2, 'new@s');")
+    s.subject("erase", "email=a@s", "email=b@s", "--yes")
+    assert s.rows("marks", columns="id") == ["2"]  # that id has a new owner
+
+
+@case("sqlite")
+def a_reused_id_is_not_the_same_person(s):
+    s.sql("""CREATE TABLE pupils (id int PRIMARY KEY, email text);
+        CREATE TABLE essays (id int PRIMARY KEY, pupil_id int REFERENCES pupils);
+        INSERT INTO pupils VALUES (1, 'other@p'), (2, 'first@p'); INSERT INTO essays VALUES (1, 2);""")
+    s.write_map("\n  pupils: {store: db, find: [{email: email}, {id: id}]}")
+    purge(s, "pupils", "id = 2", "--with-children")
+    s.sql("INSERT INTO pupils VALUES (2, 'second@p');")
+    s.subject("erase", "id=2", "--yes")
+    s.drover("rollback", "1", "--yes")
+    s.subject("replay", "--yes")
+    assert (s.rows("pupils", "id = 2", "email"), len(s.rows("essays"))) == (["first@p"], 1)
+
+
+@case("sqlite")
 def a_wrong_map_is_refused_with_its_line(s):
     s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")
     for place in ("{store: nowhere, find: {id: id}}", "{store: db, find: {nothing: id}}", "{store: db}",

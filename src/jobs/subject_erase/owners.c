@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/outline.h"
 
 enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
 
@@ -19,7 +20,8 @@ struct edge {
     const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
     const struct dr_subject_lookup *lookup; /* or NULL */
     int rank;
-    json_t *owners; /* by value: true for the people, a text for somebody else, null for nobody */
+    bool is_mention; /* named like an owner; it only counts against a lookup */
+    json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
 };
 
 struct judge {
@@ -27,7 +29,7 @@ struct judge {
     struct edge *edge;
     size_t edge_count, edge_room;
     int *depth; /* of each table: the edges between it and the people's */
-    bool has_withheld;
+    bool has_withheld, takes_mentions;
 };
 
 /* The nearest reference to the people, and to somebody else. */
@@ -53,7 +55,9 @@ static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *
     const struct dr_sql_foreign_key k = {.columns.count = e.count, .child_column = e.from};
     const struct subject_reference r = {.parent = e.parent, .table = child, .key = &k};
     e.rank = e.rank != 0 ? e.rank : subject_role_rank(j->search, &r);
-    if (subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
+    if ((!e.is_mention ||
+         (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent))) &&
+        subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
         j->edge[j->edge_count++] = e;
     }
 }
@@ -63,9 +67,11 @@ static void add_link(struct judge *j, size_t n)
     const struct subject_link *l = j->search->link[n];
     struct edge e = {
         .holder = l->table, .parent = l->parent->table, .count = l->key->columns.count};
-    bool is_edge = !l->is_mention && !l->is_repeated && (l->child == NULL || !l->child->is_mention);
+    e.is_mention = l->is_mention;
+    bool is_edge = !l->is_repeated && (l->child == NULL || !l->child->is_mention);
     for (size_t i = 0; is_edge && i < n; i++) {
-        is_edge = j->search->link[i]->key != l->key || j->search->link[i]->is_mention;
+        is_edge =
+            j->search->link[i]->key != l->key || j->search->link[i]->is_mention != l->is_mention;
     }
     for (uint32_t i = 0; i < e.count; i++) {
         e.from[i] = l->key->child_column[i];
@@ -125,7 +131,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
     for (uint32_t i = 0; !site->is_mention && i < p->lookup_count; i++) {
         struct edge e;
         if (read_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
-            subject_is_unique(e.parent, e.to, e.count)) {
+            (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
             e.holder = holder_of(site);
             e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             add_edge(j, e, site->table != NULL ? site->table : &named);
@@ -145,7 +151,8 @@ static void measure_depths(struct judge *j)
         for (size_t i = 0; i < s->table_count; i++) {
             for (size_t k = 0; k < j->edge_count; k++) {
                 const struct edge *e = &j->edge[k];
-                if (e->holder == s->table[i].table && *depth_of(j, e->parent) + 1 < j->depth[i]) {
+                if (!e->is_mention && e->holder == s->table[i].table &&
+                    *depth_of(j, e->parent) + 1 < j->depth[i]) {
                     j->depth[i] = *depth_of(j, e->parent) + 1;
                     has_changed = true;
                 }
@@ -311,7 +318,8 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
     }
     for (size_t i = 0; v != NULL && subject_ok(s) && count > 0 && i < j->edge_count; i++) {
         struct edge *e = &j->edge[i];
-        if (e->holder != holder || *depth_of(j, e->parent) >= depth) {
+        if (e->holder != holder || (e->is_mention && !j->takes_mentions) ||
+            *depth_of(j, e->parent) >= depth) {
             continue;
         }
         json_t *values = json_object();
@@ -348,11 +356,11 @@ static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
 /* Such as followers or likes. Nothing of the other person is lost with such a row. */
 static bool only_joins(const struct dr_sql_table *t)
 {
-    bool is_so = t != NULL && t->foreign_key_count > 1;
+    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
     for (uint32_t i = 0; is_so && i < t->column_count; i++) {
         const struct dr_sql_column *c = &t->column[i];
-        is_so = c->is_rowid || c->logical == DR_LOGICAL_TIMESTAMP ||
-                c->logical == DR_LOGICAL_TIMESTAMPTZ || (t->key.count == 1 && t->key.at[0] == i);
+        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
+                (t->key.count == 1 && t->key.at[0] == i);
         for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
             is_so = is_in_key(&t->foreign_key[k].columns, i);
         }
@@ -360,10 +368,17 @@ static bool only_joins(const struct dr_sql_table *t)
     return is_so;
 }
 
-static void withhold(struct judge *j, struct subject_site *site, const char *id, size_t bytes)
+/* Another site of the same table must not take the row either. */
+static void withhold(struct judge *j, const struct subject_site *site, const char *id, size_t bytes)
 {
-    j->has_withheld = subject_have(
-        j->search, json_object_setn_nocheck(site->withheld, id, bytes, json_true()) == 0);
+    for (size_t i = 0; i < j->search->site_count; i++) {
+        const struct subject_site *other = j->search->site[i];
+        if (other == site || (holder_of(other) == holder_of(site) && !other->is_mention &&
+                              !other->is_person && other->sharing != DR_SUBJECT_SHARED_ERASE)) {
+            j->has_withheld = subject_have(
+                j->search, json_object_setn_nocheck(other->withheld, id, bytes, json_true()) == 0);
+        }
+    }
 }
 
 static void touch(struct subject_search *s, const json_t *who)
@@ -412,7 +427,9 @@ static void judge_site(struct judge *j, struct subject_site *site)
     const bool is_people = site->is_person || (site->root == site && site->table != NULL &&
                                                *depth_of(j, site->table) == 0);
     const int by_lookups = distance_by_lookups(j, site);
+    j->takes_mentions = site->root == site;
     struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
+    j->takes_mentions = false;
     const char *id;
     size_t bytes, n = 0;
     json_t *row;

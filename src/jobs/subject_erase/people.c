@@ -3,6 +3,7 @@
  * person, and that person's item gives the identities that the request lacks. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
@@ -107,6 +108,26 @@ static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t
     }
 }
 
+/* Whether the item has an identity that the person has with another value. */
+static bool contradicts(struct subject_search *s, const struct subject_site *site,
+                        const json_t *row, size_t person)
+{
+    json_t *texts = json_array();
+    bool does = false;
+    for (uint32_t i = 0; !does && i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
+        const json_t *own =
+            t != NULL ? json_object_get(json_array_get(s->people, person), t->piece[0].text) : NULL;
+        (void)json_array_clear(texts);
+        if (t != NULL && (json_is_string(own) || json_array_size(own) > 0)) {
+            subject_extract(s, row, t->field, texts);
+        }
+        does = json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, NULL);
+    }
+    json_decref(texts);
+    return does;
+}
+
 /* Looks at the items from `first` on. Returns whether somebody has two. */
 static bool assign(struct resolver *r, const struct subject_site *site, size_t first, size_t *own)
 {
@@ -120,7 +141,9 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
             for (size_t k = 0; k < json_array_size(people); k++) {
                 const size_t person = (size_t)json_integer_value(json_array_get(people, k));
                 own[person] = own[person] == 0 ? n + 1 : own[person];
-                if (own[person] != n + 1) {
+                if (own[person] != n + 1 ||
+                    (r->has_learned &&
+                     contradicts(s, site, json_array_get(site->rows, n), person))) {
                     settle(r, &site->place->lookup[i], person);
                     has_conflict = true;
                 }
@@ -133,11 +156,13 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
 
 /* ---- further identities ---- */
 
-static bool has_value(const json_t *values, const json_t *value)
+static bool has_value(const json_t *values, const char *value, bool ignores_case)
 {
-    bool is_there = json_equal(values, value);
-    for (size_t i = 0; !is_there && i < json_array_size(values); i++) {
-        is_there = json_equal(json_array_get(values, i), value);
+    bool is_there = false;
+    for (size_t i = 0; !is_there && i < json_array_size(values) + json_is_string(values); i++) {
+        const char *own =
+            json_string_value(json_is_string(values) ? values : json_array_get(values, i));
+        is_there = (ignores_case ? strcasecmp : strcmp)(own, value) == 0;
     }
     return is_there;
 }
@@ -159,7 +184,8 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
-        if (subject_have(s, !form.is_short) && value != NULL && !has_value(values, value)) {
+        if (subject_have(s, !form.is_short) && value != NULL &&
+            !has_value(values, dr_str_text(&form), t->ignores_case)) {
             is_new = true;
             if (json_array_size(values) > 0) {
                 subject_push(s, values, json_incref(value));
@@ -274,6 +300,13 @@ static void report(const struct resolver *r)
             s, DR_REFUSED,
             "the identifiers lead to more than one person; use an identity that only one "
             "has, or give the place \"people: false\" if a person has several items there");
+    }
+    if (json_array_size(s->refused) > 0) {
+        subject_push(s, s->warnings,
+                     json_sprintf("lines that are refused, because they lead to more than one "
+                                  "person: %zu; the first is at position %" JSON_INTEGER_FORMAT,
+                                  json_array_size(s->refused),
+                                  json_integer_value(json_array_get(s->refused, 0))));
     }
     if (json_object_size(r->doubted) > 0) {
         subject_push(

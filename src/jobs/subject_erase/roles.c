@@ -92,7 +92,7 @@ static bool names_owner(const char *column, const char *people)
 {
     return !dr_guess_is_mention(column) &&
            (dr_guess_is_id_of(column, people) ||
-            dr_outline_has_word(column, "author owner " DR_GUESS_PEOPLE));
+            dr_outline_has_word(column, "author owner sender " DR_GUESS_PEOPLE));
 }
 
 /* order_items belong to their order, not to their product. */
@@ -226,7 +226,8 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
     }
     for (size_t i = 0; site->root != site && i < s->reference_count; i++) {
         const struct subject_reference *r = &s->reference[i];
-        is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name));
+        is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
+                                (is_called_so || !subject_role_owns(s, r)));
     }
     return is_found && !has_text(p->owners, name) && (is_called_so || !names_owner(name, people));
 }
@@ -237,7 +238,7 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
     const char *name;
     json_t *mask;
     bool is_so = p->mask != NULL && (p->reason == NULL || p->mentions != NULL) &&
-                 json_object_size(site->wanted) == 0;
+                 json_object_size(site->wanted) == 0 && json_array_size(p->owners) == 0;
     json_object_foreach((json_t *)p->mask, name, mask)
     {
         is_so = is_so && is_null_mask(mask) && is_mentioning_field(s, site, name);

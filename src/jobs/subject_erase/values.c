@@ -318,8 +318,8 @@ static bool is_shared(struct maker *m, size_t n)
                     json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
     }
     return subject_have(m->search, !m->id.is_short) &&
-           (m->lookup->source != NULL ? json_object_get(m->shared, dr_str_text(&m->id)) != NULL
-                                      : subject_is_placeholder(dr_str_text(&m->id)));
+           (json_object_get(m->shared, dr_str_text(&m->id)) != NULL ||
+            (!m->site->is_person && subject_is_placeholder(dr_str_text(&m->id))));
 }
 
 static void add_tuple(struct maker *m, size_t n)

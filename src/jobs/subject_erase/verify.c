@@ -67,9 +67,14 @@ static bool has_address(const json_t *set, const char *text)
                (text[upto] == '.' && is_letter(text[upto + 1]))) {
             upto++;
         }
+        size_t plain = at + 1; /* some scripts put no blanks around an address */
+        while (plain < upto && isascii(text[plain])) {
+            plain++;
+        }
         for (size_t from = at; from-- > 0 && at - from < LOCAL_PART_BYTES_MAX;) {
-            if ((from == 0 || !continues_address(text, from - 1)) &&
-                json_object_getn(set, text + from, upto - from) != NULL) {
+            if ((from == 0 || !isascii(text[from - 1]) || !continues_address(text, from - 1)) &&
+                (json_object_getn(set, text + from, upto - from) != NULL ||
+                 json_object_getn(set, text + from, plain - from) != NULL)) {
                 return true;
             }
         }
@@ -351,7 +356,8 @@ static bool may_hold(const json_t *table, const json_t *mapped, const json_t *co
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
-                ? dr_guess_is_email(column) ||
+                ? (dr_guess_has_class(column, "text other") &&
+                   dr_outline_has_word(own, "email emails e_mail")) ||
                       dr_guess_may_hide_values(text_in(table, "name"), column)
                 : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
                       dr_guess_has_class(column, "text number other"));

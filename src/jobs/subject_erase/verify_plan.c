@@ -46,6 +46,10 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
             kind = member(s, p->kinds, is_address ? SUBJECT_ADDRESSES : name);
             subject_put(s, member(s, kind, "values"), text, json_true());
         }
+        if (is_address && site == NULL &&
+            !dr_outline_has_word(name, "email mail")) { /* such as a username */
+            subject_put(s, member(s, member(s, p->kinds, name), "values"), text, json_true());
+        }
     }
     if (kind != NULL) {
         const bool is_id = site != NULL || dr_outline_has_word(path, "id uid uuid");
