@@ -55,7 +55,7 @@ def measure(shop: Shop, *words: object) -> tuple[float, float, int]:
 
 def one_user(drover: str, db: Database) -> None:
     def run(*words: str) -> str:
-        return subprocess.check_output([drover, *words], env={**os.environ, "DROVER_DATA": f"{db.folder}-data"}, text=True)
+        return subprocess.check_output([drover, "--data", f"{db.folder}-data", *words], text=True)
 
     db.sql(wide_site.script(db.dialect))
     path = pathlib.Path(f"{db.folder}-map.yaml")

@@ -103,7 +103,8 @@ WITH_LONG_FORM = {"test_ages_sql", "test_approvals", "test_archive_outcomes", "t
                   "test_released", "test_restore", "test_rollback_model", "test_shared_state", "test_sql",
                   "test_sql_family", "test_sql_guards", "test_sql_indexes", "test_sql_mask", "test_sql_moment",
                   "test_sql_move", "test_sql_night", "test_sql_partitions", "test_sql_proxy", "test_sql_rollback",
-                  "test_sql_selection", "test_sql_servers", "test_subject_shop", "test_subject_sql", "test_table",
+                  "test_sql_selection", "test_sql_servers", "test_subject_django", "test_subject_shop",
+                  "test_subject_sql", "test_table",
                   "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
                   "test_table_reshard", "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.

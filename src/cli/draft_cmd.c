@@ -125,8 +125,10 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     if (json_array_size(json_object_get(result, "findings")) > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;
         (void)fflush(stdout);
-        dr_cli_say(c, "correct the map, or say why a table stays out: not_personal: {STORE: "
-                      "{TABLE: REASON}}");
+        dr_cli_say(
+            c,
+            "correct the map, or say why a table or TABLE.COLUMN stays out: not_personal: {STORE: "
+            "{TABLE: REASON}}");
     }
     json_decref(result);
     dr_str_fini(&text);

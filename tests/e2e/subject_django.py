@@ -180,7 +180,7 @@ class App:
 
     def roll_back(self):
         self.site.drover("rollback", "1", "--yes")
-        self.assert_is(self.before, "after the rollback")
+        self.assert_is(self.before, "undone")
 
 
 def for_each_seed(site, check):

@@ -266,16 +266,16 @@ def what_others_share_stays_until_the_map_decides(s):
 def a_line_is_one_person_and_gets_the_identities_of_their_row(s):
     s.sql("""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE mails (id int PRIMARY KEY, email varchar(40));
-        INSERT INTO members VALUES (1, 'ann@x'), (2, 'family@x'), (3, 'family@x'), (4, NULL);
-        INSERT INTO mails VALUES (1, 'ANN@x'), (2, 'family@x');""")
+        INSERT INTO members VALUES (1, 'ann@m'), (2, 'family@m'), (3, 'family@m'), (4, NULL);
+        INSERT INTO mails VALUES (1, 'ANN@m'), (2, 'family@m');""")
     s.write_map("""
       members: {store: db, find: [{email: email}, {id: id}]}
       mails: {store: db, find: {email: {from: email, ignore_case: true}}}""")
-    for words in (["email=family@x"], ["email=ann@x", "id=2"]):
+    for words in (["email=family@m"], ["email=ann@m", "id=2"]):
         for verb in ("find", "export"):
             s.subject(verb, *words, code=REFUSED)
         s.subject("erase", *words, "--yes", code=REFUSED)
-    found = s.find("email=family@x", "email=ann@x")
+    found = s.find("email=family@m", "email=ann@m")
     assert (found["refused"], found["found"], found["not_found"]) == ([1], 1, [])
     assert s.erase_and_undo(["id=1"], {"members": "2 3 4", "mails": "2"})["verified"]
     assert s.erase_and_undo(["id=4"], {"members": "1 2 3"})["verified"]
@@ -399,6 +399,7 @@ def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
     s.write_map("\n  listed: {store: db, find: [{email: email}, {id: id}]}")
     people = pathlib.Path(s.data + ".csv")
     for text, words in (("email\na@x\n\nb@x\nemail\n", ()), (" a@x \r\nb@x", ("--identity", "email")),
+                        ("Email Address\na@x\nb@x\n", ()),
                         ('Leavers\n\nName,ID,E-Mail\n"A, B",1,\nC,,b@x\n', ()), ("\ufeffsep=;\nid;x\n1;\n2;\n", ())):
         people.write_text(text)
         found = s.find("--people-from", str(people), *words)

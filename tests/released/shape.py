@@ -42,8 +42,12 @@ def lost(recorded, found, is_racing):
     def is_kept(word):
         path, _, kind = word.rpartition(":")
         if word == "steps:int" and {"nothing_due:bool", "id:null"} <= set(recorded):
-            # The only exception: 0.2.0 had retyped this field, which is an object in 0.1.0 and on all other runs.
+            # 0.2.0 had retyped this field, which is an object in 0.1.0 and on all other runs.
             return word in found or "steps.total:int" in found
+        if word in ("file.places.users.children.invoices.action:text", "file.places.users.find[].email:text"):
+            # 0.3.0 drafted these wrongly: it deleted a mention, and missed an address in another case.
+            return bool({"file.places.users.children.invoices.mentions[]:text",
+                         "file.places.users.find[].email.ignore_case:bool"} <= set(found))
         if is_racing and kind == "null":
             return any(other.startswith(f"{path}:") for other in found)
         return word in found or (is_racing and f"{path}:null" in found)

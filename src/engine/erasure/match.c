@@ -251,7 +251,7 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
     const json_t *former = json_object_get(json_object_get(a->marks->former, name), hash);
     return until != NULL && json_integer_value(until) >= a->item->at &&
-           (former == NULL || json_integer_value(former) < a->item->at);
+           (former == NULL || a->item->at == 0 || json_integer_value(former) < a->item->at);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)

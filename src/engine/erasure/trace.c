@@ -165,7 +165,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     struct dr_rows *rows = NULL;
     bool is_concerned = false;
     if (!erasure_may_have_items(op) || /* only a row that has gone has left its key to another */
-        (t->seeks_former && (strstr(op->kind, "mask") != NULL || op->status != DR_O_DONE))) {
+        (t->seeks_former && (strstr(op->kind, "mask") != NULL || op->status == DR_O_ROLLED_BACK))) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);

@@ -479,19 +479,19 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
                                     : site->place->kind == DR_SUBJECT_REDIS;
     const bool has_several_mentions = site->is_mention && json_object_size(site->place->mask) > 1;
-    if (use == SUBJECT_READ || (has_several_mentions && !is_inexact(site))) {
-        add_by_values(&w);
-    } else if (has_several_mentions) {
+    const bool needs_keys = use != SUBJECT_READ && is_inexact(site);
+    if (needs_keys && has_several_mentions) {
         subject_fail(s, DR_REFUSED,
                      "%s: others are mentioned with similar values; give each column of the mask a "
                      "place of its own",
                      site->place->where);
-    } else if (is_inexact(site) && t != NULL && !has_keys) {
+    } else if (needs_keys && t != NULL && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the table has no key, so the person's rows cannot be told from those "
                      "of others that have the same or similar values",
                      site->place->where);
-    } else if (is_inexact(site) || (has_keys && use != SUBJECT_LOOK_AGAIN)) {
+    } else if (needs_keys || (has_keys && !has_several_mentions && use != SUBJECT_READ &&
+                              use != SUBJECT_LOOK_AGAIN)) {
         add_by_keys(&w);
     } else {
         add_by_values(&w);

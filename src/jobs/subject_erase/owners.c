@@ -519,6 +519,22 @@ static void judge_link(struct judge *j, const struct subject_link *l)
     json_decref(used);
 }
 
+/* A row that the person shares by a value stays, although a key of its own may lead to it too. */
+static void judge_avoided(struct judge *j, const struct subject_site *site)
+{
+    const char *id;
+    size_t bytes;
+    json_t *ignored;
+    json_object_keylen_foreach(site->avoided, id, bytes, ignored)
+    {
+        if (json_object_getn(site->seen, id, bytes) == NULL &&
+            json_object_getn(site->withheld, id, bytes) == NULL &&
+            subject_is_own(j->search, site->table, id, bytes)) {
+            withhold(j, site, id, bytes);
+        }
+    }
+}
+
 /* ---- counting ---- */
 
 static void count_others(struct judge *j)
@@ -566,6 +582,9 @@ static void judge_all(struct judge *j)
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         if (!s->site[i]->is_mention) {
             judge_site(j, s->site[i]);
+        }
+        if (s->site[i]->table != NULL && is_referred_to(j, s->site[i])) {
+            judge_avoided(j, s->site[i]);
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {

@@ -92,7 +92,7 @@ static bool names_owner(const char *column, const char *people)
 {
     return !dr_guess_is_mention(column) &&
            (dr_guess_is_id_of(column, people) ||
-            dr_outline_has_word(column, "author owner sender " DR_GUESS_PEOPLE));
+            dr_outline_has_word(column, "author owner sender recipient receiver " DR_GUESS_PEOPLE));
 }
 
 /* order_items belong to their order, not to their product. */

@@ -328,8 +328,8 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
             dr_values_encode(value + at, at < count, &id);
         }
         const bool is_named =
-            sql_rows_have(r, !id.is_short) && id.len > 0 &&
-            json_object_getn(json_object_get(mention, "values"), id.data, id.len) != NULL;
+            sql_rows_have(r, !id.is_short) && value != NULL &&
+            json_object_getn(json_object_get(mention, "values"), dr_str_text(&id), id.len) != NULL;
         for (size_t i = 0; is_named && i < json_array_size(clears); i++) {
             const uint32_t at = find_column(part->shape, json_array_get(clears, i));
             if (at < count) {
