@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 from ports import reserve_port  # noqa: E402
@@ -39,7 +40,8 @@ def prepare():
     pathlib.Path("job.json").write_text(json.dumps({"kind": "sql.purge", **job}))
     assert run("sql", "purge", "--url", job["store"], "--table", "t", "--where", "id = 1", "--yes")[0] == 0
     assert run("submit", "job.json", "--yes")[0] == 0
-    pathlib.Path("data/policies.yaml").write_text(json.dumps({"policies": {"x": {**job, "schedule": "0 3 * * *"}}}))
+    schedule = f"0 {(time.localtime().tm_hour + 12) % 24} * * *"  # far from now, so that it is not due
+    pathlib.Path("data/policies.yaml").write_text(json.dumps({"policies": {"x": {**job, "schedule": schedule}}}))
     assert run("policy", "run", "--due")[0] == 0
     shutil.copytree(".", "../seed")
 

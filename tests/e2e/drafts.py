@@ -203,8 +203,9 @@ def on_mongodb(folder, servers):
     assert planned(folder, policies) == {"old-carts": 300, "old-no": 1, "old-werte": 1}
     places = draft(folder, "map.yaml", "subject", "map", "--url", url)["places"]
     assert {name: place["find"] for name, place in places.items()} == {
-        "users": [{"_id": "user_id"}, {"contact.eMail": "email"}], "carts": [{"userId": "users._id"}]}
-    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads")}
+        "users": [{"_id": "user_id"}, {"contact.eMail": {"from": "email", "ignore_case": True}}],
+        "carts": [{"userId": "users._id"}]}
+    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads"), ("review", "users")}
 
 
 def main():
