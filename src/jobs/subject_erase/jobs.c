@@ -281,6 +281,7 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
 
 static json_t *qdrant_filter(const struct selection *sel)
 {
+    assert(sel->lookup != NULL); /* points are never inexact, so never chosen by keys */
     const uint32_t varying = count_varying(sel->lookup);
     json_t *any = json_array();
     json_t *all = json_array();
