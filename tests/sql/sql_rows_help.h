@@ -253,7 +253,7 @@ static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct opt
     differences = json_array();
     json_t *fit = json_loads(fit_text, 0, NULL);
     assert_non_null(fit);
-    const struct dr_restore restore = {o.mode, fit, differences};
+    const struct dr_restore restore = {.mode = o.mode, .fit = fit, .differences = differences};
     const struct dr_sql_load l = {.part = part,
                                   .part_count = count,
                                   .restore = &restore,
