@@ -268,7 +268,7 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
     json_t *j = dr_show_op_brief_json(q, op);
     json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : NULL;
-    if ((verdict != NULL && json_object_set_new(j, "verdict", verdict) != 0) ||
+    if (json_object_set_new(j, "verdict", verdict != NULL ? verdict : json_null()) != 0 ||
         json_object_update_new(j, dr_selection_json(q, op)) != 0) {
         json_decref(j);
         return NULL;
