@@ -7,8 +7,8 @@ declared AS (
     SELECT f.*, to_jsonb(f) -> 'confdelsetcols' AS resets,
            ARRAY(SELECT attname FROM unnest(conkey) WITH ORDINALITY u(number, place), pg_attribute
                  WHERE attrelid = conrelid AND attnum = number ORDER BY place) AS names
-    FROM pg_constraint f WHERE contype = 'f' AND confrelid IN (SELECT oid FROM tree)
-      AND NOT EXISTS (SELECT FROM pg_constraint o WHERE o.oid = f.conparentid AND o.confrelid IN (SELECT oid FROM tree))),
+    FROM pg_constraint f WHERE contype = 'f' AND confrelid = ANY (ARRAY(SELECT oid FROM tree))
+      AND (conparentid = 0 OR (SELECT confrelid FROM pg_constraint WHERE oid = f.conparentid) NOT IN (SELECT oid FROM tree))),
 listed AS (
     SELECT oid AS key, conrelid AS child FROM declared
     UNION ALL
@@ -29,6 +29,7 @@ SELECT f.conname::text, place, n.nspname::text, c.relname::text, f.names[place]:
                   AND attrelid = c.oid AND attnum = indkey[0] AND attname = ANY (f.names)),
        p.oid <> (SELECT oid FROM t), c.oid <> f.conrelid
 FROM listed JOIN declared f ON f.oid = key JOIN pg_class c ON c.oid = child JOIN pg_namespace n ON n.oid = c.relnamespace
-JOIN pg_class p ON p.oid = f.confrelid LEFT JOIN pg_class root ON c.relispartition AND root.oid = pg_partition_root(c.oid)
+CROSS JOIN LATERAL (SELECT oid, relname, relnamespace, relkind FROM pg_class WHERE oid = f.confrelid LIMIT 1) p
+LEFT JOIN pg_class root ON c.relispartition AND root.oid = pg_partition_root(c.oid)
 CROSS JOIN generate_subscripts(f.conkey, 1) place
 ORDER BY n.nspname, c.relname, f.conname, f.oid, place

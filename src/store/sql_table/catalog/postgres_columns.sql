@@ -8,7 +8,7 @@ SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT att
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum, LATERAL (
     WITH RECURSIVE chain(name, base) AS (
         SELECT y.typname, y.typbasetype
-        UNION ALL SELECT typname, typbasetype FROM pg_type, chain WHERE oid = chain.base)
+        UNION ALL SELECT next.* FROM chain, LATERAL (SELECT typname, typbasetype FROM pg_type WHERE oid = chain.base LIMIT 1) next)
     SELECT name::text FROM chain WHERE base = 0) base
 WHERE attrelid = (SELECT oid FROM t) AND attnum > 0 AND NOT attisdropped
 ORDER BY attnum

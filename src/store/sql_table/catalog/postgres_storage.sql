@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
-tree AS (SELECT * FROM pg_class WHERE oid IN (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)))
+tree AS (SELECT * FROM pg_class WHERE oid = ANY (ARRAY(SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid))))
 SELECT (SELECT GREATEST(reltuples, -1)::bigint FROM tree WHERE oid = t.oid),
        (SELECT COALESCE(sum(pg_total_relation_size(oid)), 0)::bigint FROM tree),
        EXISTS (SELECT FROM tree WHERE relkind = 'f'),
