@@ -9,6 +9,7 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table.h"
 #include "store/store_private.h"
 
@@ -339,10 +340,17 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
                 ? dr_fail_nomem(err)
                 : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
     }
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        dr_sqldb_catalog_expect(db, json_string_value(json_array_get(name, 0)),
+                                json_string_value(json_array_get(name, 1)));
+    }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
         rc = add_sql_table(db, json_array_get(names, i), is_measured,
                            json_object_get(outline, "tables"), err);
     }
+    dr_sqldb_catalog_end();
     json_decref(names);
     dr_sqldb_close(db);
     return rc;

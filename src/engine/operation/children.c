@@ -14,6 +14,7 @@
 #include "engine/plan/builder.h"
 #include "engine/queue/children.h"
 #include "engine/step/step.h"
+#include "store/connection/sqldb_catalog.h"
 
 #define JOB_KEY "child"
 #define REPEAT_KEY "repeats"
@@ -44,9 +45,12 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
     return dr_plan_add_step(p, &step);
 }
 
+enum purpose { TO_PREVIEW, TO_RUN_AS_PREVIEWED, TO_RUN };
+
 /* `tuning` replaces the configuration's, unless it is NULL. */
 static enum dr_code prepare(const struct dr_context *context, const json_t *job,
-                            const json_t *tuning, struct dr_prepared *out, struct dr_err *err)
+                            const json_t *tuning, enum purpose purpose, struct dr_prepared *out,
+                            struct dr_err *err)
 {
     struct dr_job_rules rules = {0};
     enum dr_place place = DR_AT_NOTHING;
@@ -62,14 +66,22 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     }
     rules.defaults = tuning != NULL ? tuning : rules.defaults;
     json_t *copy = json_deep_copy(job);
-    return copy == NULL ? dr_fail_nomem(err)
-                        : dr_job_prepare(&rules, context, copy, "job", out, &place, err);
+    enum dr_code rc =
+        copy == NULL ? dr_fail_nomem(err) : dr_job_parse(&rules, copy, "job", out, err);
+    if (rc == DR_OK && out->request != NULL) {
+        out->request->is_preview = purpose == TO_PREVIEW;
+        out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
+        dr_sqldb_catalog_begin();
+        rc = dr_job_plan(&rules, context, out, &place, err);
+        dr_sqldb_catalog_end();
+    }
+    return rc;
 }
 
 enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                               struct dr_prepared *out, struct dr_err *err)
 {
-    return prepare(context, job, NULL, out, err);
+    return prepare(context, job, NULL, TO_PREVIEW, out, err);
 }
 
 bool dr_child_is_step(const struct dr_lease *lease)
@@ -190,14 +202,14 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
 }
 
 /* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
-static enum dr_code start_child(const struct call *c, const json_t *job, json_t **summary_out,
-                                struct dr_err *err)
+static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
+                                json_t **summary_out, struct dr_err *err)
 {
     struct dr_prepared p = {0};
     json_t *tuning = NULL;
     enum dr_code rc = read_tuning(c, &tuning, err);
     if (rc == DR_OK) {
-        rc = prepare(c->context, job, tuning, &p, err);
+        rc = prepare(c->context, job, tuning, purpose, &p, err);
     }
     if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
         rc = summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
@@ -238,7 +250,8 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
         rc = dr_queue_late(c->queue, c->newest.id, &late, err);
     }
     if (rc == DR_OK && (c->newest.id == 0 || (is_repeated && c->newest.items_done + late > 0))) {
-        rc = start_child(c, json_object_get(command, JOB_KEY), summary_out, err);
+        rc = start_child(c, json_object_get(command, JOB_KEY),
+                         is_repeated ? TO_RUN : TO_RUN_AS_PREVIEWED, summary_out, err);
     }
     json_decref(command);
     return rc;

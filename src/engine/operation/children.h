@@ -18,7 +18,8 @@ struct dr_child {
     const json_t *job;  /* without "archive_days", which is the parent's */
     uint64_t estimated; /* items */
     /* The job is run until nothing is due or a child finds nothing. So when the step is done,
-     * drover has looked and found nothing. It fails after DR_CHILD_ROUNDS_MAX children. */
+     * drover has looked and found nothing. It fails after DR_CHILD_ROUNDS_MAX children.
+     * Any other job needs dr_child_preview, because its rollback is not rehearsed again. */
     bool is_repeated;
 };
 /* Returns the step's number, as dr_plan_add_step does. */

@@ -212,7 +212,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     if (rc == DR_OK) {
         rc = dr_promise_check(p->plan, p->session.store, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !p->request->is_preview) {
         rc = dr_space_measure(p->plan, p->session.store, err);
     }
     return rc == DR_OK ? check_commands(p, err) : rc;

@@ -23,7 +23,8 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
 {
     struct dr_range range = *part->first_range;
     struct dr_undo_check check = {.is_recreated = part->is_dropped,
-                                  .may_rehearse = r->asked < REHEARSED_PARTS_MAX};
+                                  .may_rehearse =
+                                      !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
     range.spec = range.is_spec_of_request ? request : range.spec;
     enum dr_code rc = dr_store_check_undo(store, &range, &check, err);
     if (rc != DR_OK) {

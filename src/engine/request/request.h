@@ -65,6 +65,8 @@ struct dr_request {
     json_t *json;              /* the job as given, for the record; times normalised to seconds */
     dr_wall_ms planned_at;     /* the moment of the plan; set before the survey, 0 until then */
     bool is_dry_run;           /* the plan will not be stored; set before the survey */
+    bool is_preview;           /* of a child, for its parent's plan; set before the survey */
+    bool is_rehearsed;         /* by such a preview; set before the survey */
     const char *spelling_hint; /* the first warning about look-alike text, or NULL */
     uint32_t warning_count;
     const char *warning[DR_REQUEST_WARNINGS_MAX]; /* complete after dr_request_resolve */

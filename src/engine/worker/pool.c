@@ -11,6 +11,7 @@
 #include "engine/custody/custody.h"
 #include "engine/operation/logins.h"
 #include "engine/worker/worker_private.h"
+#include "store/connection/sqldb_spare.h"
 
 enum {
     THREADS_DEFAULT = 4,
@@ -330,6 +331,7 @@ static void wait_for_end(struct pool *p)
         if (p->config->tick != NULL) {
             p->config->tick(p->config->tick_arg);
         }
+        dr_sqldb_spare_close(false);
         (void)dr_bell_wait(&p->no_work, TICK_MS);
     }
 }
@@ -380,6 +382,7 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
         wait_for_end(p);
     }
     stop_all(p);
+    dr_sqldb_spare_close(true);
     dr_bell_close(&p->workers_gone);
     dr_bell_close(&p->chores);
     if (has_cleaner) {

@@ -15,6 +15,7 @@
 #include "engine/undo/later.h"
 #include "engine/worker/worker_private.h"
 #include "store/connection/sqldb_fence.h"
+#include "store/connection/sqldb_spare.h"
 
 enum {
     IDLE_WAIT_MS = 50,
@@ -533,7 +534,9 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
         const bool is_fenced =
             w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
         dr_sqldb_set_fence(is_fenced ? &fence : NULL);
+        dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
         rc = run_step(w, l, &undo, err);
+        dr_sqldb_spare_use(false);
         dr_sqldb_set_fence(NULL);
     }
     w->later = l->is_undo ? undo.later : NULL;

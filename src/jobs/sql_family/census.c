@@ -21,7 +21,8 @@ const char *family_census_chosen(const struct family_model *m, const struct fami
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
-static void create_set(const struct family_model *m, const struct family_table *t, enum set set)
+/* Makes it empty. */
+static void create_set(const struct family_model *m, struct family_table *t, enum set set)
 {
     struct family_db *db = m->db;
     struct dr_str columns = {0};
@@ -32,8 +33,11 @@ static void create_set(const struct family_model *m, const struct family_table *
         const char *name = t->handle.at[i]->quoted;
         dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
     }
-    family_exec(db, "DROP %sTABLE IF EXISTS %s",
-                db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "", set_name(m, t, set));
+    if ((t->sets_made & 1U << set) != 0) {
+        family_exec(db, "DROP %sTABLE %s", db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "",
+                    set_name(m, t, set));
+    }
+    t->sets_made |= 1U << set;
     family_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
                 family_take(db, &columns), t->quoted);
     if (db->rc == DR_DENIED) {
@@ -82,12 +86,15 @@ static const char *is_not_in(struct family_db *db, const struct family_columns *
 }
 
 /* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
- * were new. */
-static uint64_t extend(const struct family_model *m, const struct family_table *t, enum set set,
+ * were new. A set without rows may be missing or outdated. */
+static uint64_t extend(const struct family_model *m, struct family_table *t, enum set set,
                        const char *source, const char *condition, uint64_t *size)
 {
     struct family_db *db = m->db;
     const char *name = set_name(m, t, set);
+    if (*size == 0) {
+        create_set(m, t, set);
+    }
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
@@ -128,13 +135,25 @@ static void settle(struct family_model *m, bool is_down,
     }
 }
 
+static bool leads_to_rows(const struct family_link *l)
+{
+    return l->parent->rows > 0 && !family_link_is_empty(l);
+}
+
 static uint64_t grow_reached(struct family_model *m, struct family_table *t)
 {
     uint64_t before = t->rows;
     for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
-        if (l->action == FAMILY_DELETE && l->parent->rows > 0) {
+        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
             l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
         }
+    }
+    if (family_probe_begin(m, t, t->rows)) {
+        struct family_rows parents = {.table = t};
+        family_rows_read(
+            m->db, &parents,
+            family_text(m->db, "SELECT %s FROM %s", t->handle.text, set_name(m, t, REACHED)));
+        family_probe(m->db, &parents);
     }
     return t->rows - before;
 }
@@ -149,13 +168,14 @@ static void find_reached(struct family_model *m)
         }
         for (struct family_link *l = t->links; l != NULL; l = l->next) {
             l->rows = l->action == FAMILY_KEEP ? l->rows : 0;
+            l->is_probed = false;
         }
-        create_set(m, t, REACHED);
         if (t->seed != NULL) {
             extend(m, t, REACHED, set_name(m, t, CHOSEN), "1 = 1", &t->rows);
         }
     }
     settle(m, true, grow_reached);
+    m->has_reached = true;
 }
 
 /* A row is held if a row that is kept, or held, refers to it. */
@@ -165,7 +185,8 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
     uint64_t before = t->held;
     for (struct family_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
         const struct family_table *c = l->child;
-        if (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0)) {
+        if (family_link_is_empty(l) ||
+            (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0))) {
             continue;
         }
         const char *staying =
@@ -182,24 +203,18 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
 static void leave_out_held(struct family_model *m)
 {
     find_reached(m);
-    for (size_t i = 0; i < m->order_count; i++) {
-        if (m->order[i]->links != NULL) {
-            create_set(m, m->order[i], HELD);
-        }
-    }
     settle(m, false, grow_held);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
         uint64_t free_rows = 0;
         uint64_t copied = 0;
+        m->has_reached = m->has_reached && t->held == 0;
         if (t->seed == NULL || t->held == 0) {
             continue;
         }
         /* By way of a spare set: MariaDB would run the subquery of a DELETE once for each row. */
-        create_set(m, t, REACHED);
         extend(m, t, REACHED, set_name(m, t, CHOSEN),
                is_not_in(m->db, &t->key, &t->key, set_name(m, t, HELD), ""), &free_rows);
-        create_set(m, t, CHOSEN);
         extend(m, t, CHOSEN, set_name(m, t, REACHED), "1 = 1", &copied);
         t->kept = t->chosen - free_rows;
     }
@@ -227,7 +242,6 @@ static void choose(struct family_model *m, struct family_table *t)
     if (t->key.count == 0 || m->is_whole) {
         t->chosen = family_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
     } else {
-        create_set(m, t, CHOSEN);
         extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
     }
     if (t->restorable.sql != NULL) {
@@ -261,6 +275,16 @@ void family_census_choose(struct family_model *m)
     }
 }
 
+/* Those that meet `stays`, which all do while no row of their table goes. */
+static uint64_t count_children(const struct family_model *m, const struct family_link *l,
+                               const char *stays)
+{
+    return l->is_probed && l->child->rows == 0 && l->child->seed == NULL
+               ? l->children
+               : family_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", l->child->quoted,
+                               is_reached(m, l, NULL), stays);
+}
+
 /* A table without children needs no set. Returns the condition for its rows that stay. */
 static const char *count_leaf(const struct family_model *m, struct family_table *t)
 {
@@ -269,9 +293,8 @@ static const char *count_leaf(const struct family_model *m, struct family_table 
     size_t copy = COPY_LINK;
     t->rows = t->chosen - t->kept;
     for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
-        if (l->action == FAMILY_DELETE && l->parent->rows > 0) {
-            l->rows = family_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                    is_reached(m, l, NULL), stays);
+        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+            l->rows = count_children(m, l, stays);
             t->rows += l->rows;
             const char *parents = second_name(m, l->parent, REACHED, copy++);
             stays = family_text(db, "%s AND %s", stays,
@@ -290,7 +313,7 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
     family_leave_zone(db, m->zone);
     for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
          l = l->next_up) {
-        has_row = l->action == FAMILY_DELETE && l->parent->rows > 0 &&
+        has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&
                   family_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
     }
     return has_row;
@@ -298,17 +321,18 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
 
 void family_census_count(struct family_model *m)
 {
-    find_reached(m);
+    if (!m->has_reached) {
+        find_reached(m);
+    }
     for (size_t i = 0; i < m->table_count; i++) {
         struct family_table *t = m->table[i];
-        const char *stays =
-            t->links == NULL
-                ? count_leaf(m, t)
-                : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
+        const char *stays = t->links == NULL ? count_leaf(m, t)
+                            : t->rows == 0   ? "1 = 1"
+                                             : is_not_in(m->db, &t->key, &t->key,
+                                                         second_name(m, t, REACHED, COPY_TARGET), "");
         for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
-            if (l->action >= FAMILY_SET_NULL && l->parent->rows > 0) {
-                l->rows = family_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                        is_reached(m, l, NULL), stays);
+            if (l->action >= FAMILY_SET_NULL && leads_to_rows(l)) {
+                l->rows = count_children(m, l, stays);
             }
         }
     }

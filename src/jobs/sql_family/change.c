@@ -122,10 +122,8 @@ static bool prevent_cascades(struct family_run *r, const struct family_table *t,
  * find one where a comparison with a literal does not. */
 static bool can_skip_checks(const struct family_model *m, const struct family_table *t)
 {
-    bool can_skip = m->db->may_skip_checks && t->described->child_count > 0;
-    for (size_t i = 0; can_skip && i < m->table_count; i++) {
-        can_skip = m->table[i]->described->trigger_count == 0;
-    }
+    bool can_skip =
+        m->db->may_skip_checks && t->described->child_count > 0 && !family_has_triggers(m);
     for (const struct family_link *l = t->links; can_skip && l != NULL; l = l->next) {
         for (size_t i = 0; can_skip && l->is_declared && i < l->to.count; i++) {
             can_skip = l->to.at[i]->is_number || l->to.at[i]->described->logical == DR_LOGICAL_UUID;

@@ -31,8 +31,8 @@ static void open_server(struct family_db *db, const char *url)
                       info->version >= POSTGRES_GRANTS_SETTINGS
                           ? "has_parameter_privilege('session_replication_role', 'SET')"
                           : "current_setting('is_superuser')::bool") > 0;
-    /* Long lists of keys should be neither compiled nor turned into subqueries. */
-    family_set(db, is_postgres ? "SET jit = off"
+    /* Long lists of keys should not be turned into subqueries. */
+    family_set(db, is_postgres ? NULL
                                : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
                                  "in_predicate_conversion_threshold = 0 */");
 }

@@ -98,17 +98,32 @@ void family_follow(struct family_run *r, const struct family_link *l, const char
     }
 }
 
+static void clear_link(struct family_run *r, const struct family_link *l, const char *condition)
+{
+    if (l->action == FAMILY_DELETE && l->child->links == NULL && l->is_probed &&
+        l->children <= room_of(r)) {
+        family_delete_where(r, l->child, condition);
+    } else {
+        family_follow(r, l, condition);
+    }
+}
+
 /* Kept tables come first, since a kept row cancels the whole family. Changes come last, when fewer
  * rows are left to change. */
 static void clear_children(struct family_run *r, const struct family_rows *groups)
 {
     struct dr_str buffer = {0};
+    for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+        if (family_probe_begin(r->model, g->table, g->count) && is_going(r)) {
+            family_probe(&r->db, g);
+        }
+    }
     for (unsigned action = FAMILY_KEEP; action <= FAMILY_SET_DEFAULT; action++) {
         for (const struct family_rows *g = groups; g != NULL; g = g->next) {
             for (const struct family_link *l = g->table->links; l != NULL && is_going(r);
                  l = l->next) {
-                if (l->action == action && !is_in_cycle(l)) {
-                    family_follow(r, l, children_of(r, l, g, &buffer));
+                if (l->action == action && !is_in_cycle(l) && !family_link_is_empty(l)) {
+                    clear_link(r, l, children_of(r, l, g, &buffer));
                 }
             }
         }

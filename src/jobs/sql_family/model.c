@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "jobs/sql_family/kind.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_text/purge_spec.h"
 #include "store/sql_text/sqltext.h"
 
@@ -16,8 +17,11 @@ enum { BLOCK_BYTES = 64 * 1024 };
 struct family_table *family_model_table(struct family_model *m, const char *name)
 {
     const char *dot = strchr(name, '.');
-    struct family_table *t = family_table_find(m, m->database, name);
-    if (t == NULL && dot != NULL) {
+    struct family_table *t = json_object_get(m->qualified, name) != NULL
+                                 ? NULL
+                                 : family_table_find(m, m->database, name);
+    if (t == NULL && dot != NULL && family_ok(m->db)) {
+        (void)json_object_set(m->qualified, name, json_true());
         t = family_table_find(m, family_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
     }
     return t;
@@ -398,6 +402,27 @@ static void reach(struct family_model *m, struct family_table *t)
     if (!t->is_purged) {
         t->is_purged = true;
         m->order[m->order_count++] = t;
+        for (uint32_t i = 0; i < t->described->child_count; i++) {
+            const struct dr_sql_foreign_key *k = &t->described->child[i];
+            if (!k->is_implied && !k->is_to_partition) {
+                dr_sqldb_catalog_expect(m->db->server, k->child_schema, k->child_table);
+            }
+        }
+    }
+}
+
+/* In both ways in which family_model_table reads a name. */
+static void expect_relations(const struct family_model *m, const json_t *relations)
+{
+    for (size_t i = 0; i < json_array_size(relations); i++) {
+        const char *of = family_string(json_array_get(relations, i), "of"), *dot = strchr(of, '.');
+        dr_sqldb_catalog_expect(m->db->server, m->database,
+                                family_string(json_array_get(relations, i), "table"));
+        dr_sqldb_catalog_expect(m->db->server, m->database, of);
+        if (dot != NULL) {
+            dr_sqldb_catalog_expect(m->db->server, family_text(m->db, "%.*s", (int)(dot - of), of),
+                                    dot + 1);
+        }
     }
 }
 
@@ -452,14 +477,18 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->database = family_string(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
+    m->qualified = json_object();
     if (family_have(db, m->arena != NULL && m->entries != NULL)) {
         db->arena = m->arena;
+        dr_sqldb_catalog_begin();
         if (is_bare) {
             read_schema(m);
         } else {
+            expect_relations(m, json_object_get(job, "relations"));
             seed(m, job);
             follow(m, job);
         }
+        dr_sqldb_catalog_end();
         db->arena = scratch;
     }
     if (!family_ok(db)) {
@@ -490,6 +519,7 @@ void family_model_destroy(struct family_model *m)
     }
     json_decref(m->entries);
     json_decref(m->links);
+    json_decref(m->qualified);
     dr_str_fini(&m->slices.seed);
     dr_arena_destroy(m->arena);
     dr_free(m);

@@ -51,6 +51,8 @@ struct family_link {
     bool is_guard;    /* keeps the rows that a rollback could not put back */
     bool is_legal;    /* a guard that keeps the rows under legal holds instead */
     uint64_t rows;    /* census: rows first reached this way; FAMILY_KEEP: parents that stay */
+    bool is_probed;   /* the parents at hand have exactly `children` by it */
+    uint64_t children;
     struct family_link *next;    /* of the same parent */
     struct family_link *next_up; /* of the same child */
 };
@@ -81,6 +83,7 @@ struct family_table {
     uint64_t stamp;
     bool is_kept, is_purged;
     bool is_cyclic;
+    unsigned sets_made;                /* census: a bit for each of its temporary tables */
     size_t component;                  /* shared by the tables of one cycle */
     size_t visit, low;                 /* of the search for cycles */
     struct family_table *below;        /* on that search's stack */
@@ -117,6 +120,8 @@ struct family_model {
     bool is_whole;       /* all rows of the chosen tables go; see whole.c */
     json_t *entries;     /* owns those of the layouts */
     json_t *links;       /* NULL until a frame needs them */
+    json_t *qualified;   /* as keys: names that have turned out to be SCHEMA.TABLE */
+    bool has_reached;    /* census: the sets of reached rows are those of the chosen ones */
     bool has_holds;      /* legal holds concern one of its tables */
     bool may_miss_links; /* the server may hide foreign keys from this user */
 };
@@ -168,6 +173,21 @@ bool family_columns_have(const struct family_columns *list, const struct family_
 bool family_columns_start_with(const struct family_columns *list,
                                const struct family_columns *start);
 void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c);
+const char *family_link_index(const struct family_link *l); /* that finds its children, or NULL */
+
+/* ---- probe.c ---- */
+
+bool family_has_triggers(const struct family_model *m);
+/* Forgets the last probe of the table's links. Returns whether family_probe may follow, and pays.
+ */
+bool family_probe_begin(const struct family_model *m, const struct family_table *t,
+                        uint64_t parent_count);
+void family_probe(struct family_db *db, const struct family_rows *parents);
+
+static inline bool family_link_is_empty(const struct family_link *l)
+{
+    return l->is_probed && l->children == 0;
+}
 
 /* ---- model.c, order.c, guard.c ---- */
 

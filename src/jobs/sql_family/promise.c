@@ -4,6 +4,7 @@
 #include "jobs/sql_family/run_private.h"
 
 #include "base/json_build.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_walk/sql_sight.h"
 
 enum { FAMILIES_MAX = 3, ROWS_MAX = 200, BYTES_MAX = 4 * 1024 * 1024 };
@@ -207,6 +208,12 @@ json_t *family_promise(struct family_run *r)
     const char *obstacle = NULL;
     json_t *warnings = json_array();
     bool with_archive = !family_flag(r->job, "irreversible");
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; i < m->table_count; i++) {
+        if (m->table[i]->rows > 0 || is_changed(m->table[i])) {
+            dr_sqldb_catalog_expect(m->db->server, m->table[i]->schema, m->table[i]->name);
+        }
+    }
     for (size_t i = 0; i < m->table_count; i++) {
         const char *own =
             with_archive ? check_table(m->db, m->table[i], family_flag(r->job, "drop_when_empty"))
@@ -218,9 +225,10 @@ json_t *family_promise(struct family_run *r)
             warn_of_misfits(m, m->table[i], &warnings);
         }
     }
-    if (with_archive && obstacle == NULL && root != NULL && family_ok(m->db)) {
+    if (with_archive && !r->is_rehearsed && obstacle == NULL && root != NULL && family_ok(m->db)) {
         obstacle = rehearse(r, root, &warnings);
     }
+    dr_sqldb_catalog_end();
     return json_pack("{s:o, s:I, s:o*}", "warnings", warnings, "rehearsed",
                      (json_int_t)(obstacle == NULL ? r->frame.item_count : 0), "obstacle",
                      obstacle == NULL ? NULL : json_string(obstacle));

@@ -82,6 +82,7 @@ struct family_run {
     enum family_step step;
     json_t *job, *command;
     bool with_archive;
+    bool is_rehearsed; /* in a survey: the request's */
     struct family_model *model;
     dr_mono_ms model_until;
     /* collected keys */

@@ -27,27 +27,6 @@ static const char *names_of(struct family_db *db, const struct family_columns *l
     return family_take(db, &text);
 }
 
-/* An index that starts with all the columns, or consists of some of them and is the key. */
-static const char *index_of(const struct family_link *l)
-{
-    for (const struct family_index *index = l->child->indexes; index != NULL; index = index->next) {
-        size_t used = 0;
-        for (size_t i = 0; i < index->columns.count; i++) {
-            const struct family_column *c = index->columns.at[i];
-            if (family_columns_have(&l->from, c)) {
-                used++;
-            } else if (json_object_get(l->when_values, c->name) == NULL) {
-                break;
-            }
-        }
-        if (used == l->from.count ||
-            (used > 0 && used == l->child->key.count && index->columns.at == l->child->key.at)) {
-            return index->described->name;
-        }
-    }
-    return NULL;
-}
-
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
 static const char *with_backticks(struct family_db *db, const char *sql)
 {
@@ -102,7 +81,7 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
     static const char *const actions[] = {"keep", "delete", "set null", "set default"};
     struct family_db *db = tree->db;
     for (const struct family_link *l = t->links; l != NULL; l = l->next) {
-        const char *index = index_of(l);
+        const char *index = family_link_index(l);
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
@@ -252,7 +231,7 @@ static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
-    struct family_run r = {.job = job, .step = FAMILY_ERASE};
+    struct family_run r = {.job = job, .step = FAMILY_ERASE, .is_rehearsed = request->is_rehearsed};
     struct family_db *db = &r.db;
     family_db_open(db, request->store_url);
     db->holds = dr_store_legal_holds(store);

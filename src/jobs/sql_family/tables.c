@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "store/connection/sqldb_catalog.h"
 
 bool family_columns_have(const struct family_columns *list, const struct family_column *c)
 {
@@ -225,5 +226,29 @@ struct family_rows family_table_names(const struct family_model *m, const char *
                                .type = DR_V_TEXT, .data = texts[i], .len = strlen(texts[i])});
     }
     family_rows_read(m->db, &rows, m->db->sql->tables);
+    for (size_t i = 0; i < rows.count && i < FAMILY_TABLES_MAX; i++) {
+        dr_sqldb_catalog_expect(m->db->server, m->database, family_cell(rows.at[i]));
+    }
     return rows;
+}
+
+/* An index that starts with all the columns, or consists of some of them and is the key. */
+const char *family_link_index(const struct family_link *l)
+{
+    for (const struct family_index *index = l->child->indexes; index != NULL; index = index->next) {
+        size_t used = 0;
+        for (size_t i = 0; i < index->columns.count; i++) {
+            const struct family_column *c = index->columns.at[i];
+            if (family_columns_have(&l->from, c)) {
+                used++;
+            } else if (json_object_get(l->when_values, c->name) == NULL) {
+                break;
+            }
+        }
+        if (used == l->from.count ||
+            (used > 0 && used == l->child->key.count && index->columns.at == l->child->key.at)) {
+            return index->described->name;
+        }
+    }
+    return NULL;
 }

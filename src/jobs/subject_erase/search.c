@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/url.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/connection/sqldb_catalog.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SITES_MAX = 10000 };
 
@@ -303,7 +304,9 @@ void subject_search_run(struct subject_search *s)
     for (uint32_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         add_place(s, s->map->place[i]);
     }
+    dr_sqldb_catalog_begin();
     subject_tables_describe(s);
+    dr_sqldb_catalog_end();
     subject_links_follow(s);
     subject_people_resolve(s);
     s->lasting_warnings = json_array_size(s->warnings);

@@ -9,6 +9,8 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/children.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "store/connection/sqldb_catalog.h"
+#include "store/connection/sqldb_spare.h"
 
 struct preparer {
     struct dr_request *request;
@@ -371,7 +373,12 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .warnings = json_object(),
                          .databases = json_object(),
                          .was_erased = dr_calloc(json_array_size(e->people) + 1, sizeof(bool))};
+    dr_sqldb_spare_use(true);
+    dr_sqldb_catalog_begin();
     prepare(&p, has_holds);
+    dr_sqldb_catalog_end();
+    dr_sqldb_spare_use(false);
+    dr_sqldb_spare_close(true);
     dr_free(p.was_erased);
     json_decref(p.recalled);
     json_decref(p.databases);

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/named.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/connection/sqldb_catalog.h"
 
 enum { NAME_BYTES = 256 };
 
@@ -153,6 +154,19 @@ static bool describe_named(struct subject_search *s, const struct subject_site *
     return subject_check(s, site, rc) && *out != NULL;
 }
 
+/* The places that name their tables as `site` does. */
+static void expect_places(const struct subject_search *s, const struct subject_site *site,
+                          const char *schema)
+{
+    for (size_t i = site->index; site->root == site && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->site[i]->place;
+        if (strcmp(p->url, site->place->url) == 0 &&
+            (p->database == NULL || strcmp(p->database, schema) == 0)) {
+            dr_sqldb_catalog_expect(site->db, schema, p->table);
+        }
+    }
+}
+
 static void describe_place(struct subject_search *s, struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
@@ -165,7 +179,10 @@ static void describe_place(struct subject_search *s, struct subject_site *site)
                                               : dr_sqldb_info(site->db)->schema;
     if (schema == NULL || schema[0] == '\0') {
         subject_fail(s, DR_INPUT, "%s: name its \"database\"", p->where);
-    } else if (describe_named(s, site, schema, p->table, &site->table)) {
+        return;
+    }
+    expect_places(s, site, schema);
+    if (describe_named(s, site, schema, p->table, &site->table)) {
         check_columns(s, site);
     }
 }
@@ -242,6 +259,16 @@ static void add_relation(struct subject_search *s, const struct subject_site *si
     add_reference(s, r);
 }
 
+static void expect_children(const struct subject_site *site, const struct dr_sql_table *parent)
+{
+    for (uint32_t i = 0; i < parent->child_count; i++) {
+        if (parent->child[i].root_table == NULL) {
+            dr_sqldb_catalog_expect(site->db, parent->child[i].child_schema,
+                                    parent->child[i].child_table);
+        }
+    }
+}
+
 /* `site` is the place from which the table was reached. */
 static void add_foreign_keys(struct subject_search *s, const struct subject_site *site,
                              const struct dr_sql_table *parent)
@@ -276,7 +303,13 @@ static void add_references(struct subject_search *s, const struct subject_site *
         return;
     }
     s->table[entry].is_followed = true;
+    expect_children(site, t);
     add_foreign_keys(s, site, t);
+    for (size_t i = 0; subject_ok(s) && i < s->reference_count; i++) {
+        if (s->reference[i].parent == t && subject_role_owns(s, &s->reference[i])) {
+            expect_children(site, s->reference[i].table);
+        }
+    }
     for (size_t i = 0, count = s->reference_count; subject_ok(s) && i < count; i++) {
         if (s->reference[i].parent == t && subject_role_owns(s, &s->reference[i])) {
             add_references(s, site, s->reference[i].table);

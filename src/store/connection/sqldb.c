@@ -10,8 +10,10 @@
 #include "base/build.h"
 #include "base/named.h"
 #include "base/text.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/connection/sqldb_enclose.h"
 #include "store/connection/sqldb_fence.h"
+#include "store/connection/sqldb_spare.h"
 #include "store/connection/sqldb_url.h"
 #include "store/sql_text/sqltext.h"
 
@@ -33,7 +35,8 @@ struct dr_sqldb {
     enum tx_state tx;
     enum dr_code gone_code;
     dr_sqldb_watch_fn watch;
-    json_t *watched; /* its state; NULL: there is none */
+    json_t *watched;           /* its state; NULL: there is none */
+    struct sqldb_spare opened; /* how `impl` was opened */
 };
 
 static enum dr_code fail_missing(struct dr_err *err, const char *part)
@@ -116,12 +119,17 @@ static void undo_transaction(struct dr_sqldb *db)
 
 static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 {
-    struct dr_sqldb_info info = {0};
     disconnect(db);
-    enum dr_code rc = db->driver->open(db->url, &db->impl, &info, err);
+    db->opened = (struct sqldb_spare){.driver = db->driver, .opened_at = dr_mono_now()};
+    const enum dr_code rc =
+        sqldb_spare_take(db->url, &db->opened)
+            ? DR_OK
+            : db->driver->open(db->url, &db->opened.impl, &db->opened.info, err);
     if (rc != DR_OK) {
         return rc;
     }
+    const struct dr_sqldb_info info = db->opened.info;
+    db->impl = db->opened.impl;
     if (db->database == NULL) {
         db->database = dr_strdup(info.database);
         db->schema = dr_strdup(info.schema);
@@ -279,12 +287,19 @@ void dr_sqldb_close(struct dr_sqldb *db)
         return;
     }
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
-    disconnect(db);
+    if (db->impl != NULL && !db->is_borrowed && !sqldb_spare_keep(db->url, &db->opened)) {
+        disconnect(db);
+    }
     dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
     dr_free(db->schema);
     json_decref(db->watched);
     dr_free(db);
+}
+
+const char *sqldb_url_of(const struct dr_sqldb *db)
+{
+    return db->url;
 }
 
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db)

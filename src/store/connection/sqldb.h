@@ -192,6 +192,7 @@ struct dr_sqldb_driver {
                         uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                         struct dr_err *err);
     bool (*is_alive)(void *impl);
+    bool (*reset)(void *impl); /* whether the session is like a new one again; may be NULL */
     enum dr_code (*pipe)(void *source, void *const *target, const char *const *into,
                          uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                          struct dr_sqldb_piped *out, struct dr_err *err);

@@ -2,6 +2,7 @@
 /* Opens and closes connections to PostgreSQL, and sets up their sessions. */
 #include <assert.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "store/postgres/postgres_private.h"
@@ -15,12 +16,14 @@ enum {
 
 /* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
  * the limit instead. */
-static const char session_setup[] =
-    "SET TimeZone = 'UTC';\nSET DateStyle = 'ISO';\nSET IntervalStyle = 'postgres';\n"
-    "SET extra_float_digits = 3;\nSET bytea_output = 'hex';\nSET xmloption = 'content';\n"
-    "SET lc_monetary = 'C';\nSET standard_conforming_strings = on;\nSET array_nulls = on;\n"
-    "SET default_transaction_isolation = 'read committed';\nSET statement_timeout = 0;\n"
-    "SET client_min_messages = error";
+static const char *const settings[][2] = {
+    {"TimeZone", "UTC"},           {"DateStyle", "ISO"},
+    {"IntervalStyle", "postgres"}, {"extra_float_digits", "3"},
+    {"bytea_output", "hex"},       {"xmloption", "content"},
+    {"lc_monetary", "C"},          {"standard_conforming_strings", "on"},
+    {"array_nulls", "on"},         {"default_transaction_isolation", "read committed"},
+    {"statement_timeout", "0"},    {"client_min_messages", "error"},
+};
 
 /* A pooler greets its clients with a process id of its own. */
 static enum dr_code note_pooler(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
@@ -43,29 +46,70 @@ static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t
     return c->database == NULL || c->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+/* One statement makes all settings, except through a pooler: session.c must see each SET. */
+static void add_setting(const struct pg_conn *c, const char *name, const char *value,
+                        struct dr_str *sql)
+{
+    if (c->is_pooled) {
+        dr_str_addf(sql, "%sSET %s = '%s'", sql->len > 0 ? ";\n" : "", name, value);
+    } else {
+        dr_str_addf(sql, "%s pg_catalog.set_config('%s', '%s', false)",
+                    sql->len > 0 ? "," : "SELECT", name, value);
+    }
+}
+
+/* Releases `sql`. */
+static enum dr_code run_settings(struct pg_conn *c, struct dr_str *sql, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    const enum dr_code rc = sql->is_short
+                                ? dr_fail_nomem(err)
+                                : postgres_run(c, sql->data, NULL, 0, &affected, NULL, NULL, err);
+    dr_str_fini(sql);
+    return rc;
+}
+
+static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
+{
+    char lock_time[16];
+    struct dr_str sql = {0};
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        add_setting(c, settings[i][0], settings[i][1], &sql);
+    }
+    (void)snprintf(lock_time, sizeof lock_time, "%us", c->lock_s);
+    add_setting(c, "lock_timeout", lock_time, &sql);
+    if (PQserverVersion(c->pq) >= VERSION_JIT) {
+        add_setting(c, "jit", "off", &sql); /* compiling takes longer than a batch */
+    }
+    if (c->checks_client) {
+        add_setting(c, "client_connection_check_interval", "5s", &sql);
+    }
+    const enum dr_code rc = run_settings(c, &sql, err);
+    if (rc != DR_OK || c->search_path == NULL) {
+        return rc;
+    }
+    dr_str_addf(&sql, "SET search_path = %s", c->search_path);
+    return run_settings(c, &sql, err);
+}
+
 static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
     uint64_t affected = 0;
-    struct dr_str sql = {0};
-    dr_str_addf(&sql, "%s;\nSET lock_timeout = '%us'", session_setup, dr_sqldb_url_lock_s(u));
-    if (PQserverVersion(c->pq) >= VERSION_JIT) {
-        dr_str_add(&sql, ";\nSET jit = off"); /* compiling takes longer than a batch */
+    c->lock_s = dr_sqldb_url_lock_s(u);
+    if (u->search_path != NULL && (c->search_path = dr_strdup(u->search_path)) == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (u->search_path != NULL) {
-        dr_str_addf(&sql, ";\nSET search_path = %s", u->search_path);
-    }
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0,
-                                                  &affected, note_pooler, c, err);
+    enum dr_code rc = postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0, &affected,
+                                   note_pooler, c, err);
     if (rc == DR_OK) {
-        rc = postgres_run(c, sql.data, NULL, 0, &affected, NULL, NULL, err);
+        rc = make_settings(c, err);
     }
     /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
      * that, which is harmless. */
     if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
         enum dr_code checked = postgres_run(c, "SET client_connection_check_interval = '5s'", NULL,
                                             0, &affected, NULL, NULL, NULL);
-        (void)checked;
+        c->checks_client = checked == DR_OK;
     }
     if (rc == DR_OK) {
         rc = postgres_run(
@@ -77,7 +121,6 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
     }
-    dr_str_fini(&sql);
     return rc;
 }
 
@@ -92,6 +135,7 @@ static void close_conn(void *impl)
     }
     dr_free(c->database);
     dr_free(c->schema);
+    dr_free(c->search_path);
     dr_str_fini(&c->settings);
     dr_str_fini(&c->settings_at_begin);
     dr_str_fini(&c->settings_at_savepoint);
@@ -156,6 +200,16 @@ static bool is_conn_alive(void *impl)
     return !c->is_lost;
 }
 
+static bool reset_conn(void *impl)
+{
+    struct pg_conn *c = impl;
+    uint64_t affected = 0;
+    return !c->is_pooled && !c->is_read_only && is_conn_alive(c) &&
+           PQtransactionStatus(c->pq) == PQTRANS_IDLE &&
+           postgres_run(c, "DISCARD ALL", NULL, 0, &affected, NULL, NULL, NULL) == DR_OK &&
+           make_settings(c, NULL) == DR_OK;
+}
+
 static struct dr_sqldb_refusal *last_refusal(void *impl)
 {
     return &((struct pg_conn *)impl)->refusal;
@@ -168,6 +222,7 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
         .close = close_conn,
         .run = postgres_run,
         .is_alive = is_conn_alive,
+        .reset = reset_conn,
         .pipe = postgres_pipe,
         .feed = postgres_feed,
         .refusal = last_refusal,

@@ -22,7 +22,9 @@ struct pg_conn {
     char *schema;
     struct dr_sqldb_refusal refusal;
     bool needs_no_transaction; /* why the last statement failed */
-    bool is_read_only, is_pooled;
+    char *search_path;         /* of the URL, or NULL */
+    unsigned lock_s;
+    bool is_read_only, is_pooled, checks_client;
     bool has_temporary; /* pooled: this transaction has made a temporary table */
     /* Pooled: SET LOCAL statements, each ended by a NUL, and what a rollback returns to. */
     struct dr_str settings, settings_at_begin, settings_at_savepoint;

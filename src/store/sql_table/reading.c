@@ -26,6 +26,7 @@
 #include <text/store/sql_table/catalog/sqlite_table.sql.h>
 #include <text/store/sql_table/catalog/sqlite_triggers.sql.h>
 
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
 enum { PARAMS_MAX = 4 };
@@ -92,7 +93,7 @@ void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *sch
         const char *text = count % 2 == 0 ? schema : name;
         param[count++] = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     }
-    r->rc = dr_sqldb_query(r->db, sql, param, count, take_row, &asking, r->err);
+    r->rc = dr_sqldb_catalog_query(r->db, sql, param, count, take_row, &asking, r->err);
 }
 
 void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)

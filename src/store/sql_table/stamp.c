@@ -6,6 +6,7 @@
 #include <text/store/sql_table/catalog/postgres_stamp.sql.h>
 
 #include "base/hash.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
 static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema, const char *name,
@@ -13,7 +14,7 @@ static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema
 {
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                      {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
-    return dr_sqldb_query(db, sql, param, 2, row, arg, err);
+    return dr_sqldb_catalog_query(db, sql, param, 2, row, arg, err);
 }
 
 static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const char *name,

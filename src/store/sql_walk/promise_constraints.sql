@@ -2,7 +2,8 @@
 -- The constraints that an existing row may break: those that are NOT VALID, and checks that read the clock.
 -- Each row has a name, and a condition that is true if the row of the caller's table meets the constraint.
 WITH target AS (
-    SELECT ?::text::regclass::oid AS oid, ?::text AS alias
+    SELECT to_regclass(quoted)::oid AS oid, COALESCE(NULLIF(given, ''), quoted) AS alias
+    FROM (SELECT format('%I.%I', ?::text, ?::text), ?::text) names(quoted, given)
 ), parts AS (
     SELECT oid FROM target UNION SELECT p.relid::oid FROM target, pg_catalog.pg_partition_tree(target.oid) p
 ), doubtful AS (

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <text/store/sql_walk/promise_constraints.sql.h>
 
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table.h"
 #include "store/sql_text/sqltext.h"
 
@@ -121,9 +122,10 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
     const char *reason = NULL;
     enum dr_code rc = begin_terms(&terms, t, out, err);
     if (rc == DR_OK && is_postgres(t->db)) {
-        const struct dr_value param[] = {text_value(terms.quoted),
-                                         text_value(t->alias != NULL ? t->alias : terms.quoted)};
-        rc = dr_sqldb_query(t->db, promise_constraints_sql, param, 2, take_constraint, &terms, err);
+        const struct dr_value param[] = {text_value(t->schema), text_value(t->table),
+                                         text_value(t->alias != NULL ? t->alias : "")};
+        rc = dr_sqldb_catalog_query(t->db, promise_constraints_sql, param, 3, take_constraint,
+                                    &terms, err);
         reason =
             dr_arena_printf(t->arena, "the server would not take them back under constraint %s",
                             dr_str_text(&terms.names));
@@ -168,13 +170,14 @@ enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
     struct terms terms;
     enum dr_code rc = begin_terms(&terms, t, out, err);
     if (rc == DR_OK && is_postgres(t->db)) {
-        const struct dr_value name = text_value(terms.quoted);
-        rc = dr_sqldb_query(
+        const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
+        rc = dr_sqldb_catalog_query(
             t->db,
             "SELECT quote_ident(a.attname) FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type "
-            "y ON y.oid = a.atttypid WHERE a.attrelid = ?::text::regclass AND a.attnum > 0 AND NOT "
-            "a.attisdropped AND 'oid'::regtype IN (y.oid, y.typbasetype) ORDER BY a.attnum",
-            &name, 1, take_object_column, &terms, err);
+            "y ON y.oid = a.atttypid WHERE a.attrelid = to_regclass(format('%I.%I', ?::text, "
+            "?::text)) AND a.attnum > 0 AND NOT a.attisdropped AND 'oid'::regtype IN (y.oid, "
+            "y.typbasetype) ORDER BY a.attnum",
+            param, 2, take_object_column, &terms, err);
     }
     const char *reason = dr_arena_printf(
         t->arena,

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the catalog for many tables in few statements. On the thread of the connection. */
+#ifndef DR_STORE_CONNECTION_SQLDB_CATALOG_H
+#define DR_STORE_CONNECTION_SQLDB_CATALOG_H
+
+#include "store/connection/sqldb.h"
+
+/* Between these two, the calling thread remembers the answers of dr_sqldb_catalog_query for each
+ * URL, and so misses migrations. Commit no change meanwhile. They may be nested. */
+void dr_sqldb_catalog_begin(void);
+void dr_sqldb_catalog_end(void);
+/* Says that the table will be asked about. PostgreSQL then answers each query for all such tables
+ * at once. For every table, no answer is older than that to the first query since the beginning. */
+void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char *name);
+/* As dr_sqldb_query. The first two parameters are the texts that name a schema and a table, and
+ * `sql` has no other question mark before them. */
+DR_MUST enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
+                                            const struct dr_value *param, uint32_t param_count,
+                                            dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+
+const char *sqldb_url_of(const struct dr_sqldb *db); /* sqldb.c; NULL for a wrapped connection */
+
+#endif

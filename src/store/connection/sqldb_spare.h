@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Spare connections. An operation of many small jobs would spend most of its time on logging in to
+ * PostgreSQL, so there a closed connection is reset and serves the next one. Any thread. */
+#ifndef DR_STORE_CONNECTION_SQLDB_SPARE_H
+#define DR_STORE_CONNECTION_SQLDB_SPARE_H
+
+#include "base/clock.h"
+#include "store/connection/sqldb.h"
+
+/* Whether the calling thread keeps and takes spare connections. */
+void dr_sqldb_spare_use(bool is_on);
+/* Closes those that are too old to be taken, or all. */
+void dr_sqldb_spare_close(bool takes_all);
+
+/* ---- for sqldb.c ---- */
+
+struct sqldb_spare {
+    const struct dr_sqldb_driver *driver;
+    void *impl;
+    struct dr_sqldb_info info; /* as the driver gave it */
+    dr_mono_ms opened_at;
+};
+bool sqldb_spare_take(const char *url, struct sqldb_spare *out);
+/* If this returns true, the connection is no longer the caller's. */
+bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare);
+
+#endif
