@@ -41,8 +41,12 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
         rc = dr_fail(err, DR_USAGE, "a report is about one person; give each identity once");
     }
     if (rc == DR_OK) {
+        struct dr_err why = {0};
+        if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
+            dr_cli_say(c, "warning: earlier archives are not searched: %s", why.msg);
+        }
         c->place = DR_AT_STORE;
-        rc = dr_subject_service()->find(map, *people_out, detail, out, err);
+        rc = dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
     }
     dr_subject_map_destroy(map);
     json_decref(given);

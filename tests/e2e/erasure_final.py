@@ -284,6 +284,18 @@ def a_person_who_is_only_in_archives_stays_there(site):
 
 
 @case("sqlite")
+def find_and_export_use_archives_as_the_plan_does(site):
+    shop = Shop(site)
+    words = ("--map", shop.map, f"email={ANN}")
+    shutil.rmtree(shop.vault.data)
+    assert shop.json("subject", "find", *words)["found"] == 1 and not shop.vault.data.exists()
+    shop.purge("users", "id = 7", "--with-children")
+    for answer in (shop.json("subject", "erase", *words, "--dry-run")["layout"], shop.json("subject", "find", *words),
+                   shop.json("subject", "export", *words)):
+        assert {one["place"] for one in answer["places"] if one["count"]} == {"invoices", "letters"}
+
+
+@case("sqlite")
 def a_person_whom_no_store_has_is_recorded_too(site):
     shop = Shop(site)
     letters = shop.purge("letters", "year < 2020")

@@ -47,6 +47,8 @@ DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
 /* Adds to the records what only archives know of their people. Call it before an archive goes. It
  * reads every archive that can have such identifiers, once for each erasure. */
 DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
+/* Whether any operation has an archive that dr_erasure_recollect might read. */
+DR_MUST enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err);
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
  */

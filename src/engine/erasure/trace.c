@@ -43,6 +43,19 @@ bool erasure_may_have_items(const struct dr_op *op)
            op->source_op == 0 && op->started_at != 0 && !op->has_children;
 }
 
+static enum dr_code note_archive(void *has_any, const struct dr_op *op,
+                                 DR_UNUSED struct dr_err *err)
+{
+    *(bool *)has_any |= erasure_may_have_items(op);
+    return DR_OK;
+}
+
+enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err)
+{
+    *has_out = false;
+    return dr_each_op(q, note_archive, has_out, err);
+}
+
 struct gift {
     struct erasure_marks *marks;
     json_t *plain;

@@ -8,22 +8,24 @@
 #include "engine/kind.h"
 #include "engine/subject/map.h"
 
+struct dr_queue;
+
 enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
 
 enum dr_subject_detail {
     DR_SUBJECT_COUNTS,
-    DR_SUBJECT_RECORD, /* adds "record", as engine/erasure/erasure.h describes it */
-    DR_SUBJECT_ITEMS,  /* adds "items" to each place */
+    DR_SUBJECT_ITEMS, /* adds "items" to each place */
 };
 
 struct dr_subject_service {
     const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
-    /* Looks everywhere. `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
+    /* Looks everywhere, also by the identifiers in the archives of `q`, which may be NULL.
+     * `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
      *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "refused": [POSITION],
      *    "others": N, "warnings": [TEXT],
      *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
-    enum dr_code (*find)(const struct dr_subject_map *map, const json_t *people,
+    enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
 };
 

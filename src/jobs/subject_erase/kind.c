@@ -180,16 +180,21 @@ const struct dr_kind dr_subject_erase_kind = {
 
 /* ---- for the commands that only look ---- */
 
-static enum dr_code find(const struct dr_subject_map *map, const json_t *people,
+static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err)
 {
-    struct subject_search s = {
-        .map = map, .people = people, .wants_items = detail == DR_SUBJECT_ITEMS};
+    struct subject_search s = {.map = map,
+                               .people = people,
+                               .wants_items = detail == DR_SUBJECT_ITEMS,
+                               .keeps_connections = true};
+    struct subject_archives archives = {0};
     subject_search_run(&s);
-    *out = subject_ok(&s) ? subject_search_json(&s) : NULL;
-    if (subject_ok(&s) && detail == DR_SUBJECT_RECORD) {
-        dr_json_put(out, "record", subject_record(&s));
+    if (subject_ok(&s) && q != NULL) {
+        subject_archives_ask(&s, q, &archives);
     }
+    subject_archives_fini(&s, &archives);
+    subject_tables_close(&s);
+    *out = subject_ok(&s) ? subject_search_json(&s) : NULL;
     const enum dr_code rc = subject_have(&s, *out != NULL) ? DR_OK : s.rc;
     if (rc != DR_OK && err != NULL) {
         *err = s.err;

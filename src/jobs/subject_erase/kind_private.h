@@ -41,6 +41,17 @@ struct subject_erasure {
     uint64_t cleared;                     /* other rows that lose a reference */
 };
 
+/* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
+struct subject_archives {
+    json_t *databases; /* their ids, by URL */
+    json_t *recalled;  /* for subject_search.recalled */
+};
+/* Repeats a search that has succeeded and kept its connections, if archives know more. */
+void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct subject_archives *a);
+/* subject_record, with the ids of the databases. */
+json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a);
+void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
+
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);

@@ -15,9 +15,8 @@ struct preparer {
     struct subject_erasure *erasure;
     struct subject_search *search;
     const struct dr_context *context;
-    json_t *warnings;  /* as keys */
-    json_t *databases; /* their ids, by URL */
-    json_t *recalled;
+    json_t *warnings; /* as keys */
+    struct subject_archives archives;
     bool *was_erased; /* of each person: by an erasure that can still be rolled back */
 };
 
@@ -212,25 +211,6 @@ static void add_all_steps(struct preparer *p)
     dr_free(is_last);
 }
 
-/* An older archive may have reached the same database by another URL. */
-static void identify_stores(struct subject_search *s, json_t *known, const json_t *places)
-{
-    for (size_t i = 0; subject_ok(s) && i < json_array_size(places); i++) {
-        json_t *place = json_array_get(places, i);
-        const char *url = json_string_value(json_object_get(place, "store"));
-        struct dr_store_identity identity = {0};
-        struct dr_store *store = NULL;
-        struct dr_err ignored = {0};
-        if (json_object_get(known, url) == NULL) {
-            const bool is_known = dr_store_open(url, &store, &ignored) == DR_OK &&
-                                  dr_store_identify(store, NULL, &identity, &ignored) == DR_OK;
-            subject_put(s, known, url, json_string_nocheck(is_known ? identity.database : ""));
-            dr_store_close(store);
-        }
-        subject_put(s, place, "database_id", json_incref(json_object_get(known, url)));
-    }
-}
-
 /* A command that is typed again after a crash would miss what only the erased items led to. */
 static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasure *e,
                                  struct dr_err *err)
@@ -248,37 +228,6 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
                    " erases person %zu of this request and has not ended; finish it "
                    "with drover run %" PRId64 ", or roll it back",
                    op.id, person + 1, op.id);
-}
-
-static json_t *make_record(const struct preparer *p)
-{
-    struct subject_search *s = p->search;
-    json_t *record = subject_ok(s) ? subject_record(s) : NULL;
-    identify_stores(s, p->databases, json_object_get(record, "places"));
-    return record;
-}
-
-/* Searches again if the archives of earlier operations know further identifiers. */
-static void ask_archives(struct preparer *p)
-{
-    struct subject_search *s = p->search;
-    json_t *record = make_record(p);
-    bool has_unread = false;
-    if (subject_ok(s)) {
-        s->rc = dr_erasure_recollect(p->context->queue, record, &p->recalled, &has_unread, &s->err);
-    }
-    s->recalled = p->recalled;
-    if (subject_ok(s) && json_object_size(s->recalled) > 0) {
-        subject_search_repeat(s);
-    }
-    if (has_unread) {
-        s->site[0]->is_partial = true;
-        subject_push(
-            s, s->warnings,
-            json_string(
-                "an earlier archive could not be read, so what only it leads to is not found"));
-    }
-    json_decref(record);
 }
 
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
@@ -301,7 +250,7 @@ static json_t *record_new_people(struct preparer *p)
         is_repeat = is_repeat && is_old && is_idle;
     }
     s->people = people;
-    json_t *record = make_record(p);
+    json_t *record = subject_archives_record(s, &p->archives);
     s->people = all;
     if (is_repeat) {
         (void)json_object_clear(json_object_get(record, "identifiers"));
@@ -328,7 +277,7 @@ static void prepare(struct preparer *p, bool has_holds)
         subject_search_run(s);
     }
     if (subject_ok(s) && has_queue && !e->is_replay) {
-        ask_archives(p);
+        subject_archives_ask(s, p->context->queue, &p->archives);
     }
     subject_tables_close(s);
     if (subject_ok(s)) {
@@ -340,7 +289,6 @@ static void prepare(struct preparer *p, bool has_holds)
     if (subject_ok(s) && e->received_ms != 0) {
         subject_put(s, p->request->erasure, "received_ms", json_integer(e->received_ms));
     }
-    s->recalled = NULL;
 }
 
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
@@ -369,12 +317,10 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .search = s,
                          .context = context,
                          .warnings = json_object(),
-                         .databases = json_object(),
                          .was_erased = dr_calloc(json_array_size(e->people) + 1, sizeof(bool))};
     prepare(&p, has_holds);
     dr_free(p.was_erased);
-    json_decref(p.recalled);
-    json_decref(p.databases);
+    subject_archives_fini(s, &p.archives);
     json_decref(p.warnings);
     if (!subject_ok(s) && err != NULL) {
         *err = s->err;
