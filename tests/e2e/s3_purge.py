@@ -13,6 +13,7 @@ import traceback
 import xml.etree.ElementTree as ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+from redis_site import wait_until  # noqa: E402
 from s3_client import send  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
@@ -135,6 +136,30 @@ def every_version_goes_and_comes_back_despite_a_kill(s):
     assert set(s.objects()) == {"42/other"}
     s.roll_back()
     assert {name: history[:len(before[name])] for name, history in s.objects().items()} == before
+
+
+@case
+def the_current_version_is_current_again_although_an_older_one_predates_versioning(s):
+    s.bucket = f"late-{os.getpid()}"
+    send("PUT", f"/{s.bucket}")
+    s.put("contract", b"draft")
+    second = int(time.time())
+    wait_until(lambda: int(time.time()) > second)  # a listing has whole seconds
+    send("PUT", f"/{s.bucket}", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+         versioning="")
+    s.put("contract", b"signed")
+    s.purge()
+    assert s.objects() == {}
+    s.roll_back()
+    assert send("GET", f"/{s.bucket}/{s.top}contract")[1] == b"signed" and len(s.objects()["contract"]) == 2
+
+
+@case
+def a_leading_slash_does_not_select_the_name_without_it(s):
+    s.put("4/photo")
+    for option, name in ("--prefix", "4"), ("--object", "4/photo"):
+        s.purge(option, f"/{s.top}{name}", prefix=None, code=INPUT)
+    assert set(s.objects()) == {"4/photo"}
 
 
 @case
