@@ -33,6 +33,7 @@ static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item
         const char *path = json_object_iter_key(json_object_iter(json_object_get(place, "match")));
         if (erasure_item_fits(&item, m, place)) {
             is_theirs = is_theirs || erasure_place_does(place, "delete");
+            is_shared = is_shared || erasure_item_names_other(&item, m, place);
         } else if (json_object_get(place, "table") != NULL && !erasure_place_does(place, "clear") &&
                    erasure_place_has_table(place, item.row->table) && path != NULL &&
                    erasure_item_has(&item, path)) {

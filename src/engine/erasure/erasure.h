@@ -12,18 +12,20 @@
  *
  *   {"people": 1, "received_ms": 1700000000000,                            received_ms is optional
  *    "identifiers": {"email": ["ann@example.com"], "users.id": ["42"]},    strings or integers
+ *    "shared": {"users.avatar": ["default.png"]},                          optional
  *    "places": [{"name": "users", "store": "postgresql://...", "database_id": "...",
  *                "table": "public.users", "action": "delete",
  *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
  *
+ * - shared: values that somebody else has too. Archives never make them identifiers.
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
  * - table: a table or collection, with or without its schema; none for keys and objects.
  * - action: delete, mask, keep, or clear: the row is somebody else's, and only gets NULL in the
  *   columns that are the keys of `clears`.
  * - agrees: {COLUMN: IDENTITY}, where a person's row is matched by its key; optional. If the row
- * has such values and the record has too, one must be the same. Otherwise the key was given out
- * again.
+ *   has such values and the record has too, one must be the same. Otherwise the row is somebody
+ *   else's. Also for an identity that two people may have, such as a phone number.
  * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
  *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
  *   byte, and \ quotes the next character. Alternatives are further places.
@@ -32,6 +34,13 @@
  *   must then be a value of the identifier whose name is their names joined likewise.
  * - gives: the columns of a matching row whose values are identifiers too; optional. The record
  *   finds the values that only archives have, so their list may be empty.
+ * - shares: the part of `gives` whose values need not be unique.
+ * - person: whether each item is a person. If it is missing, that holds for the first place's name.
+ * - distance: how far the match is from the people. Without it, an item has no other owner.
+ * - owner: another value in `match` names another owner. With true, that counts against every match
+ *   that is not nearer; with the name of an identity, only against matches by that identity.
+ * - sharing: "erase" or "keep", if the map decides on items with another owner.
+ * - needs_parent: `match` is a foreign key to a row that is deleted.
  *
  * Values are the texts of archive/cell.h. An ObjectId is its 24 digits, and a UUID has hyphens. */
 #ifndef DR_ENGINE_ERASURE_ERASURE_H

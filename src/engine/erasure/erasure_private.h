@@ -10,6 +10,8 @@
 
 enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
 
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `former` and `shared` */
+
 /* One erasure, or all that have the same key and places. */
 struct erasure_marks {
     struct erasure_marks *next;
@@ -17,6 +19,7 @@ struct erasure_marks {
     json_t *places;
     json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
     json_t *former;   /* the same, with the time until which a value was somebody else's */
+    json_t *shared;   /* the same without times: values that somebody else has too */
     json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
     dr_wall_ms until; /* the latest of those times */
     uint64_t added;   /* hashes that tracing has found */
@@ -29,8 +32,17 @@ void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
 /* Marks for a record that is not stored yet. */
 DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
                                          struct dr_err *err);
-/* The stored form of `sets` and `former`; dr_free it. NULL when memory is short. */
-char *erasure_sets_text(const json_t *sets, const json_t *former);
+/* Forgets what tracing has added to `sets`, and the shared values but for identities. */
+DR_MUST enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err);
+/* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
+DR_MUST enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m,
+                                         bool is_traced, struct dr_err *err);
+static inline bool erasure_sets_have(const json_t *sets, const char *name, const char *hash)
+{
+    return json_object_get(json_object_get(sets, name), hash) != NULL;
+}
+DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
+void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
 /* Whether any set of the list has the value. */
@@ -79,9 +91,27 @@ typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
+/* Whether the record has a value of every identifier that the place compares. */
+bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m);
+/* Whether the item has a value at the place that is nobody's of the list. */
+bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
+                              const json_t *place);
+
 /* Joins the names of place.together, and their members of `values`. False if one is missing. */
 bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
                   struct dr_str *value);
+
+/* ---- owner.c ---- */
+
+enum erasure_owner {                 /* of several matches, the last of these counts */
+                     ERASURE_OTHER,  /* somebody else's, or shared and kept by the map */
+                     ERASURE_SHARED, /* also somebody else's; the map does not decide, or its parent
+                                        is erased */
+                     ERASURE_THEIRS,
+};
+/* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
+enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct erasure_marks *list,
+                                      const struct erasure_marks *m, const json_t *place);
 
 /* ---- trace.c ---- */
 

@@ -193,7 +193,10 @@ static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
                     is_hexadecimal(key, 1) && json_is_array(places) && json_is_object(hashes);
     json_object_foreach(hashes, name, all)
     {
-        is_valid = is_valid && is_hexadecimal(json_string_value(all), DR_KEYED_HASH_BYTES - 1);
+        is_valid =
+            is_valid && (strcmp(name, ERASURE_OTHERS) == 0
+                             ? json_is_object(all)
+                             : is_hexadecimal(json_string_value(all), DR_KEYED_HASH_BYTES - 1));
     }
     if (is_valid && out != NULL) {
         out->record = (struct dr_erasure){.people = (uint64_t)n[0],

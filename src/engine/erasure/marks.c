@@ -43,6 +43,31 @@ bool erasure_sets_add(json_t *sets, const char *name, const char *key, const cha
            add_hash(sets, name, erasure_hash(key, value, bytes, hash), until);
 }
 
+bool erasure_sets_merge(json_t *sets, json_t *more)
+{
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *until = NULL;
+    bool is_fine = true;
+    json_object_foreach(more, name, set)
+    {
+        json_object_foreach(set, hash, until)
+        {
+            is_fine = is_fine && add_hash(sets, name, hash, json_integer_value(until));
+        }
+    }
+    return is_fine;
+}
+
+void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes)
+{
+    const char *hash = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(hashes, hash, ignored)
+    {
+        (void)json_object_del(json_object_get(sets, name), hash);
+    }
+}
+
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -62,8 +87,8 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
 
 /* ---- storing ---- */
 
-/* {IDENTIFIER: its hashes, one after the other}. A former value is under "IDENTIFIER\tTIME". */
-char *erasure_sets_text(const json_t *sets, const json_t *former)
+/* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL when memory is short. */
+static char *sets_text(const json_t *sets, json_t *former, json_t *shared)
 {
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *until = NULL;
@@ -77,15 +102,10 @@ char *erasure_sets_text(const json_t *sets, const json_t *former)
             dr_str_add(&all, hash);
         }
         dr_json_put(&packed, name, all.is_short ? NULL : json_string(dr_str_text(&all)));
-        json_object_foreach(json_object_get(former, name), hash, until)
-        {
-            dr_str_clear(&all);
-            dr_str_addf(&all, "%s\t%lld", name, (long long)json_integer_value(until));
-            const char *others = json_string_value(json_object_get(packed, dr_str_text(&all)));
-            dr_json_put(&packed, dr_str_text(&all),
-                        all.is_short ? NULL
-                                     : json_sprintf("%s%s", others != NULL ? others : "", hash));
-        }
+    }
+    if (json_object_size(former) + json_object_size(shared) > 0) {
+        dr_json_put(&packed, ERASURE_OTHERS,
+                    json_pack("{s:O*, s:O}", "former", former, "shared", shared));
     }
     char *text = packed == NULL ? NULL : dr_json_text(packed);
     dr_str_fini(&all);
@@ -93,11 +113,22 @@ char *erasure_sets_text(const json_t *sets, const json_t *former)
     return text;
 }
 
-static char *hash_identifiers(const json_t *identifiers, const char *key)
+enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m, bool is_traced,
+                                 struct dr_err *err)
+{
+    char *text = sets_text(m->sets, m->former, m->shared);
+    const enum dr_code rc = text == NULL
+                                ? dr_fail_nomem(err)
+                                : dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes,
+                                                         text, is_traced, err);
+    dr_free(text);
+    return rc;
+}
+
+static bool hash_values(const json_t *identifiers, const char *key, json_t *sets)
 {
     const char *name = NULL;
     json_t *values = NULL;
-    json_t *sets = json_object();
     bool is_fine = sets != NULL;
     json_object_foreach((json_t *)identifiers, name, values)
     {
@@ -106,10 +137,20 @@ static char *hash_identifiers(const json_t *identifiers, const char *key)
             const json_t *value = json_array_get(values, i);
             (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
             const char *text = json_is_integer(value) ? number : json_string_value(value);
-            is_fine = text == NULL || erasure_sets_add(sets, name, key, text, strlen(text), 0);
+            const size_t bytes = text == number ? strlen(number) : json_string_length(value);
+            is_fine = text == NULL || erasure_sets_add(sets, name, key, text, bytes, 0);
         }
     }
-    char *text = is_fine ? erasure_sets_text(sets, NULL) : NULL;
+    return is_fine;
+}
+
+static char *hash_identifiers(const json_t *erasure, const char *key)
+{
+    json_t *sets = json_object(), *shared = json_object();
+    const bool is_fine = hash_values(json_object_get(erasure, "identifiers"), key, sets) &&
+                         hash_values(json_object_get(erasure, "shared"), key, shared);
+    char *text = is_fine ? sets_text(sets, NULL, shared) : NULL;
+    json_decref(shared);
     json_decref(sets);
     return text;
 }
@@ -160,7 +201,7 @@ enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
     out->record.received_at = given > 0 ? given : dr_queue_now(q);
     out->record.due_at = one_month_after(out->record.received_at);
     out->places = hide_places(json_object_get(erasure, "places"));
-    out->hashes = hash_identifiers(json_object_get(erasure, "identifiers"), out->key);
+    out->hashes = hash_identifiers(erasure, out->key);
     return out->places == NULL || out->hashes == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -171,77 +212,102 @@ static enum dr_code parse_stored(const char *text, json_t **out, struct dr_err *
     return dr_json_parse_upto("record of an erasure", text, strlen(text), strlen(text), out, err);
 }
 
-static enum dr_code unpack_hashes(struct erasure_marks *m, const char *text, dr_wall_ms until,
-                                  struct dr_err *err)
+static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
 {
     const char *name = NULL;
     json_t *all = NULL;
     json_t *packed = NULL;
-    bool is_fine = true;
-    const enum dr_code rc = parse_stored(text, &packed, err);
+    const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
+    const json_t *others = json_object_get(packed, ERASURE_OTHERS);
+    bool is_fine = erasure_sets_merge(m->former, json_object_get(others, "former")) &&
+                   erasure_sets_merge(m->shared, json_object_get(others, "shared"));
     json_object_foreach(packed, name, all)
     {
-        char own[ERASURE_VALUE_BYTES_MAX];
-        const char *tab = strchr(name, '\t');
-        int64_t time = until;
-        const bool is_former = tab != NULL && dr_parse_i64(tab + 1, &time);
-        (void)snprintf(own, sizeof own, "%.*s",
-                       (int)(is_former ? (size_t)(tab - name) : strlen(name)), name);
         for (size_t at = 0; is_fine && at + DIGITS <= json_string_length(all); at += DIGITS) {
             char hash[DR_KEYED_HASH_BYTES] = "";
             memcpy(hash, json_string_value(all) + at, DIGITS);
-            is_fine = add_hash(is_former ? m->former : m->sets, own, hash, time);
+            is_fine = add_hash(m->sets, name, hash, m->until);
         }
     }
     json_decref(packed);
-    m->until = until > m->until ? until : m->until;
     return is_fine ? rc : dr_fail_nomem(err);
+}
+
+enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
+{
+    const char *name = NULL;
+    json_t *set = NULL;
+    (void)json_object_clear(m->sets);
+    const enum dr_code rc = unpack_hashes(m, err);
+    json_object_foreach(m->shared, name, set)
+    {
+        erasure_sets_remove(m->sets, name, strchr(name, '.') != NULL ? set : NULL);
+    }
+    return rc;
+}
+
+static struct erasure_marks *create_marks(dr_wall_ms until)
+{
+    struct erasure_marks *m = dr_malloc(sizeof *m);
+    if (m != NULL) {
+        *m = (struct erasure_marks){.sets = json_object(),
+                                    .former = json_object(),
+                                    .shared = json_object(),
+                                    .until = until};
+    }
+    return m;
+}
+
+/* The former owner of one person's id may be a person of the other erasure. */
+static bool can_merge(const struct erasure_marks *a, const struct erasure_marks *b)
+{
+    return json_object_size(a->former) + json_object_size(b->former) == 0 &&
+           strcmp(a->stored.key, b->stored.key) == 0 &&
+           strcmp(a->stored.places, b->stored.places) == 0;
 }
 
 enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
                                struct erasure_marks **list, struct dr_err *err)
 {
-    const dr_wall_ms until = e->done_at != 0 ? e->done_at : INT64_MAX;
-    struct dr_erasure_draft d;
-    struct erasure_marks *m = may_merge ? *list : NULL;
-    enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &d, err);
-    while (rc == DR_OK && m != NULL &&
-           (json_object_size(m->former) > 0 || strstr(d.hashes, "\\t") != NULL ||
-            strcmp(m->stored.key, d.key) != 0 || strcmp(m->stored.places, d.places) != 0)) {
-        m = m->next;
-    }
-    if (rc != DR_OK || m != NULL) {
-        rc = rc != DR_OK ? rc : unpack_hashes(m, d.hashes, until, err);
-        dr_erasure_draft_fini(&d);
-        return rc;
-    }
-    m = dr_malloc(sizeof *m);
+    struct erasure_marks *m = create_marks(e->done_at != 0 ? e->done_at : INT64_MAX);
+    struct erasure_marks *same = may_merge ? *list : NULL;
     if (m == NULL) {
-        dr_erasure_draft_fini(&d);
         return dr_fail_nomem(err);
     }
-    d.record = *e;
-    *m = (struct erasure_marks){
-        .next = *list, .stored = d, .sets = json_object(), .former = json_object()};
-    *list = m;
-    rc = m->sets == NULL ? dr_fail_nomem(err) : parse_stored(d.places, &m->places, err);
-    return rc == DR_OK ? unpack_hashes(m, d.hashes, until, err) : rc;
+    enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &m->stored, err);
+    m->stored.record = *e;
+    if (rc == DR_OK) {
+        rc = unpack_hashes(m, err);
+    }
+    while (rc == DR_OK && same != NULL && !can_merge(same, m)) {
+        same = same->next;
+    }
+    if (rc == DR_OK && same == NULL) {
+        m->next = *list;
+        *list = m;
+        return parse_stored(m->stored.places, &m->places, err);
+    }
+    if (rc == DR_OK) {
+        same->until = m->until > same->until ? m->until : same->until;
+        rc = erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared)
+                 ? DR_OK
+                 : dr_fail_nomem(err);
+    }
+    erasure_marks_destroy(m);
+    return rc;
 }
 
 enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
                                  struct dr_err *err)
 {
-    struct erasure_marks *m = *out = dr_malloc(sizeof *m);
+    struct erasure_marks *m = *out = create_marks(INT64_MAX);
     if (m == NULL) {
         return dr_fail_nomem(err);
     }
-    *m = (struct erasure_marks){.places = json_incref(json_object_get(erasure, "places")),
-                                .sets = json_object(),
-                                .former = json_object()};
+    m->places = json_incref(json_object_get(erasure, "places"));
     memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
-    m->stored.hashes = hash_identifiers(json_object_get(erasure, "identifiers"), m->stored.key);
-    return m->stored.hashes == NULL ? dr_fail_nomem(err)
-                                    : unpack_hashes(m, m->stored.hashes, INT64_MAX, err);
+    m->stored.hashes = hash_identifiers(erasure, m->stored.key);
+    return m->stored.hashes == NULL ? dr_fail_nomem(err) : unpack_hashes(m, err);
 }
 
 void erasure_marks_destroy(struct erasure_marks *list)
@@ -253,6 +319,7 @@ void erasure_marks_destroy(struct erasure_marks *list)
         json_decref(m->places);
         json_decref(m->sets);
         json_decref(m->former);
+        json_decref(m->shared);
         json_decref(m->nearby);
         dr_free(m);
     }

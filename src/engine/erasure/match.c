@@ -234,22 +234,52 @@ bool erasure_item_values(struct erasure_item *item, const char *path, erasure_ta
 
 /* ---- templates ---- */
 
+static bool has_sets_for(const struct erasure_marks *m, const char *template)
+{
+    for (const char *at = template; at != NULL && *at != '\0'; at++) {
+        const size_t bytes = strcspn(at + 1, "}");
+        if (*at == '{' && json_object_size(json_object_getn(m->sets, at + 1, bytes)) == 0 &&
+            json_object_getn(m->shared, at + 1, bytes) == NULL) {
+            return false;
+        }
+        at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
+    }
+    return true;
+}
+
+bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        if (!has_sets_for(m, json_string_value(template))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct attempt {
     struct erasure_item *item;
     const struct erasure_marks *marks;
     const char *template;
+    bool is_part; /* of a combination, so it may be a shared value such as a tenant */
 };
 
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const json_t *set = json_object_get(a->marks->sets, name);
-    if (set == NULL || bytes > ERASURE_VALUE_BYTES_MAX) {
+    if ((set == NULL && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
         return false;
     }
     const json_t *until =
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
     const json_t *former = json_object_get(json_object_get(a->marks->former, name), hash);
+    if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {
+        return true;
+    }
     return until != NULL && json_integer_value(until) >= a->item->at &&
            (former == NULL || a->item->at == 0 || json_integer_value(former) < a->item->at);
 }
@@ -381,7 +411,8 @@ static bool agrees(struct attempt *a, const json_t *place)
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place)
 {
-    struct attempt a = {.item = item, .marks = marks};
+    struct attempt a = {
+        .item = item, .marks = marks, .is_part = json_object_get(place, "together") != NULL};
     json_t *match = json_object_get(place, "match");
     const char *path = NULL;
     json_t *template = NULL;
@@ -398,5 +429,38 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
             return false;
         }
     }
+    a.is_part = false;
     return json_object_size(item->fitting) > 0 && is_one_person(&a, place) && agrees(&a, place);
+}
+
+/* An empty text, 0 and -1 stand for nobody. */
+static bool take_stranger(void *arg, const char *value, size_t bytes)
+{
+    struct attempt a = *(const struct attempt *)arg;
+    while (a.marks != NULL && !take_attempt(&a, value, bytes)) {
+        a.marks = a.marks->next;
+    }
+    return a.marks == NULL && bytes > 0 && strncmp(value, "0", bytes) != 0 &&
+           strncmp(value, "-1", bytes) != 0;
+}
+
+bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
+                              const json_t *place)
+{
+    const bool is_combined = json_object_get(place, "together") != NULL;
+    bool is_so = erasure_place_has_table(place, item->row->table);
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        struct attempt a = {.item = item, .marks = list, .template = json_string_value(template)};
+        const erasure_take take = is_combined ? take_any : take_stranger;
+        is_so = is_so && a.template != NULL &&
+                erasure_item_values(item, path,
+                                    strchr(a.template, '{') != NULL ? take : take_attempt, &a);
+    }
+    for (const struct erasure_marks *m = list; is_so && is_combined && m != NULL; m = m->next) {
+        is_so = !erasure_item_fits(item, m, place);
+    }
+    return is_so;
 }

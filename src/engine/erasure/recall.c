@@ -56,36 +56,11 @@ void dr_recall_destroy(struct dr_recall *r)
     }
 }
 
-static bool has_sets_for(const struct erasure_marks *m, const char *template)
-{
-    for (const char *at = template; at != NULL && *at != '\0'; at++) {
-        const size_t bytes = strcspn(at + 1, "}");
-        if (*at == '{' && json_object_size(json_object_getn(m->sets, at + 1, bytes)) == 0) {
-            return false;
-        }
-        at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
-    }
-    return true;
-}
-
-static bool may_fit(const struct erasure_marks *m, const json_t *place)
-{
-    const char *path = NULL;
-    json_t *template = NULL;
-    json_object_foreach(json_object_get(place, "match"), path, template)
-    {
-        if (!has_sets_for(m, json_string_value(template))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
 {
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(place->places); i++) {
-            if (may_fit(m, json_array_get(place->places, i))) {
+            if (erasure_place_may_fit(json_array_get(place->places, i), m)) {
                 return true;
             }
         }

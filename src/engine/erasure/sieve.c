@@ -2,14 +2,16 @@
 /* Finds the items of erased people in an archive. No state; any thread. */
 #include "engine/erasure/sieve.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/date.h"
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/step/step.h"
 
-enum { NAME_BYTES = 32 };
+enum { NAME_BYTES = 32, LISTED_BYTES_MAX = 200 };
 
 struct sieve {
     struct dr_queue *queue;
@@ -19,6 +21,9 @@ struct sieve {
     bool needs_trace;
     json_t *mentions; /* in an undo: for dr_restore.mentions, by their place */
     bool is_aimed;    /* the rows go to another table */
+    bool is_copy;     /* or to another database */
+    uint64_t shared;  /* items that the undo leaves in the archive, although others own them too */
+    struct dr_str listed; /* the first of them */
 };
 
 static void destroy(void *arg)
@@ -27,6 +32,7 @@ static void destroy(void *arg)
     if (s != NULL) {
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
+        dr_str_fini(&s->listed);
         dr_free(s);
     }
 }
@@ -146,29 +152,49 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
     dr_str_fini(&unused);
 }
 
-/* Mentions are cleared in a second round, because a row may be the person's by the same column. */
-static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
-                            struct dr_err *err)
+static void clear_mentions(struct sieve *s, struct erasure_item *item)
 {
-    struct sieve *s = arg;
-    struct erasure_item item = {.row = row,
-                                .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
-    *is_out = false;
-    for (int round = 0; round < 1 + (row->table->kind == DR_ARCHIVED_SQL_ROW); round++) {
-        for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-            for (size_t i = 0; i < json_array_size(m->nearby) && !*is_out; i++) {
-                const json_t *place = json_array_get(m->nearby, i);
-                const bool fits = !erasure_place_does(place, "keep") &&
-                                  erasure_place_does(place, "clear") == (round == 1) &&
-                                  erasure_item_fits(&item, m, place);
-                *is_out = fits && round == 0;
-                if (fits && round == 1) {
-                    clear_mention(s, &item, place);
-                }
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (erasure_place_does(place, "clear") &&
+                item->row->table->kind == DR_ARCHIVED_SQL_ROW &&
+                erasure_item_fits(item, m, place)) {
+                clear_mention(s, item, place);
             }
         }
     }
+}
+
+/* Mentions are cleared afterwards, because a row may be the person's by the same column. */
+static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
+                          enum erasure_owner *out, struct dr_err *err)
+{
+    struct erasure_item item = {.row = row,
+                                .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    *out = ERASURE_OTHER;
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (!erasure_place_does(place, "keep") && !erasure_place_does(place, "clear")) {
+                const enum erasure_owner owner = erasure_item_owner(&item, s->list, m, place);
+                *out = owner > *out ? owner : *out;
+            }
+        }
+    }
+    if (*out != ERASURE_THEIRS) {
+        clear_mentions(s, &item);
+    }
     return erasure_item_fini(&item, err);
+}
+
+static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
+                            struct dr_err *err)
+{
+    enum erasure_owner owner = ERASURE_OTHER;
+    const enum dr_code rc = judge(arg, row, &owner, err);
+    *is_out = owner == ERASURE_THEIRS;
+    return rc;
 }
 
 static struct erasure_origin origin_in_manifest(const json_t *facts)
@@ -201,6 +227,31 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
 
 /* ---- undoing ---- */
 
+/* A note outlasts the erasure, so it has no key that could be a name or an address. */
+static void list_shared(struct sieve *s, const struct dr_archived_row *row)
+{
+    struct dr_str key = {0};
+    dr_rows_add_key(row, &key);
+    const bool is_plain = key.len > 0 && strspn(key.data, "0123456789abcdef-[], ") == key.len;
+    if (s->listed.len < LISTED_BYTES_MAX) {
+        dr_str_addf(&s->listed, "%s%s %s", s->shared > 0 ? "; " : "", row->table->shown,
+                    is_plain ? key.data : "(key not shown)");
+    }
+    s->shared++;
+    dr_str_fini(&key);
+}
+
+static enum dr_code note_shared(const struct sieve *s, int64_t op_id, struct dr_err *err)
+{
+    char note[DR_REASON_BYTES];
+    (void)snprintf(note, sizeof note,
+                   "items that stay in the archive, because they belong to both an erased person "
+                   "and somebody else: %" PRIu64
+                   ", such as %s. Copy them with drover archive restore --into",
+                   s->shared, dr_str_text(&s->listed));
+    return dr_queue_note(s->queue, op_id, DR_NOTE_PLAIN, note, err);
+}
+
 static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
                                   struct dr_err *err)
 {
@@ -213,9 +264,13 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
            row != NULL) {
         const struct dr_archived_position *at = &row->position;
-        bool is_rejected = false;
-        rc = at->part <= 1 ? rejects(s, row, &is_rejected, err) : DR_OK;
-        if (rc == DR_OK && is_rejected &&
+        enum erasure_owner owner = ERASURE_OTHER;
+        rc = at->part <= 1 ? judge(s, row, &owner, err) : DR_OK;
+        const bool is_listed = owner == ERASURE_SHARED && !s->is_copy;
+        if (is_listed) {
+            list_shared(s, row);
+        }
+        if (rc == DR_OK && (owner == ERASURE_THEIRS || is_listed) &&
             !dr_choice_add_item(out, at->step_id, at->frame, at->item)) {
             rc = dr_fail_nomem(err);
         }
@@ -250,7 +305,11 @@ enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struc
         dr_rows_name_store(rows, op.store_url);
         s->mentions = json_object();
         s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
+        s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
         rc = s->mentions == NULL ? dr_fail_nomem(err) : list_rejected(s, rows, out, err);
+        if (rc == DR_OK && s->shared > 0 && env->undo->restore.mode == DR_RESTORE_WRITE) {
+            rc = note_shared(s, env->undo->op_id, err);
+        }
     }
     json_decref(env->undo->restore.mentions);
     env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);

@@ -11,12 +11,21 @@
 
 enum { REST_FACTOR = 10 };
 
+enum pass {
+    PASS_FORMER, /* finds former owners of the people's keys */
+    PASS_OWN,    /* finds the people's further identifiers */
+    PASS_SHARED, /* finds those of them that archived items of others have too */
+};
+/* The member that a place needs to take part in a pass. */
+static const char *const pass_member[] = {
+    [PASS_FORMER] = "agrees", [PASS_OWN] = "gives", [PASS_SHARED] = "shares"};
+
 struct tracing {
     struct dr_queue *queue;
     struct erasure_marks *list;
-    uint64_t work;     /* a hash of the erasures in the list */
-    json_t *plain;     /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
-    bool seeks_former; /* the first pass only looks for former owners of the people's keys */
+    uint64_t work; /* a hash of the erasures in the list */
+    json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    enum pass pass;
     bool has_added;
     bool has_unread; /* so it is tried again the next time */
 };
@@ -59,7 +68,8 @@ enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct d
 struct gift {
     struct erasure_marks *marks;
     json_t *plain;
-    dr_wall_ms former_until; /* not 0: the values were somebody else's */
+    enum pass pass;
+    dr_wall_ms at; /* when the row was archived */
     const char *name;
     json_t *values; /* the row's, by their identifiers */
     bool is_short;
@@ -68,10 +78,16 @@ struct gift {
 static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
 {
     struct erasure_marks *m = g->marks;
-    json_t *sets = g->former_until != 0 ? m->former : m->sets;
+    json_t *sets = g->pass == PASS_OWN ? m->sets : g->pass == PASS_FORMER ? m->former : m->shared;
     const size_t before = json_object_size(json_object_get(sets, name));
+    char hash[DR_KEYED_HASH_BYTES];
+    (void)erasure_hash(m->stored.key, value, bytes, hash);
+    if ((g->pass == PASS_OWN && erasure_sets_have(m->shared, name, hash)) ||
+        (g->pass == PASS_SHARED && !erasure_sets_have(m->sets, name, hash))) {
+        return;
+    }
     g->is_short |= !erasure_sets_add(sets, name, m->stored.key, value, bytes,
-                                     g->former_until != 0 ? g->former_until : m->until);
+                                     g->pass == PASS_OWN ? m->until : g->at);
     if (json_object_size(json_object_get(sets, name)) == before) {
         return;
     }
@@ -110,8 +126,9 @@ static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct 
                        json_t *gives)
 {
     struct gift g = {.marks = m,
-                     .plain = t->seeks_former ? NULL : t->plain,
-                     .former_until = t->seeks_former ? item->at : 0,
+                     .plain = t->pass == PASS_OWN ? t->plain : NULL,
+                     .pass = t->pass,
+                     .at = item->at,
                      .values = json_object()};
     const char *path = NULL;
     json_t *name = NULL;
@@ -127,15 +144,44 @@ static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct 
     json_decref(g.values);
 }
 
-static void follow_row(struct tracing *t, struct erasure_marks *m, struct erasure_item *item)
+static bool takes_part(const struct tracing *t, const json_t *place,
+                       const struct dr_archived_table *table)
+{
+    return json_object_size(json_object_get(place, pass_member[t->pass])) > 0 &&
+           erasure_place_has_table(place, table);
+}
+
+static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
+{
+    return op->parent_id != 0 && op->parent_id == m->stored.record.op_id;
+}
+
+/* What is in the erasure's own archives was judged while it was live. */
+static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
+                      struct erasure_item *item, const json_t *place)
+{
+    struct erasure_marks alone = *m;
+    alone.next = NULL;
+    return is_own_part(op, m) ? erasure_item_fits(item, m, place)
+                              : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS;
+}
+
+static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
+                       struct erasure_item *item)
 {
     const uint64_t before = m->added;
+    bool is_stranger = t->pass == PASS_SHARED && !is_own_part(op, m);
+    for (size_t i = 0; is_stranger && i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        is_stranger = erasure_place_does(place, "clear") || !is_theirs(op, m, item, place);
+    }
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
-        json_t *gives = json_object_get(place, "gives");
-        const bool fits = json_object_size(gives) > 0 && erasure_item_fits(item, m, place);
-        if (t->seeks_former ? json_object_size(gives) > 0 && item->is_successor : fits) {
-            take_gifts(t, m, item, gives);
+        if (takes_part(t, place, item->row->table) &&
+            (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)) ||
+             (t->pass == PASS_FORMER && !erasure_item_fits(item, m, place) &&
+              item->is_successor))) {
+            take_gifts(t, m, item, json_object_get(place, is_stranger ? "shares" : "gives"));
         }
     }
     t->has_added |= m->added > before;
@@ -145,10 +191,7 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
 {
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            if (json_object_size(json_object_get(place, t->seeks_former ? "agrees" : "gives")) >
-                    0 &&
-                erasure_place_has_table(place, table)) {
+            if (takes_part(t, json_array_get(m->nearby, i), table)) {
                 return true;
             }
         }
@@ -156,16 +199,29 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     return false;
 }
 
+static bool is_masked(const struct dr_archived_row *row)
+{
+    json_t *schema = row->schema != NULL ? json_loads(row->schema, JSON_ALLOW_NUL, NULL) : NULL;
+    const bool is_so = json_object_get(schema, "mask") != NULL;
+    json_decref(schema);
+    return is_so;
+}
+
+/* A row that was masked or rolled back is still live, so it is not taken for another person. */
 static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    for (uint64_t n = 0;
+         rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
+        if (n == 0 && t->pass != PASS_OWN && (op->status == DR_O_ROLLED_BACK || is_masked(row))) {
+            break;
+        }
         struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
         for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-            follow_row(t, m, &item);
+            follow_row(t, op, m, &item);
         }
         rc = erasure_item_fini(&item, err);
     }
@@ -177,8 +233,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     struct tracing *t = arg;
     struct dr_rows *rows = NULL;
     bool is_concerned = false;
-    if (!erasure_may_have_items(op) || /* only a row that has gone has left its key to another */
-        (t->seeks_former && (strstr(op->kind, "mask") != NULL || op->status == DR_O_ROLLED_BACK))) {
+    if (!erasure_may_have_items(op)) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
@@ -199,30 +254,39 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     return rc;
 }
 
-static enum dr_code store_marks(const struct tracing *t, const struct erasure_marks *m,
-                                struct dr_err *err)
+static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *err)
 {
-    const struct dr_erasure *e = &m->stored.record;
-    const bool is_complete = !t->has_unread && e->done_at != 0;
-    if (m->added == 0 && !is_complete) {
-        return DR_OK;
+    bool is_needed = false;
+    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->places); i++) {
+            is_needed |= json_object_size(
+                             json_object_get(json_array_get(m->places, i), pass_member[pass])) > 0;
+        }
     }
-    char *text = erasure_sets_text(m->sets, m->former);
-    const enum dr_code rc = text == NULL ? dr_fail_nomem(err)
-                                         : dr_queue_trace_erasure(t->queue, e->id, m->stored.hashes,
-                                                                  text, is_complete, err);
-    dr_free(text);
+    t->pass = pass;
+    t->has_added = false;
+    return is_needed ? dr_each_op(t->queue, follow_op, t, err) : DR_OK;
+}
+
+static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    do {
+        rc = run_pass(t, PASS_OWN, err);
+    } while (rc == DR_OK && t->has_added);
     return rc;
 }
 
+/* A value that turns out to be shared may have led to further ones, so tracing starts again. */
 static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 {
-    t->seeks_former = true;
-    enum dr_code rc = t->list != NULL ? dr_each_op(t->queue, follow_op, t, err) : DR_OK;
-    t->seeks_former = false;
-    for (t->has_added = t->list != NULL; rc == DR_OK && t->has_added;) {
-        t->has_added = false;
-        rc = dr_each_op(t->queue, follow_op, t, err);
+    enum dr_code rc = run_pass(t, PASS_FORMER, err);
+    while (rc == DR_OK && (rc = follow_own(t, err)) == DR_OK &&
+           (rc = run_pass(t, PASS_SHARED, err)) == DR_OK && t->has_added) {
+        (void)json_object_clear(t->plain);
+        for (struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+            rc = erasure_marks_reset(m, err);
+        }
     }
     return rc;
 }
@@ -231,7 +295,9 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
     enum dr_code rc = follow_all(t, err);
     for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
-        rc = store_marks(t, m, err);
+        const bool is_complete = !t->has_unread && m->stored.record.done_at != 0;
+        rc = m->added > 0 || is_complete ? erasure_marks_store(t->queue, m, is_complete, err)
+                                         : DR_OK;
     }
     return rc;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes a search with the identifiers that only the archives of earlier operations know. Only
  * reads. Runs on the thread of the search. */
+#include <string.h>
+
 #include "engine/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -23,11 +25,66 @@ static void identify_stores(struct subject_search *s, json_t *known, const json_
     }
 }
 
+static void add_shared(struct subject_search *s, json_t *lists, const char *name, json_t *values)
+{
+    if (json_object_get(lists, name) == NULL) {
+        subject_put(s, lists, name, json_array());
+    }
+    (void)subject_have(s, json_array_extend(json_object_get(lists, name), values) == 0);
+}
+
+static bool is_shareable(const json_t *places, const char *name)
+{
+    const char *column;
+    json_t *own;
+    bool is_so = false;
+    for (size_t i = 0; i < json_array_size(places); i++) {
+        json_object_foreach(json_object_get(json_array_get(places, i), "shares"), column, own)
+        {
+            is_so |= strcmp(json_string_value(own), name) == 0;
+        }
+    }
+    return is_so;
+}
+
+/* Notes the recalled values that the search has not used, and returns whether there are any. A
+ * unique value is not shared: it was the person's before it was given out again. */
+static bool note_shared(struct subject_search *s, struct subject_archives *a, json_t *record)
+{
+    const char *name;
+    json_t *usable;
+    bool is_any = false;
+    json_object_foreach(s->usable, name, usable)
+    {
+        const json_t *all = json_object_get(a->recalled, name);
+        json_t *taken = json_array();
+        for (size_t i = 0; i < json_array_size(all); i++) { /* both have the same order */
+            if (!json_equal(json_array_get(all, i),
+                            json_array_get(usable, i - json_array_size(taken)))) {
+                subject_push(s, taken, json_incref(json_array_get(all, i)));
+            }
+        }
+        if (json_array_size(taken) > 0 && is_shareable(json_object_get(record, "places"), name)) {
+            add_shared(s, json_object_get(record, "shared"), name, taken);
+            add_shared(s, a->shared, name, taken);
+            is_any = true;
+        }
+        json_decref(taken);
+    }
+    return is_any;
+}
+
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a)
 {
     json_t *record = subject_ok(s) ? subject_record(s) : NULL;
     a->databases = a->databases != NULL ? a->databases : json_object();
     identify_stores(s, a->databases, json_object_get(record, "places"));
+    const char *name;
+    json_t *values;
+    json_object_foreach(a->shared, name, values)
+    {
+        add_shared(s, json_object_get(record, "shared"), name, values);
+    }
     return record;
 }
 
@@ -39,12 +96,16 @@ void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct s
         return;
     }
     json_t *record = subject_archives_record(s, a);
-    if (subject_ok(s)) {
+    a->shared = json_object();
+    /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
+    for (bool is_first = true; subject_ok(s) && (is_first || note_shared(s, a, record));
+         is_first = false) {
+        json_decref(a->recalled);
         s->rc = dr_erasure_recollect(q, record, &a->recalled, &has_unread, &s->err);
-    }
-    s->recalled = a->recalled;
-    if (subject_ok(s) && json_object_size(s->recalled) > 0) {
-        subject_search_repeat(s);
+        s->recalled = a->recalled;
+        if (subject_ok(s) && (!is_first || json_object_size(s->recalled) > 0)) {
+            subject_search_repeat(s);
+        }
     }
     if (has_unread) {
         s->site[0]->is_partial = true;
@@ -59,6 +120,7 @@ void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct s
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
 {
     s->recalled = NULL;
+    json_decref(a->shared);
     json_decref(a->recalled);
     json_decref(a->databases);
 }

@@ -44,6 +44,7 @@ struct subject_erasure {
 /* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
 struct subject_archives {
     json_t *databases; /* their ids, by URL */
+    json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
     json_t *recalled;  /* for subject_search.recalled */
 };
 /* Repeats a search that has succeeded and kept its connections, if archives know more. */

@@ -3,12 +3,16 @@
  * and how each site is matched. Pure. */
 #include <string.h>
 
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/kind_private.h"
+
+enum { FAR = 100000, PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
 
 struct recorder {
     struct subject_search *search;
-    json_t *identifiers; /* by name: the values as keys */
-    json_t *gives;       /* for each site */
+    json_t *identifiers;    /* by name: the values as keys */
+    json_t *shared;         /* the same, of values that others have too */
+    json_t *gives, *shares; /* for each site */
+    int *depth;             /* of each site: the references between it and the people */
     json_t *places;
     json_t *names, *paths; /* of the references in the match at hand */
     struct dr_str name, text;
@@ -29,6 +33,14 @@ static const char *name_identifier(struct recorder *r, const struct subject_site
     return dr_str_text(&r->name);
 }
 
+static json_t *set_of(struct recorder *r, json_t *sets, const char *name)
+{
+    if (json_object_get(sets, name) == NULL) {
+        subject_put(r->search, sets, name, json_object());
+    }
+    return json_object_get(sets, name);
+}
+
 /* Adds the values at `path` to the identifier r->name, as they are and in the form of `type`. */
 static void add_values(struct recorder *r, const json_t *items, const char *path,
                        enum dr_subject_type type)
@@ -36,10 +48,7 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
     struct subject_search *s = r->search;
     struct dr_str form = {0};
     json_t *texts = json_array();
-    if (json_object_get(r->identifiers, dr_str_text(&r->name)) == NULL) {
-        subject_put(s, r->identifiers, dr_str_text(&r->name), json_object());
-    }
-    json_t *set = json_object_get(r->identifiers, dr_str_text(&r->name));
+    json_t *set = set_of(r, r->identifiers, dr_str_text(&r->name));
     subject_extract(s, items, path, texts);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         dr_str_clear(&form);
@@ -83,6 +92,9 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     if (source != NULL) {
         subject_put(s, gives, column, json_string(name));
     }
+    if (source != NULL && json_object_get(s->shared_values, name) != NULL) {
+        subject_put(s, json_array_get(r->shares, source->index), column, json_string(name));
+    }
 }
 
 static void add_text(struct recorder *r, const char *at, bool is_pattern)
@@ -108,38 +120,21 @@ static void put_text(struct recorder *r, json_t *match, const char *column)
     dr_str_clear(&r->text);
 }
 
-/* Adds each combination of the item's values from reference `n` on to what r->text holds. */
-static void add_combinations(struct recorder *r, const json_t *item, size_t n, json_t *set)
-{
-    const size_t len = r->text.len;
-    if (n == json_array_size(r->paths)) {
-        subject_put(r->search, set, dr_str_text(&r->text), r->text.is_short ? NULL : json_true());
-        return;
-    }
-    json_t *texts = json_array();
-    subject_extract(r->search, item, json_string_value(json_array_get(r->paths, n)), texts);
-    for (size_t i = 0; i < json_array_size(texts); i++) {
-        dr_str_addf(&r->text, "%s%s", n > 0 ? "\n" : "",
-                    json_string_value(json_array_get(texts, i)));
-        add_combinations(r, item, n + 1, set);
-        r->text.len = len;
-    }
-    json_decref(texts);
-}
-
 /* Values of several references count only in the combinations in which an item has them. */
 static void add_together(struct recorder *r, const json_t *items, json_t **place)
 {
+    const char *path[PATHS_MAX];
     dr_str_clear(&r->name);
     for (size_t i = 0; i < json_array_size(r->names); i++) {
+        path[i] = json_string_value(json_array_get(r->paths, i));
         dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "",
                     json_string_value(json_array_get(r->names, i)));
     }
     json_t *set = json_object();
     for (size_t i = 0; i < json_array_size(items); i++) {
-        add_combinations(r, json_array_get(items, i), 0, set);
+        subject_combine(r->search, json_array_get(items, i), path,
+                        (uint32_t)json_array_size(r->names), set);
     }
-    dr_str_clear(&r->text);
     subject_put(r->search, r->identifiers, dr_str_text(&r->name), set);
     dr_json_put(place, "together", r->name.is_short ? NULL : json_copy(r->names));
 }
@@ -189,7 +184,13 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     }
     (void)json_array_clear(r->names);
     (void)json_array_clear(r->paths);
-    if (site->is_mention) {
+    if (site->sharing != DR_SUBJECT_UNDECIDED) {
+        dr_json_put(&place, "sharing",
+                    json_string(site->sharing == DR_SUBJECT_SHARED_ERASE ? "erase" : "keep"));
+    }
+    if (!site->is_mention) {
+        dr_json_put(&place, "shares", json_incref(json_array_get(r->shares, site->index)));
+    } else {
         dr_json_put(&place, "gives", json_object());
         dr_json_put(&place, "clears", clears_json(site, json_object_get(place, "match")));
     }
@@ -197,22 +198,152 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     return subject_ok(r->search) ? place : NULL;
 }
 
+/* ---- other owners: the facts by which engine/erasure judges as owners.c does ---- */
+
+static bool lower_depth(int *depth, int parent)
+{
+    const bool is_nearer = parent + 1 < *depth;
+    *depth = is_nearer ? parent + 1 : *depth;
+    return is_nearer;
+}
+
+static void measure_depths(struct recorder *r)
+{
+    const struct subject_search *s = r->search;
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        r->depth[i] =
+            site->is_person || (site->table != NULL && subject_is_anchor(s, site->table)) ? 0 : FAR;
+    }
+    for (bool has_changed = true; has_changed;) {
+        has_changed = false;
+        for (size_t i = 0; i < s->map->place_count; i++) {
+            for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
+                const struct dr_subject_place *source = s->map->place[i]->lookup[k].source;
+                has_changed |=
+                    lower_depth(&r->depth[i], source != NULL ? r->depth[source->index] : 0);
+            }
+        }
+        for (size_t i = 0; i < s->link_count; i++) {
+            const struct subject_link *l = s->link[i];
+            has_changed |= l->child != NULL &&
+                           lower_depth(&r->depth[l->child->index], r->depth[l->parent->index]);
+        }
+    }
+}
+
+/* The SQL table whose primary key gives the lookup its values, or NULL. */
+static const struct dr_sql_table *parent_of(const struct subject_search *s,
+                                            const struct dr_subject_lookup *l)
+{
+    const struct dr_subject_term *identity = subject_identity_term(l);
+    for (size_t i = 0; identity != NULL && i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
+            const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
+            if (t != NULL && strcmp(t->piece[0].text, identity->piece[0].text) == 0 &&
+                subject_compares_key(site, &site->place->lookup[k])) {
+                return site->table;
+            }
+        }
+    }
+    const struct dr_sql_table *t = l->source != NULL ? s->site[l->source->index]->table : NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; t != NULL && i < l->term_count; i++) {
+        for (uint32_t k = 0; k < t->key.count && l->term[i].piece_count == 1; k++) {
+            count += dr_sql_table_column(t, l->term[i].piece[0].text) == &t->column[t->key.at[k]];
+        }
+    }
+    return count > 0 && count == t->key.count ? t : NULL;
+}
+
+static void weigh_lookup(struct recorder *r, const struct subject_site *site,
+                         const struct dr_subject_lookup *l, json_t *place)
+{
+    struct subject_search *s = r->search;
+    const char *field[DR_SUBJECT_TERMS_MAX];
+    struct dr_sql_foreign_key key = {.child_column = field};
+    const struct dr_sql_table named = {.listed_name = site->place->table};
+    const struct subject_reference reference = {
+        .parent = parent_of(s, l), .table = &named, .key = &key};
+    for (uint32_t i = 0; i < l->term_count && !l->term[i].is_constant; i++) {
+        field[key.columns.count++] = l->term[i].field;
+    }
+    const int depth = l->source != NULL ? r->depth[l->source->index] : 0;
+    const int rank =
+        reference.parent != NULL ? subject_role_rank(s, &reference) : SUBJECT_RANK_VALUE;
+    subject_put(s, place, "distance", json_integer(depth * SUBJECT_RANKS + rank));
+    if (reference.parent != NULL || subject_identity_term(l) != NULL) {
+        subject_put(s, place, "owner",
+                    reference.parent != NULL ? json_true() : json_string(l->term[0].piece[0].text));
+    }
+}
+
+/* A mention that is named like an owner counts too, but only against a lookup. */
+static bool names_owner(const struct recorder *r, const struct subject_link *l, int rank)
+{
+    const struct subject_search *s = r->search;
+    bool has_lookups = false;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        has_lookups |= s->site[i]->table == l->table && s->site[i]->root == s->site[i];
+    }
+    return l->child != NULL ? !l->child->is_mention
+                            : has_lookups && (!l->is_mention || (rank == SUBJECT_RANK_NAMED &&
+                                                                 r->depth[l->parent->index] == 0));
+}
+
+/* ---- places ---- */
+
+/* Such as a family's phone number. A search for nobody is that of a replay, which goes by keys. */
+static bool may_be_shared(const struct subject_search *s, const struct subject_site *site,
+                          const struct dr_subject_lookup *l)
+{
+    const struct dr_subject_term *t = subject_identity_term(l);
+    return json_array_size(s->people) > 0 && !subject_compares_key(site, l) &&
+           strcasestr(t->piece[0].text, SUBJECT_ADDRESSES) == NULL &&
+           (site->table == NULL || !subject_is_unique(site->table, &t->field, 1));
+}
+
+/* The search has taken every identity of a person's item, unless somebody else has it too. */
+static void note_shared_identities(struct recorder *r, const struct subject_site *site,
+                                   const struct dr_subject_term *t)
+{
+    const char *name = t->piece[0].text;
+    json_t *texts = json_array();
+    subject_extract(r->search, site->rows, t->field, texts);
+    for (size_t i = 0; t->type <= DR_SUBJECT_INTEGER && i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        if (json_object_get(json_object_get(r->identifiers, name), text) == NULL) {
+            subject_put(r->search, set_of(r, r->shared, name), text, json_true());
+        }
+    }
+    json_decref(texts);
+}
+
 /* A person's item gives the other identities, by a second place. Those tell the person from
  * another with the same key. A masked item no longer has them. */
 static void add_identities(struct recorder *r, const struct subject_site *site,
                            const struct dr_subject_lookup *l, json_t *place)
 {
+    const struct dr_subject_term *own = subject_identity_term(l);
+    const bool is_weak = may_be_shared(r->search, site, l);
     json_t *all = json_object(), *others = json_object();
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         if (t != NULL) {
             dr_json_put(&all, t->field, json_string(t->piece[0].text));
         }
-        if (t != NULL && !subject_compares_key(site, &site->place->lookup[i])) {
+        if (t != NULL && (is_weak ? strcmp(t->piece[0].text, own->piece[0].text) != 0
+                                  : !subject_compares_key(site, &site->place->lookup[i]))) {
             dr_json_put(&others, t->field, json_string(t->piece[0].text));
         }
     }
-    if (site->action == DR_SUBJECT_DELETE && subject_compares_key(site, l)) {
+    note_shared_identities(r, site, own);
+    if (is_weak) {
+        subject_put(r->search, json_array_get(r->shares, site->index), own->field,
+                    json_string(own->piece[0].text));
+    }
+    if (is_weak || (site->action == DR_SUBJECT_DELETE && subject_compares_key(site, l))) {
         subject_put(r->search, place, "agrees", json_incref(others));
     }
     if (json_object_size(all) > 1) {
@@ -247,6 +378,11 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         put_text(r, match, column_of(r, site, t->field));
     }
     json_t *place = add_place(r, site, source != NULL ? source->rows : r->search->people, match);
+    subject_put(r->search, place, "person",
+                json_boolean(r->depth[site->index] == 0 && !site->is_mention));
+    if (r->depth[site->index] > 0 && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
+        weigh_lookup(r, site, l, place);
+    }
     if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
     }
@@ -254,6 +390,16 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
 
 static void add_link(struct recorder *r, const struct subject_link *l)
 {
+    struct subject_search *s = r->search;
+    const int rank = subject_role_rank(
+        s,
+        &(struct subject_reference){.parent = l->parent->table, .table = l->table, .key = l->key});
+    const bool is_owner = names_owner(r, l, rank);
+    const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
+    const bool has_effect = l->child != NULL || (l->is_mention && is_deleted);
+    if (l->is_repeated || !(has_effect || is_owner)) {
+        return;
+    }
     json_t *match = json_object();
     for (uint32_t i = 0; i < l->key->columns.count; i++) {
         add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
@@ -263,29 +409,44 @@ static void add_link(struct recorder *r, const struct subject_link *l)
     mentioning.name = "";
     mentioning.table = l->table;
     mentioning.is_mention = true;
-    (void)add_place(r, l->child != NULL ? l->child : &mentioning, l->parent->rows, match);
+    json_t *place = add_place(r, l->child != NULL ? l->child : &mentioning, l->parent->rows, match);
+    if (!has_effect) {
+        subject_put(s, place, "action", json_string("keep"));
+    }
+    if (is_owner) {
+        subject_put(s, place, "distance",
+                    json_integer(r->depth[l->parent->index] * SUBJECT_RANKS + rank));
+        subject_put(s, place, "owner", json_true());
+        subject_put(s, place, "needs_parent",
+                    json_boolean(l->is_declared && !l->is_mention && is_deleted));
+    }
 }
 
 /* What others have too does not identify anybody. */
-static void drop_shared(const struct recorder *r)
+static void drop_shared(struct recorder *r)
 {
     const char *name, *value;
     json_t *values, *ignored;
+    void *next;
     json_object_foreach(r->search->shared_values, name, values)
     {
-        json_object_foreach(values, value, ignored)
+        json_t *own = json_object_get(r->identifiers, name);
+        json_object_foreach_safe(own, next, value, ignored)
         {
-            (void)json_object_del(json_object_get(r->identifiers, name), value);
+            if (json_object_get(values, value) != NULL || subject_is_placeholder(value)) {
+                subject_put(r->search, set_of(r, r->shared, name), value, json_true());
+                (void)json_object_del(own, value);
+            }
         }
     }
 }
 
-static json_t *identifiers_json(const struct recorder *r)
+static json_t *lists_json(json_t *sets)
 {
     const char *name, *text;
     json_t *set, *ignored;
     json_t *all = json_object();
-    json_object_foreach(r->identifiers, name, set)
+    json_object_foreach(sets, name, set)
     {
         json_t *list = json_array();
         json_object_foreach(set, text, ignored)
@@ -301,12 +462,19 @@ json_t *subject_record(struct subject_search *s)
 {
     struct recorder r = {.search = s,
                          .identifiers = json_object(),
+                         .shared = json_object(),
                          .gives = json_array(),
+                         .shares = json_array(),
+                         .depth = dr_calloc(s->site_count, sizeof(int)),
                          .places = json_array(),
                          .names = json_array(),
                          .paths = json_array()};
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
+        subject_push(s, r.shares, json_object());
+    }
+    if (subject_have(s, r.depth != NULL)) {
+        measure_depths(&r);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
@@ -314,21 +482,20 @@ json_t *subject_record(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        if (!l->is_repeated &&
-            (l->child != NULL || (l->is_mention && l->parent->action == DR_SUBJECT_DELETE))) {
-            add_link(&r, l);
-        }
+        add_link(&r, s->link[i]);
     }
     drop_shared(&r);
-    json_t *record =
-        !subject_ok(s)
-            ? NULL
-            : json_pack("{s:I, s:o, s:O}", "people", (json_int_t)json_array_size(s->people),
-                        "identifiers", identifiers_json(&r), "places", r.places);
+    json_t *record = !subject_ok(s) ? NULL
+                                    : json_pack("{s:I, s:o, s:o, s:O}", "people",
+                                                (json_int_t)json_array_size(s->people),
+                                                "identifiers", lists_json(r.identifiers), "shared",
+                                                lists_json(r.shared), "places", r.places);
     (void)subject_have(s, record != NULL);
     json_decref(r.identifiers);
+    json_decref(r.shared);
     json_decref(r.gives);
+    json_decref(r.shares);
+    dr_free(r.depth);
     json_decref(r.places);
     json_decref(r.names);
     json_decref(r.paths);
