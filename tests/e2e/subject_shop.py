@@ -139,6 +139,36 @@ def find_and_export_show_one_person(shop):
 
 
 @case
+def older_archives_give_documents_back_without_the_mention(shop):
+    shop.documents.insert("shop", "pages", [
+        {"_id": n, "last": {"edited_by": by}, "seen_by": [4, 14], "text": "x"} for n, by in enumerate((4, 14, 4))])
+    shop.documents.insert("shop", "talks", [{"_id": 1, "with": [4]}, {"_id": 2, "with": [4, 14]}])
+    write_map(shop, """
+      users: {store: shop, find: {id: id}, action: keep, reason: test}
+      talks: {store: docs, database: shop, find: {with: users.id}, shared: keep}
+      pages:
+        store: docs
+        database: shop
+        find: [{last.edited_by: users.id}, {seen_by: users.id}]
+        mask: {last.edited_by: null, seen_by: null}""")
+    for verb, collection, keys, *more in (
+            ("purge", "pages", [0, 1]), ("purge", "talks", [1, 2]),
+            ("mask", "pages", [2], "--mask", "last=null", "--mask", "seen_by=null")):
+        shop.run("mongodb", verb, "--url", "docs", "--database", "shop", "--collection", collection, "--filter",
+                 json.dumps({"_id": {"$in": keys}}), "--whole-collection", "--yes", *more)
+    shop.run("subject", "erase", "id=4", "--yes")
+    shop.run("subject", "finalize", "4", "--yes")
+    shown = shop.run("archive", "export", "1", "--format", "jsonl")
+    for operation in "123":
+        shop.run("rollback", operation, "--yes")
+    assert sorted(shop.documents.find("shop", "pages"), key=lambda page: page["_id"]) == [
+        {"_id": n, "last": {"edited_by": by}, "seen_by": [None, 14], "text": "x"}
+        for n, by in enumerate((None, 14, None))]
+    assert '"14"' in shown and '"4"' not in shown
+    assert [talk["_id"] for talk in shop.documents.find("shop", "talks")] == [2]
+
+
+@case
 def odd_values_select_nothing_else(shop):
     write_map(shop, """
       users: {store: shop, find: [{id: id}, {email: id}], action: keep, reason: test}

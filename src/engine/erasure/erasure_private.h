@@ -91,6 +91,9 @@ typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
+/* After a fit of a document: appends the exact paths of the values that the place clears. */
+void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
+                         const json_t *place, json_t *paths);
 /* Whether the record has a value of every identifier that the place compares. */
 bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m);
 /* Whether the item has a value at the place that is nobody's of the list. */

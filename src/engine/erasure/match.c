@@ -464,3 +464,40 @@ bool erasure_item_names_other(struct erasure_item *item, const struct erasure_ma
     }
     return is_so;
 }
+
+/* item->text is the way to `value`, with a dot before each name. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static void locate(struct attempt *a, const json_t *value, const char *path, json_t *paths)
+{
+    char name[NAME_BYTES];
+    struct dr_str *way = &a->item->text;
+    const size_t bytes = way->len;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        way->len = bytes;
+        dr_str_addf(way, ".%zu", i);
+        locate(a, json_array_get(value, i), path, paths);
+    }
+    if (json_is_object(value) && path[0] != '\0') {
+        const char *rest = split_path(path, name);
+        dr_str_addf(way, ".%s", name);
+        locate(a, json_object_get(value, name), rest, paths);
+    } else if (path[0] == '\0' && bytes > 0 && take_scalar(value, take_attempt, a)) {
+        a->item->is_short |=
+            json_array_append_new(paths, json_stringn(way->data + 1, bytes - 1)) != 0;
+    }
+}
+
+void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
+                         const json_t *place, json_t *paths)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        struct attempt a = {.item = item, .marks = marks, .template = json_string_value(template)};
+        item->text.len = 0;
+        if (json_object_get(json_object_get(place, "clears"), path) != NULL) {
+            locate(&a, item->document, path, paths);
+        }
+    }
+}

@@ -10,8 +10,9 @@
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/step/step.h"
+#include "store/values/document.h"
 
-enum { NAME_BYTES = 32, LISTED_BYTES_MAX = 200 };
+enum { NAME_BYTES = 32, DIGEST_BYTES = 16, LISTED_BYTES_MAX = 200 };
 
 struct sieve {
     struct dr_queue *queue;
@@ -19,11 +20,13 @@ struct sieve {
     struct erasure_origin origin;
     struct erasure_marks *list;
     bool needs_trace;
-    json_t *mentions; /* in an undo: for dr_restore.mentions, by their place */
+    json_t *mentions; /* in an undo: for dr_restore.mentions, by their place or document */
     bool is_aimed;    /* the rows go to another table */
     bool is_copy;     /* or to another database */
     uint64_t shared;  /* items that the undo leaves in the archive, although others own them too */
-    struct dr_str listed; /* the first of them */
+    struct dr_str listed;           /* the first of them */
+    struct dr_archive_item cleared; /* the last document that has lost a mention */
+    struct dr_str bson, json;       /* its two forms */
 };
 
 static void destroy(void *arg)
@@ -33,6 +36,8 @@ static void destroy(void *arg)
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
         dr_str_fini(&s->listed);
+        dr_str_fini(&s->bson);
+        dr_str_fini(&s->json);
         dr_free(s);
     }
 }
@@ -152,18 +157,57 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
     dr_str_fini(&unused);
 }
 
+static const char *digest_of(const void *document, size_t bytes, uint8_t out[DIGEST_BYTES])
+{
+    dr_keyed_hash_raw(NULL, 0, document, bytes, out, DIGEST_BYTES);
+    return (const char *)out;
+}
+
+static void clear_document(struct sieve *s, struct erasure_item *item, json_t *paths)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
+    const struct dr_archive_item *whole = item->row->item;
+    uint8_t digest[DIGEST_BYTES];
+    uint32_t at = 0;
+    if (s->mentions != NULL) {
+        item->is_short |=
+            json_object_setn_nocheck(s->mentions, digest_of(whole->value, whole->value_len, digest),
+                                     sizeof digest, paths) != 0;
+        return;
+    }
+    dr_str_clear(&s->bson);
+    dr_str_clear(&s->json);
+    ops->add_cleared(whole->value, whole->value_len, paths, &s->bson);
+    item->is_short |=
+        s->bson.is_short || !ops->add_json(s->bson.data, s->bson.len, &s->json) || s->json.is_short;
+    s->cleared = *whole;
+    s->cleared.value = s->bson.data;
+    s->cleared.value_len = (uint32_t)s->bson.len;
+    ((struct dr_archived_row *)item->row)->item = &s->cleared;
+    *(struct dr_value *)erasure_item_column(item, "document", &at) =
+        (struct dr_value){.type = DR_V_TEXT, .data = s->json.data, .len = s->json.len};
+}
+
 static void clear_mentions(struct sieve *s, struct erasure_item *item)
 {
+    const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
+    json_t *paths = is_document ? json_array() : NULL;
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if (erasure_place_does(place, "clear") &&
-                item->row->table->kind == DR_ARCHIVED_SQL_ROW &&
-                erasure_item_fits(item, m, place)) {
+            const bool fits =
+                erasure_place_does(place, "clear") && erasure_item_fits(item, m, place);
+            if (fits && is_document) {
+                erasure_item_locate(item, m, place, paths);
+            } else if (fits) {
                 clear_mention(s, item, place);
             }
         }
     }
+    if (json_array_size(paths) > 0) {
+        clear_document(s, item, paths);
+    }
+    json_decref(paths);
 }
 
 /* Mentions are cleared afterwards, because a row may be the person's by the same column. */
@@ -327,4 +371,28 @@ enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env, const stru
                    (items == 0 && undo->round == 0)
                ? DR_OK
                : dr_queue_note_left_out(env->queue, undo->op_id, l->step_id, items, err);
+}
+
+enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err)
+{
+    const json_t *mentions = env->undo->restore.mentions;
+    uint8_t digest[DIGEST_BYTES];
+    for (uint64_t i = 0; json_object_size(mentions) > 0 && i < env->batch->count; i++) {
+        struct dr_item *item = &env->batch->item[i];
+        const json_t *paths = json_object_getn(
+            mentions, digest_of(item->value, item->value_len, digest), sizeof digest);
+        if (paths == NULL) {
+            continue;
+        }
+        struct dr_str bson = {0};
+        dr_document_ops(NULL)->add_cleared(item->value, item->value_len, paths, &bson);
+        void *copy = bson.is_short ? NULL : dr_arena_alloc(env->batch->arena, bson.len);
+        item->value = copy != NULL ? memcpy(copy, bson.data, bson.len) : NULL;
+        item->value_len = (uint32_t)bson.len;
+        dr_str_fini(&bson);
+        if (copy == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
 }

@@ -24,5 +24,7 @@ DR_MUST enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env,
 DR_MUST enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env,
                                                const struct dr_lease *l, uint64_t items,
                                                struct dr_err *err);
+/* Clears those mentions in the documents of env->batch. The SQL loader does so for rows. */
+DR_MUST enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err);
 
 #endif

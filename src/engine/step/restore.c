@@ -405,6 +405,9 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     struct withheld withheld[2] = {0};
     enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_OK) {
+        rc = dr_erasure_clear_documents(run->env, err);
+    }
+    if (rc == DR_OK) {
         rc = leave_out(run, n, withheld, err);
     }
     if (rc == DR_CORRUPT) {

@@ -149,7 +149,7 @@ static json_t *clears_json(const struct subject_site *site, json_t *match)
     {
         const struct dr_sql_column *c =
             site->table != NULL ? dr_sql_table_column(site->table, name) : NULL;
-        if (c != NULL && c->is_nullable &&
+        if ((site->table == NULL || (c != NULL && c->is_nullable)) &&
             (site->root != site || json_object_get(site->place->mask, name) != NULL)) {
             dr_json_put(&clears, name, json_true());
         }

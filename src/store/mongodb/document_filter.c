@@ -332,6 +332,7 @@ const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
         .filter_destroy = filter_destroy,
         .filter_match = filter_match,
         .filter_check = filter_check,
+        .add_cleared = mongodb_document_add_cleared,
     };
     (void)err;
     return &ops;

@@ -12,6 +12,10 @@ enum { MONGODB_DOCUMENT_DEPTH_MAX = 250 }; /* servers stop at 200 */
 bool mongodb_document_add_json(const void *document, size_t bytes, struct dr_str *out);
 bool mongodb_document_add_id_json(const void *document, size_t bytes, struct dr_str *out);
 
+/* ---- mask_values.c ---- */
+void mongodb_document_add_cleared(const void *document, size_t bytes, const json_t *paths,
+                                  struct dr_str *out);
+
 /* ---- document_key.c ---- */
 /* Meanings have empty names, except for the two of a fraction: the decimal 19.99 is not the double
  * 19.99, and each is for values of its own kind. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "store/mongodb/document_private.h"
 #include "store/mongodb/mask_private.h"
 
 struct visit {
@@ -299,6 +300,25 @@ void mongodb_mask_copy(struct mongodb_masker *m, const struct dr_item *item, bso
     if (bson_iter_init_from_data(&it, item->value, item->value_len)) {
         copy_members(&m->path, &it, &set, out);
     }
+    bson_destroy(&set);
+}
+
+void mongodb_document_add_cleared(const void *document, size_t bytes, const json_t *paths,
+                                  struct dr_str *out)
+{
+    bson_t set = BSON_INITIALIZER, copy = BSON_INITIALIZER;
+    struct dr_str path = {0};
+    bson_iter_t it;
+    for (size_t i = 0; i < json_array_size(paths); i++) {
+        (void)bson_append_null(&set, json_string_value(json_array_get(paths, i)), -1);
+    }
+    if (bson_iter_init_from_data(&it, document, bytes)) {
+        copy_members(&path, &it, &set, &copy);
+    }
+    dr_str_addn(out, bson_get_data(&copy), copy.len);
+    out->is_short |= path.is_short;
+    dr_str_fini(&path);
+    bson_destroy(&copy);
     bson_destroy(&set);
 }
 

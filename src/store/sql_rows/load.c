@@ -340,8 +340,10 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
     dr_str_fini(&id);
 }
 
-static void clear_mentions(struct sql_run *r, const struct dr_sql_part *part, json_t *mentions)
+void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
+                             const struct dr_restore *restore)
 {
+    json_t *mentions = restore != NULL ? restore->mentions : NULL;
     const char *name;
     json_t *mention;
     json_object_foreach(mentions, name, mention)
@@ -365,7 +367,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
-        clear_mentions(r, t->part, load->restore != NULL ? load->restore->mentions : NULL);
+        sql_rows_clear_mentions(r, t->part, load->restore);
         sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;

@@ -111,6 +111,11 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     } else {
         differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
     }
+    if (is_undo && has_rows) {
+        const struct dr_sql_part archived = {
+            .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
+        sql_rows_clear_mentions(r, &archived, restore);
+    }
     m->row = has_rows ? sql_rows_alloc(r, b->batch->count, sizeof *m->row) : NULL;
     struct sql_list items = {sql_rows_alloc(r, b->batch->count, sizeof(struct sql_item *)), 0};
     for (uint64_t i = 0; sql_rows_ok(r) && m->row != NULL && i < b->batch->count; i++) {

@@ -309,6 +309,12 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
 
+/* ---- load.c ---- */
+
+/* Applies restore->mentions to the archived values. `restore` may be NULL. */
+void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
+                             const struct dr_restore *restore);
+
 /* ---- sweep.c ---- */
 
 /* Writes the items that the server takes, and rejects the others. Returns how many it wrote. */

@@ -36,6 +36,10 @@ struct dr_document_ops {
     bool (*filter_match)(struct dr_document_filter *f, const void *document, size_t bytes);
     /* DR_INPUT if none of the documents so far had a field, or had it in the type of its value. */
     enum dr_code (*filter_check)(const struct dr_document_filter *f, struct dr_err *err);
+
+    /* Appends a copy of a well-formed document with null at `paths`, such as ["to.0.id"]. */
+    void (*add_cleared)(const void *document, size_t bytes, const json_t *paths,
+                        struct dr_str *out);
 };
 
 /* NULL, with DR_UNSUPPORTED in `err` (may be NULL), if the adapter is not built or installed. */
