@@ -381,7 +381,159 @@ def redis_keys_stay_away_and_are_replayed(site):
         assert sorted(redis.client.keys()) == others and not shop.vault.leaks()
 
 
+# ---- other people in older archives ----
+
+FORUM = """
+    CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, phone TEXT, avatar TEXT, guest INT);
+    CREATE TABLE files (id INTEGER PRIMARY KEY, name TEXT);
+    CREATE TABLE thumbs (id INTEGER PRIMARY KEY, file INT);
+    CREATE TABLE carts (id INTEGER PRIMARY KEY, guest INT);
+    CREATE TABLE calls (id INTEGER PRIMARY KEY, phone TEXT);
+    CREATE TABLE posts (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users,
+                        edited_by INT REFERENCES users, body TEXT);
+    CREATE TABLE comments (id INTEGER PRIMARY KEY, post_id INT NOT NULL REFERENCES posts,
+                           user_id INT NOT NULL REFERENCES users, body TEXT);
+    CREATE TABLE messages (id INTEGER PRIMARY KEY, sender INT, recipient INT, body TEXT);
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, email TEXT);
+    CREATE TABLE parcels (id INTEGER PRIMARY KEY, of_order INT);
+    INSERT INTO users VALUES (1, 'ann@x', '555', 'default', 0), (2, 'bob@x', '555', 'default', 5);
+    INSERT INTO files VALUES (1, 'default'); INSERT INTO thumbs VALUES (1, 1);
+    INSERT INTO carts VALUES (1, 0); INSERT INTO calls VALUES (1, '555');"""
+
+
+def forum(site, rows="", **more):
+    finds = {"users": [{"email": "email"}, {"phone": "phone"}], "files": {"name": "users.avatar"},
+             "thumbs": {"file": "files.id"}, "carts": {"guest": "users.guest"}, "calls": {"phone": "phone"},
+             "messages": [{"sender": "users.id"}, {"recipient": "users.id"}],
+             "orders": [{"user_id": "users.id"}, {"email": "email"}], "parcels": {"of_order": "orders.id"}}
+    shop = Shop(site, sql=FORUM + rows)
+    shop.map.write_text(json.dumps({"identities": ["email", "phone"], "places": {
+        name: {"store": shop.db.url, "find": find, **more.get(name, {})} for name, find in finds.items()}}))
+    return shop
+
+
+def ids(shop, table):
+    return [int(one) for one in shop.db.rows(table, columns="id")]
+
+
+@case("sqlite")
+def a_shared_value_withholds_nothing(site):
+    for purged in None, "id = 1", "id = 2", "id > 0":
+        shop = forum(site)
+        older = [shop.purge(table, "id > 0") for table in ("files", "carts", "calls")]
+        if purged:
+            users = shop.purge("users", purged, "--with-children")
+        shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+        assert ids(shop, "thumbs") == [1], purged
+        assert [shop.json("rollback", op, "--yes")["items"]["undone"] for op in older] == [1, 1, 1], purged
+        if purged in ("id = 2", "id > 0"):
+            shop.json("rollback", users, "--yes")
+        assert ids(shop, "users") == [2], purged
+
+
+@case("sqlite")
+def a_row_with_another_owner_comes_back_or_is_listed(site):
+    for shared, back, readable in (None, [], 1), ("keep", [1], 1), ("erase", [], 0):
+        shop = forum(site, """INSERT INTO posts VALUES (1, 1, NULL, 'a'), (2, 2, NULL, 'b');
+            INSERT INTO comments VALUES (1, 1, 2, 'by Bob'), (2, 2, 1, 'by Ann');
+            INSERT INTO messages VALUES (1, 1, 2, 'to Bob'), (2, 1, 1, 'to herself');
+            INSERT INTO orders VALUES (1, 2, 'ann@x'), (2, NULL, 'ann@x'), (3, 1, 'bob@x');
+            INSERT INTO parcels VALUES (1, 1), (2, 2), (3, 3);""", messages={"shared": shared} if shared else {})
+        comments, messages, orders = (shop.purge(table, "id > 0") for table in ("comments", "messages", "orders"))
+        shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+        for op in comments, messages, orders:
+            shop.json("rollback", op, "--yes")
+        assert [ids(shop, table) for table in ("parcels", "orders", "messages", "comments")] == [[1], [1], back, []]
+        assert [len(shop.json("archive", "show", op)["rows"]) for op in (comments, messages)] == [1, readable]
+        assert "comments 1" in shop.vault.run("report", comments).stdout
+    shop.json("archive", "restore", comments, "--into", "saved", "--yes")
+    assert ids(shop, "saved") == [1]
+
+
+@case("sqlite")
+def a_child_with_another_owner_is_listed_when_its_parent_is_left_out(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 1, NULL, 'a'); INSERT INTO comments VALUES (1, 1, 2, 'by Bob');")
+    posts = shop.purge("posts", "id > 0", "--with-children")
+    shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+    assert shop.json("rollback", posts, "--yes")["items"]["left_out"] == 2
+    assert "comments 1" in shop.vault.run("report", posts).stdout
+    assert len(shop.json("archive", "show", posts, "--table", "comments")["rows"]) == 1
+
+
+@case("sqlite")
+def a_final_erasure_leaves_the_undo_of_another(site):
+    shop = forum(site, "INSERT INTO orders VALUES (1, 2, 'ann@x'); INSERT INTO parcels VALUES (1, 1);")
+    bob = shop.erase(who="bob@x")
+    shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+    shop.json("rollback", bob, "--yes")
+    assert [ids(shop, table) for table in ("users", "orders", "parcels")] == [[2], [1], [1]]
+
+
+@case("sqlite")
+def the_undo_of_a_mask_brings_no_mention_back(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'a'), (2, 2, 2, 'b');")
+    masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "posts", "--where", "id > 0", "--allow-scan",
+                       "--whole-table", "--mask", "edited_by=null", "--mask", "body=null", "--yes")["id"]
+    shop.erase(who="ann@x")
+    shop.json("rollback", masked, "--yes")
+    assert shop.db.rows("posts", columns="body || coalesce(edited_by, '')") == ["a", "b2"]
+
+
 # ---- after a restore ----
+
+def part_with(shop, table, key):
+    return shop.json("archive", "find", "--table", table, "--key", key)["found"][0]["operation"]
+
+
+@case("sqlite")
+def a_restored_person_of_a_list_is_no_longer_erased(site):
+    shop = Shop(site)
+    backup = shutil.copy(shop.db.folder, shop.vault.folder / "backup.db")
+    items = shop.purge("items", "id IN (1, 4)")
+    op = shop.erase("email=bob@example.com")
+    users = part_with(shop, "users", 70)
+    shop.json("archive", "restore", users, "--table", "users", "--key", 7, "--into", "copy", "--yes")
+    shop.json("archive", "restore", part_with(shop, "letters", ANN), "--key", ANN, "--yes")
+    shop.json("archive", "restore", users, "--table", "users", "--key", 70, "--yes")
+    facts = json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
+    assert not facts["verified"] and len(facts["restores"]) == 3 and MARK not in json.dumps(facts)
+    assert (shop.states(f"email={ANN}"), shop.states("email=bob@example.com")) == (["done"], [])
+    shop.json("subject", "finalize", op, "--yes")
+    shop.json("rollback", items, "--yes")
+    assert ids(shop, "items") == [4, 5]
+    shutil.copy(backup, shop.db.folder)
+    bobs = {row for row in shop.contents() if MARK not in row}
+    shop.replay()
+    assert not shop.marked() and bobs <= set(shop.contents())
+
+
+@case("sqlite")
+def a_replay_spares_what_the_kept_rows_of_a_restored_person_lead_to(site):
+    shop = Shop(site, sql=SHOP + "CREATE TABLE scans (id INTEGER PRIMARY KEY, invoice INT);", find=lambda url: {
+        **places(url), "invoices": {"store": url, "find": {"user_id": "users.id"}, "action": "keep", "reason": "tax"},
+        "scans": {"store": url, "find": {"invoice": "invoices.id"}}})
+    shop.erase("email=bob@example.com")
+    shop.json("archive", "restore", part_with(shop, "users", 70), "--table", "users", "--key", 70, "--yes")
+    shop.db.sql("INSERT INTO scans VALUES (1, 1), (2, 2);")
+    shop.replay()
+    assert ids(shop, "scans") == [2]
+
+
+@case("sqlite")
+def a_restored_person_does_not_take_the_tenant_off_the_record(site):
+    shop = Shop(site, find=lambda url: {"users": places(url)["users"]}, sql="""
+        CREATE TABLE users (tenant INT, id INT, email TEXT, PRIMARY KEY (tenant, id));
+        CREATE TABLE notes (id INTEGER PRIMARY KEY, tenant INT, user_id INT,
+                            FOREIGN KEY (tenant, user_id) REFERENCES users (tenant, id));
+        INSERT INTO users VALUES (1, 1, 'a@x'), (1, 2, 'b@x'); INSERT INTO notes SELECT id, tenant, id FROM users;""")
+    notes = shop.purge("notes", "id > 0")
+    op = shop.erase("email=b@x", who="a@x")
+    shop.json("archive", "restore", op + 1, "--table", "users", "--key", "1,2", "--yes")
+    assert shop.json("rollback", notes, "--yes")["items"]["left_out"] == 1 and ids(shop, "notes") == [2]
+    saved = shop.vault.folder / "erased.json"
+    shop.json("subject", "backup", saved)
+    shop.json("subject", "import", saved)
+
 
 @case("sqlite")
 def the_parts_of_an_erasure_can_be_imported_and_then_expire(site):

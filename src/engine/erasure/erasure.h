@@ -35,7 +35,7 @@
  * - gives: the columns of a matching row whose values are identifiers too; optional. The record
  *   finds the values that only archives have, so their list may be empty.
  * - shares: the part of `gives` whose values need not be unique.
- * - person: whether each item is a person. If it is missing, that holds for the first place's name.
+ * - person: whether each item is a person; optional.
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.
@@ -49,6 +49,7 @@
 #include "engine/queue/erasures.h"
 
 struct dr_expiry;
+struct dr_rows;
 
 /* Hashes that JSON for dr_put.erasure. Release *out also after a failure. */
 DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
@@ -63,6 +64,10 @@ DR_MUST enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, 
  */
 DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t **out,
                                           bool *has_unread_out, struct dr_err *err);
+/* Takes people off the record whose own items are back. `restored` selects those items in the
+ * archive of `part`, which is a child of the erasure. May be repeated. */
+DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
+                                        struct dr_rows *restored, struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
  * that person which is open or done. */
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,

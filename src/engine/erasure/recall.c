@@ -178,16 +178,17 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
 enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *place,
                              const struct dr_archived_row *row, struct dr_err *err)
 {
-    const json_t *action = json_object_get(json_array_get(place->places, 0), "action");
-    const bool was_deleted =
-        json_is_string(action) && strcmp(json_string_value(action), "delete") == 0;
+    const json_t *first = json_array_get(place->places, 0);
+    const bool was_deleted = erasure_place_does(first, "delete");
     struct erasure_item item = {.row = row};
     json_t *key = read_key(place, &item);
     bool is_theirs = false;
     bool is_new = false;
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
         is_theirs = judge_fit(r, place, m, &item, key) || is_theirs;
-        is_new = is_new || (was_deleted && key != NULL && has_values(m, key));
+        is_new = is_new || (key != NULL && has_values(m, key) &&
+                            (was_deleted || (erasure_place_does(first, "keep") &&
+                                             erasure_item_names_other(&item, m, first))));
     }
     if (is_theirs || is_new) {
         note_values(r, is_theirs ? r->confirmed : r->taken, key);

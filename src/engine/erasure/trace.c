@@ -277,6 +277,24 @@ static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
     return rc;
 }
 
+void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
+{
+    struct gift g = {.marks = m, .pass = PASS_OWN, .values = item->fitting};
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(item->fitting, name, value)
+    {
+        add_value(&g, name, json_string_value(value), json_string_length(value));
+    }
+    add_combinations(&g);
+    item->is_short |= g.is_short;
+}
+
+enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, struct dr_err *err)
+{
+    return follow_own(&(struct tracing){.queue = q, .list = m}, err);
+}
+
 /* A value that turns out to be shared may have led to further ones, so tracing starts again. */
 static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 {

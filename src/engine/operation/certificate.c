@@ -212,6 +212,10 @@ static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
     const json_t *operation = json_object_get(entry, "operation");
     int bad = json_object_set_new(facts, "amended", json_true());
     bad |= is_copy ? 0 : json_object_set_new(facts, "verified", json_false());
+    if (!is_copy && json_object_get(facts, "result") != NULL) {
+        bad |= json_object_set_new(facts, "result",
+                                   json_string("NOT VERIFIED. Items were restored afterwards."));
+    }
     if (!json_is_array(json_object_get(facts, "restores"))) {
         bad |= json_object_set_new(facts, "restores", json_array());
     }

@@ -10,6 +10,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/erasure.h"
 #include "engine/operation/certificate.h"
 #include "engine/step/step.h"
 
@@ -143,8 +144,25 @@ static enum dr_code check_source(struct restorer *x, struct dr_err *err)
     return rc;
 }
 
+/* Does nothing unless the source is a part of an erasure. */
+static enum dr_code amend_erasure(struct restorer *x, json_t *entry, bool is_done,
+                                  struct dr_err *err)
+{
+    struct dr_queue *q = x->context->queue;
+    const bool is_copy = x->selection.choice.aim.is_copy;
+    int64_t erasure = 0;
+    enum dr_code rc = dr_erasure_keeps(q, &x->selection.source, &erasure, err);
+    if (rc != DR_OK || erasure == 0) {
+        return rc;
+    }
+    rc = dr_certificate_amend(q, erasure, entry, is_copy, err);
+    return rc == DR_OK && is_done && !is_copy && x->lease->mark.done > 0
+               ? restore_release_people(q, x->request, &x->selection, err)
+               : rc;
+}
+
 /* Called before the first write too, so that no crash leaves a certificate that claims too much. */
-static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err *err)
+static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
 {
     char when[WHEN_BYTES];
     char note[DR_REASON_BYTES];
@@ -158,6 +176,9 @@ static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err 
     enum dr_code rc = entry == NULL
                           ? dr_fail_nomem(err)
                           : dr_certificate_amend(x->env->queue, source, entry, is_copy, err);
+    if (rc == DR_OK) {
+        rc = amend_erasure(x, entry, is_done, err);
+    }
     json_decref(entry);
     if (rc == DR_OK) {
         rc = dr_custody_record_certificate(x->context->queue, &x->selection.source, err);

@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/erasure.h"
 #include "engine/erasure/sieve.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/steer.h"
@@ -96,6 +97,13 @@ static enum dr_code start_query(const struct dr_request *r, struct restore_selec
                                         .key = job->key,
                                         .key_count = job->key_count};
     return dr_rows_select(s->rows, &query, err);
+}
+
+enum dr_code restore_release_people(struct dr_queue *q, const struct dr_request *r,
+                                    struct restore_selection *s, struct dr_err *err)
+{
+    const enum dr_code rc = start_query(r, s, err);
+    return rc == DR_OK ? dr_erasure_release(q, &s->source, s->rows, err) : rc;
 }
 
 static bool has_condition(const struct dr_request *r)
