@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the columns in which a map may miss a person. Drafts and checks report the same. Pure. */
-#include <stdio.h>
-
 #include "care/draft/draft_private.h"
-
-enum { NAME_BYTES = 256 };
 
 static bool has_column_like(const json_t *table, const char *words)
 {
@@ -18,17 +14,9 @@ static bool has_column_like(const json_t *table, const char *words)
 /* "owner_id" next to "owner_type", or Django's "object_id" next to "content_type_id". */
 bool draft_is_polymorphic(const json_t *table, const json_t *column)
 {
-    char type[NAME_BYTES];
-    const char *name = name_of(column);
-    const int stem = (int)strlen(name) - (int)strlen("id");
-    const json_t *key = json_object_get(table, "key");
-    if (stem < 2 || !dr_outline_has_word(name, "id pk") || draft_link(table, name) != NULL ||
-        (json_array_size(key) == 1 && draft_is_among(key, json_object_get(column, "name")))) {
-        return false;
-    }
-    (void)snprintf(type, sizeof type, "%.*stype", stem, name);
-    return draft_column(table, type) != NULL || (dr_outline_has_word(name, "object_id object_pk") &&
-                                                 has_column_like(table, "content_type ctype"));
+    return dr_guess_type_column(table, column) != NULL ||
+           (dr_outline_has_word(name_of(column), "object_id object_pk") &&
+            dr_guess_link(table, column) == NULL && has_column_like(table, "content_type ctype"));
 }
 
 const struct draft_doubt *draft_doubt_about(const json_t *table, const json_t *column)

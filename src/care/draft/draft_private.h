@@ -76,9 +76,8 @@ json_t *draft_child(const json_t *outline, const json_t *entry); /* of "children
 json_t *draft_parent(const json_t *outline, const json_t *link);
 /* Makes a link of `table` known to its parent. False when memory is short. */
 bool draft_add_child(const json_t *outline, const json_t *table, json_t *link);
-/* These accept NULL, and return it if there is none. */
+/* Accepts NULL, and returns it if there is none. */
 json_t *draft_column(const json_t *table, const char *name);
-json_t *draft_link(const json_t *table, const char *column);
 bool draft_is_among(const json_t *list, const json_t *item); /* the same object, or equal text */
 /* The last column of a link: the first may be a tenant's, which other links share. */
 const char *draft_link_column(const json_t *link);

@@ -88,7 +88,7 @@ static bool only_joins(const json_t *table)
     bool does = json_array_size(links_of(table)) > 1;
     for (size_t i = 0; does && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
-        does = draft_link(table, name_of(column)) != NULL || dr_guess_has_class(column, "time") ||
+        does = dr_guess_link(table, column) != NULL || dr_guess_has_class(column, "time") ||
                draft_is_among(json_object_get(table, "key"), json_object_get(column, "name"));
     }
     return does;
@@ -180,7 +180,7 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
                           bool is_deleted, struct dr_str *review)
 {
     json_t *roles[2] = {json_array(), json_array()};
-    bool is_guess = is_root && table != d->people;
+    bool is_guess = is_root && table != d->people, is_direct = false;
     for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
         json_t *link = json_array_get(links_of(table), i);
         const char *doubt = doubt_about_role(d, table, link);
@@ -189,10 +189,18 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
         }
         dr_json_push(&roles[is_marked(link, "is_mention")], json_string(draft_link_column(link)));
         is_guess = is_guess || !(is_marked(link, "is_mention") || is_marked(link, "is_cascade"));
+        is_direct = is_direct ||
+                    (!is_marked(link, "is_mention") && draft_parent(d->outline, link) == d->people);
         if (doubt != NULL && !is_marked(link, "is_reviewed")) {
             add_doubt(d, review, table, draft_link_column(link), doubt);
             set_mark(review, link, "is_reviewed", true);
         }
+    }
+    if (is_deleted && is_direct && json_array_size(roles[0]) > 1 && !only_joins(table)) {
+        dr_str_addf(review,
+                    "%sA row whose owners lead to two people stops the erasure; set shared to "
+                    "erase if it may go with either.\n",
+                    review_indent);
     }
     for (int i = 0; i < 2; i++) {
         if (json_array_size(roles[i]) > 0) {
@@ -268,7 +276,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
                                       : d->people == NULL && dr_guess_refers_to(column, "user")) {
             source = d->id_identity;
             d->has_id = true;
-        } else if (!is_people && has_key && draft_link(table, name) == NULL &&
+        } else if (!is_people && has_key && dr_guess_link(table, column) == NULL &&
                    dr_guess_refers_to(column, name_of(d->people))) {
             source = by_key;
         } else {

@@ -126,17 +126,6 @@ bool draft_is_among(const json_t *list, const json_t *item)
     return false;
 }
 
-json_t *draft_link(const json_t *table, const char *column)
-{
-    const json_t *name = json_object_get(draft_column(table, column), "name");
-    for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
-        if (draft_is_among(columns_of(json_array_get(links_of(table), i)), name)) {
-            return json_array_get(links_of(table), i);
-        }
-    }
-    return NULL;
-}
-
 const char *draft_link_column(const json_t *link)
 {
     const json_t *last = json_array_get(columns_of(link), json_array_size(columns_of(link)) - 1);
@@ -196,7 +185,7 @@ static bool looks_personal(const json_t *table, const json_t *column)
         return false;
     }
     if (names_a_person(column)) {
-        return !is_marked(draft_link(table, name), "is_mention");
+        return !is_marked(dr_guess_link(table, column), "is_mention");
     }
     return (dr_guess_has_class(column, "text json other") &&
             dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||

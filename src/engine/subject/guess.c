@@ -87,3 +87,35 @@ bool dr_guess_refers_to(const json_t *column, const char *table)
            (dr_guess_has_class(column, "id number") &&
             strcasecmp(name_of(column), dr_guess_singular(table, word)) == 0);
 }
+
+json_t *dr_guess_link(const json_t *table, const json_t *column)
+{
+    const json_t *parents = json_object_get(table, "parents");
+    for (size_t i = 0; i < json_array_size(parents); i++) {
+        const json_t *names = json_object_get(json_array_get(parents, i), "columns");
+        for (size_t k = 0; k < json_array_size(names); k++) {
+            if (json_equal(json_array_get(names, k), json_object_get(column, "name"))) {
+                return json_array_get(parents, i);
+            }
+        }
+    }
+    return NULL;
+}
+
+const char *dr_guess_type_column(const json_t *table, const json_t *column)
+{
+    const json_t *columns = json_object_get(table, "columns"), *key = json_object_get(table, "key");
+    const char *name = name_of(column);
+    const bool is_id = strlen(name) >= strlen("x_id") && dr_outline_has_word(name, "id pk") &&
+                       dr_guess_link(table, column) == NULL &&
+                       !(json_array_size(key) == 1 &&
+                         json_equal(json_array_get(key, 0), json_object_get(column, "name")));
+    for (size_t i = 0; is_id && i < json_array_size(columns); i++) {
+        const char *other = name_of(json_array_get(columns, i));
+        const size_t stem = strlen(name) - strlen("id");
+        if (strncasecmp(other, name, stem) == 0 && strcasecmp(other + stem, "type") == 0) {
+            return other;
+        }
+    }
+    return NULL;
+}

@@ -28,5 +28,9 @@ bool dr_guess_is_email(const json_t *column);
 bool dr_guess_may_hide_values(const char *table, const json_t *column);
 /* dr_guess_is_id_of, or a number that is called like "user". */
 bool dr_guess_refers_to(const json_t *column, const char *table);
+/* The entry of the table's "parents" that has the column; or NULL. Accepts NULL. */
+json_t *dr_guess_link(const json_t *table, const json_t *column);
+/* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */
+const char *dr_guess_type_column(const json_t *table, const json_t *column);
 
 #endif
