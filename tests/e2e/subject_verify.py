@@ -4,7 +4,7 @@ import json
 
 from sql_cases import ALL, case
 
-BLOCKED = 9
+BLOCKED, KILLED = 9, -9
 
 
 def found(facts):
@@ -68,3 +68,86 @@ def a_table_that_cannot_be_read_in_full_is_not_taken_for_empty(s):
     facts = s.erase_and_undo(["email=ann@x"], {"guarded.users": ""})
     assert [row["table"] for row in facts["not_searched"]] == ["guarded.closed", "guarded.hidden"]
     assert not facts["verified"]
+
+
+def erase_around(s, person, change):
+    """Calls `change` just before the independent search, and returns the certificate."""
+    s.subject("erase", person, "--yes", code=KILLED, fault="subject.searching=kill")
+    change()
+    s.drover("run", "1")
+    return s.certificate()
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def an_address_is_found_in_any_text(s):
+    s.sql(f"""CREATE TABLE boarders (id int PRIMARY KEY, email varchar(60)); CREATE TABLE digits (n int);
+        CREATE TABLE admin_log (object_repr varchar(200), bemerkung text, cc text{"[]" * (s.kind == "postgres")});
+        CREATE TABLE big_mails (id int PRIMARY KEY, line text); CREATE TABLE big_plain (id int PRIMARY KEY, line text);
+        INSERT INTO boarders VALUES (1, 'ann@t.example');
+        INSERT INTO admin_log VALUES ('Ann@T.example', 'wrote to ann@t.example.', '{{ann@t.example}}'),
+                                     ('joann@t.example', 'ann', NULL);
+        INSERT INTO digits VALUES {", ".join(f"({n})" for n in range(101))};
+        INSERT INTO big_plain SELECT 101 * a.n + b.n, 'text' FROM digits a, digits b;
+        INSERT INTO big_mails SELECT id, 'to bob@t.example' FROM big_plain;
+        INSERT INTO big_mails VALUES (20000, 'to ann@t.example');
+        INSERT INTO big_plain VALUES (20000, 'beyond the sample: ann@t.example');""")
+    s.write_map("\n  boarders: {store: db, find: {email: email}}")
+    facts = s.erase_and_undo(["email=ann@t.example"], {"boarders": ""})
+    s.sql("DROP TABLE admin_log; DROP TABLE big_mails; DROP TABLE big_plain; DROP TABLE digits;")
+    assert found(facts) == {("admin_log", "object_repr"): 1, ("admin_log", "bemerkung"): 1, ("admin_log", "cc"): 1,
+                            ("big_mails", "line"): 1}, facts
+    assert (facts["verified"], facts["not_searched"]) == (False, [])
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def an_id_counts_only_next_to_its_type(s):
+    s.sql("""CREATE TABLE applicants (id int PRIMARY KEY); INSERT INTO applicants VALUES (1), (2);
+        CREATE TABLE stickers (id int PRIMARY KEY, kind varchar(9), live boolean, target varchar(9));
+        CREATE TABLE clips (owner_type varchar(20), owner_id int);
+        INSERT INTO clips VALUES ('Applicant', 1), ('Applicant', 2), ('Post', 1);
+        INSERT INTO stickers VALUES (1, 'A', true, '1'), (2, 'Post', true, '1'), (3, 'A', false, '1'),
+                                    (4, 'A', true, '11'), (5, 'b', true, '1');""")
+    s.write_map("""
+      applicants: {store: db, find: {id: id}}
+      stickers: {store: db, find: {target: applicants.id}, when: {kind: [A, B], live: true}}""")
+    facts = s.erase_and_undo(["id=1"], {"stickers": "2 3 4 5"})
+    s.sql("DROP TABLE clips;")
+    assert found(facts) == {("stickers", "target"): 1, ("clips", "owner_id"): 1}, facts
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def only_the_rows_that_the_map_keeps_count_as_kept(s):
+    s.sql("""CREATE TABLE candidates (id int PRIMARY KEY, email varchar(60));
+        CREATE TABLE fees (id int, part varchar(9), candidate_id int, email varchar(60), memo text,
+                           PRIMARY KEY (id, part));
+        INSERT INTO candidates VALUES (1, 'ann@f.example');
+        INSERT INTO fees VALUES (1, 'a', 1, NULL, 'ann@f.example'), (1, 'b', NULL, 'ann@f.example', NULL);""")
+    s.write_map("""
+      candidates: {store: db, find: {email: email}}
+      fees: {store: db, find: {candidate_id: candidates.id}, action: keep, reason: tax}""")
+    facts = s.erase_and_undo(["email=ann@f.example"], {"candidates": ""})
+    assert {row["column"]: row["kept"] for row in facts["still_found"]} == {"email": False, "memo": True}, facts
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_table_or_column_of_the_map_that_is_gone_is_not_searched(s):
+    s.sql("""CREATE TABLE lodgers (id int PRIMARY KEY); INSERT INTO lodgers VALUES (1);
+        CREATE TABLE stays (id int PRIMARY KEY, who int); CREATE TABLE meals (id int PRIMARY KEY, who int);""")
+    s.write_map("""
+      lodgers: {store: db, find: {id: id}}
+      stays: {store: db, find: {who: lodgers.id}}
+      meals: {store: db, find: {who: lodgers.id}}""")
+    facts = erase_around(s, "id=1", lambda: s.sql(
+        "ALTER TABLE stays RENAME TO old_stays; ALTER TABLE meals RENAME COLUMN who TO eater;"))
+    assert [row["table"].split(".")[1] for row in facts["not_searched"]] == ["meals", "stays"], facts
+    assert not facts["verified"]
+
+
+@case("mariadb", long=("mysql",))
+def a_table_of_the_map_that_the_login_no_longer_sees_is_not_searched(s):
+    login = "'{}'@'{}'".format(*s.sql("SELECT CURRENT_USER();").strip().split("@"))
+    s.admin(f"""CREATE DATABASE annex; CREATE TABLE annex.users (id int PRIMARY KEY);
+        GRANT ALL ON annex.* TO {login};""")
+    s.write_map("\n  users: {store: db, database: annex, find: {id: id}}")
+    facts = erase_around(s, "id=1", lambda: s.admin(f"REVOKE ALL ON annex.* FROM {login};"))
+    assert ([row["table"] for row in facts["not_searched"]], facts["verified"]) == (["annex.users"], False), facts

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The independent search: counts the people's values in every column of a store that may hold them.
- * A server only narrows the rows down. A worker's thread.
+ * A server only narrows the rows down. Any text may hold an address, so a sample of each SQL table
+ * decides whether the table is read. A worker's thread.
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND},
- *           "databases": {NAME: {TABLE: {"kept": ROWS, "key": COLUMN, "ids": NAME OF A KIND,
- *                                        "columns": {COLUMN: {NAME OF A KIND: true}}}}}}
+ *           "databases": {NAME: {TABLE: MAPPED}}}
+ * MAPPED: {"exists", "key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
+ *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
+ *          "conditions": {COLUMN OF A "when": null},
+ *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
 #include <ctype.h>
 #include <inttypes.h>
@@ -12,6 +16,7 @@
 #include <strings.h>
 
 #include "archive/cell.h"
+#include "base/fault.h"
 #include "base/json_write.h"
 #include "base/unicode.h"
 #include "engine/operation/sample.h"
@@ -19,7 +24,22 @@
 #include "jobs/subject_erase/kind_private.h"
 #include "store/outline.h"
 
-enum { NARROWED_VALUES_MAX = 20, LOCAL_PART_BYTES_MAX = 256 };
+enum {
+    NARROWED_VALUES_MAX = 20,
+    LOCAL_PART_BYTES_MAX = 256,
+    SAMPLE_ROWS = 10000,
+    TABLES_PER_SAMPLE = 16,
+};
+
+/* A table or collection that is searched. */
+struct target {
+    const json_t *table, *mapped; /* from the outline and from the command */
+    /* [{"column", "class", "kind", "when", "is_free", "items", "strays"}]. Neither the map nor its
+     * name suggests a free column. Strays are the items that the map does not keep. */
+    json_t *probes;
+    json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
+    bool is_large, has_candidates, has_addresses, may_hide_rows; /* from the sample */
+};
 
 struct verifier {
     struct subject_search memory; /* only remembers that memory was short */
@@ -27,16 +47,27 @@ struct verifier {
     json_t *kinds; /* each gets "set", whose keys are its folded values */
     json_t *result;
     struct dr_sqldb *db; /* NULL: MongoDB */
-    const char *database, *table;
-    json_t *probes;    /* of that table: [{"column", "class", "kind", "items"}] */
+    struct target target[TABLES_PER_SAMPLE];
+    size_t target_count;
+    const struct target *current; /* the one that is being read */
     bool is_excluding; /* a value that is found belongs to a row that exists, so it is dropped */
-    struct dr_str text, folded;
+    struct dr_str text, folded, id;
 };
 
 static const char *text_in(const json_t *object, const char *key)
 {
     const char *text = json_string_value(json_object_get(object, key));
     return text != NULL ? text : "";
+}
+
+static bool is_set(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+static json_int_t number_in(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
 }
 
 static json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
@@ -116,10 +147,45 @@ static bool holds_escaped(struct verifier *v, const json_t *probe, const char *d
     return is_found;
 }
 
-static void count_item(json_t *probe, bool is_found)
+static bool meets(struct verifier *v, json_t *when, const json_t *item)
 {
-    json_t *items = json_object_get(probe, "items");
-    (void)json_integer_set(items, json_integer_value(items) + is_found);
+    const char *field;
+    json_t *value;
+    size_t met = 0;
+    json_object_foreach(when, field, value)
+    {
+        json_t *texts = json_array();
+        bool is_equal = false;
+        subject_extract(&v->memory, item, field, texts);
+        for (size_t i = 0; !is_equal && i < json_array_size(texts); i++) {
+            dr_unicode_fold(json_string_value(json_array_get(texts, i)),
+                            json_string_length(json_array_get(texts, i)), &v->folded);
+            is_equal = strcmp(dr_str_text(&v->folded), json_string_value(value)) == 0;
+        }
+        met += is_equal;
+        json_decref(texts);
+    }
+    return met == json_object_size(when);
+}
+
+/* Counts an item that holds a value of the probe. Ids are expected in items that the map keeps. */
+static void count_item(struct verifier *v, json_t *probe, const json_t *item, const void *id,
+                       size_t id_bytes)
+{
+    const json_t *when = json_object_get(probe, "when");
+    const json_t *kept = json_object_get(v->current->mapped, "kept_ids");
+    bool is_met = !json_is_array(when);
+    for (size_t i = 0; !is_met && i < json_array_size(when); i++) {
+        is_met = meets(v, json_array_get(when, i), item);
+    }
+    dr_str_clear(&v->text);
+    dr_json_write_hex(&v->text, id, id_bytes);
+    const bool is_kept = is_set(kept, dr_str_text(&v->text));
+    if (is_met && !(is_kept && json_is_true(of_kind(v, probe, "is_id")))) {
+        (void)json_integer_set(json_object_get(probe, "items"), number_in(probe, "items") + 1);
+        (void)json_integer_set(json_object_get(probe, "strays"),
+                               number_in(probe, "strays") + (json_is_object(kept) && !is_kept));
+    }
 }
 
 /* Sets v->text to the longest run of ASCII letters and digits before any @. Every spelling of the
@@ -139,102 +205,196 @@ static const char *fragment_of(struct verifier *v, const char *value)
 
 /* ---- SQL ---- */
 
-/* What stands around a column's name, to read it and to compare it in small letters. */
-static const struct {
-    const char *read[2], *lower[2];
+/* What stands around a column's name: to read it, to compare it in small letters, and to tell
+ * text from bytes. */
+static const struct dialect {
+    const char *read[2], *lower[2], *is_text[2];
 } dialects[] = {
-    [DR_SQL_MARIADB] = {{"", ""}, {"LOWER(CONVERT(", " USING utf8mb4))"}},
-    [DR_SQL_POSTGRES] = {{"", "::text"}, {"lower(", "::text COLLATE \"C\")"}},
-    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}},
+    [DR_SQL_MARIADB] = {{"", ""},
+                        {"LOWER(CONVERT(", " USING utf8mb4))"},
+                        {"CHARSET(", ") <> 'binary'"}},
+    [DR_SQL_POSTGRES] = {{"", "::text"},
+                         {"lower(", "::text COLLATE \"C\")"},
+                         {"pg_typeof(", ") <> 'bytea'::regtype"}},
+    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {"typeof(", ") = 'text'"}},
 };
+static const char *const as_it_is[] = {"", ""};
 
-static void add_column(const json_t *probe, const char *const around[2], struct dr_str *sql)
+static const struct dialect *dialect_of(const struct verifier *v)
 {
-    dr_str_add(sql, around[0]);
-    dr_sql_quote_name(sql, text_in(probe, "column"));
+    return &dialects[dr_sqldb_info(v->db)->dialect];
+}
+
+/* Without the alias, SQLite may take the name of a missing column for a text. */
+static void add_column(const char *lead, const char *name, const char *const around[2],
+                       struct dr_str *sql)
+{
+    dr_str_addf(sql, "%s%st.", lead, around[0]);
+    dr_sql_quote_name(sql, name);
     dr_str_add(sql, around[1]);
 }
 
-static void add_candidates(struct verifier *v, const json_t *probe, struct dr_str *sql)
+static void add_table(const struct target *t, struct dr_str *sql)
 {
-    static const char *const plain[] = {"", ""};
-    const enum dr_dialect dialect = dr_sqldb_info(v->db)->dialect;
+    dr_sql_quote_name(sql, text_in(t->table, "database"));
+    dr_str_addc(sql, '.');
+    dr_sql_quote_name(sql, text_in(t->table, "name"));
+}
+
+static void add_values(struct verifier *v, const json_t *probe, struct dr_str *sql)
+{
     const bool is_many = json_object_size(of_kind(v, probe, "set")) > NARROWED_VALUES_MAX;
-    const char *value;
+    const char *value, *column = text_in(probe, "column");
     json_t *ignored;
     json_object_foreach(of_kind(v, probe, "set"), value, ignored)
     {
         int64_t number = 0;
-        dr_str_add(sql, " OR ");
         if (is_many || value[0] == '\\') { /* or bytes */
-            add_column(probe, plain, sql);
+            add_column(" OR ", column, as_it_is, sql);
             dr_str_add(sql, " IS NOT NULL");
             return;
         }
         if (dr_guess_has_class(probe, "number") && dr_parse_i64(value, &number)) {
-            add_column(probe, plain, sql);
+            add_column(" OR ", column, as_it_is, sql);
             dr_str_addf(sql, " = %" PRId64, number);
         } else {
-            add_column(probe, dialects[dialect].lower, sql);
+            add_column(" OR ", column, dialect_of(v)->lower, sql);
             dr_str_addf(sql, " LIKE '%%%s%%'", fragment_of(v, value));
         }
     }
 }
 
-static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
-                             struct dr_err *err)
+/* A condition for the rows that may hold the people's values, or else anybody's address. */
+static void add_candidates(struct verifier *v, const struct target *t, bool is_anybody,
+                           struct dr_str *sql)
+{
+    dr_str_add(sql, "1 = 0");
+    for (size_t i = 0; i < json_array_size(t->probes); i++) {
+        const json_t *probe = json_array_get(t->probes, i);
+        const bool needs_sign = is_anybody || is_set(probe, "is_free");
+        if (needs_sign) {
+            add_column(" OR ", text_in(probe, "column"), dialect_of(v)->is_text, sql);
+            add_column(" AND ", text_in(probe, "column"), dialect_of(v)->lower, sql);
+            dr_str_add(sql, " LIKE '%_@_%'");
+        }
+        if (!is_anybody) {
+            dr_str_add(sql, needs_sign ? " AND (1 = 0" : " OR (1 = 0");
+            add_values(v, probe, sql);
+            dr_str_addc(sql, ')');
+        }
+    }
+}
+
+static enum dr_code take_sample(void *targets, const struct dr_value *value,
+                                DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    struct target *t = (struct target *)targets + (uint64_t)value[0].i % TABLES_PER_SAMPLE;
+    t->is_large = value[1].i > SAMPLE_ROWS;
+    t->has_candidates = value[2].i > 0;
+    t->has_addresses = value[3].i > 0;
+    t->may_hide_rows = value[4].i != 0;
+    return DR_OK;
+}
+
+/* Looks at the first rows of several targets in one statement. */
+static enum dr_code sample_rows(struct verifier *v, size_t from, size_t upto, struct dr_err *err)
+{
+    const bool has_policies = dr_sqldb_info(v->db)->dialect == DR_SQL_POSTGRES;
+    struct dr_str sql = {0}, table[TABLES_PER_SAMPLE] = {0};
+    struct dr_value name[TABLES_PER_SAMPLE];
+    for (size_t i = from; i < upto; i++) {
+        add_table(&v->target[i], &table[i]);
+        name[i] = (struct dr_value){.type = DR_V_TEXT, .data = table[i].data, .len = table[i].len};
+        dr_str_addf(
+            &sql,
+            "%sSELECT %zu, count(*), count(candidate), count(address), %s FROM (SELECT CASE WHEN ",
+            i > from ? " UNION ALL " : "", i, has_policies ? "row_security_active(?::text)" : "0");
+        add_candidates(v, &v->target[i], false, &sql);
+        dr_str_add(&sql, " THEN 1 END AS candidate, CASE WHEN ");
+        add_candidates(v, &v->target[i], true, &sql);
+        dr_str_addf(&sql, " THEN 1 END AS address FROM %s t LIMIT %d) s", dr_str_text(&table[i]),
+                    SAMPLE_ROWS + 1);
+        sql.is_short |= table[i].is_short;
+    }
+    const enum dr_code rc = sql.is_short
+                                ? dr_fail_nomem(err)
+                                : dr_sqldb_query(v->db, sql.data, name + from,
+                                                 has_policies ? (uint32_t)(upto - from) : 0,
+                                                 take_sample, v->target, err);
+    for (size_t i = from; i < upto; i++) {
+        dr_str_fini(&table[i]);
+    }
+    dr_str_fini(&sql);
+    return rc;
+}
+
+/* A row has the columns of the probes, those of the conditions, and its id. */
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
+                             DR_UNUSED struct dr_err *err)
 {
     struct verifier *v = arg;
-    if (value[0].i != 0) {
-        return dr_fail(err, DR_REFUSED, "row security may hide rows");
+    const json_t *probes = v->current->probes;
+    const struct dr_value *cell = value + json_array_size(probes);
+    const char *name;
+    json_t *text;
+    json_object_foreach(v->current->conditions, name, text)
+    {
+        text = cell->type == DR_V_INT ? json_integer(cell->i)
+               : cell->type == DR_V_TEXT || cell->type == DR_V_BLOB
+                   ? json_stringn_nocheck(cell->len > 0 ? cell->data : "", cell->len)
+                   : json_null();
+        subject_put(&v->memory, v->current->conditions, name, text);
+        cell++;
     }
-    for (size_t i = 0; i < json_array_size(v->probes); i++) {
-        json_t *probe = json_array_get(v->probes, i);
-        const struct dr_value *cell = &value[i + 1];
+    dr_str_clear(&v->id);
+    for (; cell < value + count; cell++) {
+        dr_values_encode(cell, 1, &v->id);
+    }
+    for (size_t i = 0; i < json_array_size(probes); i++) {
+        json_t *probe = json_array_get(probes, i);
+        cell = &value[i];
         dr_str_clear(&v->text);
         if (cell->type == DR_V_INT) {
             dr_str_addf(&v->text, "%" PRId64, cell->i);
-        } else if (cell->type == DR_V_BLOB) {
+        } else if (cell->type == DR_V_BLOB && !is_set(probe, "is_free")) {
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
-        count_item(probe, (v->text.len > 0 && holds(v, probe, v->text.data, v->text.len)) ||
-                              ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
-                               holds_escaped(v, probe, cell->data, cell->len)));
+        if ((v->text.len > 0 && holds(v, probe, v->text.data, v->text.len)) ||
+            ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
+             holds_escaped(v, probe, cell->data, cell->len))) {
+            count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
+        }
     }
     return DR_OK;
 }
 
-/* A row that begins with 1 says that row security applies. */
 static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 {
-    const enum dr_dialect dialect = dr_sqldb_info(v->db)->dialect;
-    const bool has_policies = dialect == DR_SQL_POSTGRES;
-    const size_t count = json_array_size(v->probes);
-    struct dr_str sql = {0}, table = {0};
-    dr_sql_quote_name(&table, v->database);
-    dr_str_addc(&table, '.');
-    dr_sql_quote_name(&table, v->table);
-    dr_str_add(&sql, "SELECT 0");
-    for (size_t i = 0; i < count; i++) {
-        dr_str_add(&sql, ", ");
-        add_column(json_array_get(v->probes, i), dialects[dialect].read, &sql);
+    const struct target *t = v->current;
+    const json_t *key = json_object_get(t->mapped, "id_columns");
+    const char *name;
+    json_t *ignored;
+    struct dr_str sql = {0};
+    for (size_t i = 0; i < json_array_size(t->probes); i++) {
+        add_column(i > 0 ? ", " : "SELECT ", text_in(json_array_get(t->probes, i), "column"),
+                   dialect_of(v)->read, &sql);
     }
-    dr_str_addf(&sql, " FROM %s WHERE 1 = 0", dr_str_text(&table));
-    for (size_t i = 0; i < count; i++) {
-        add_candidates(v, json_array_get(v->probes, i), &sql);
+    json_object_foreach(v->current->conditions, name, ignored)
+    {
+        add_column(", ", name, as_it_is, &sql);
     }
-    for (size_t i = 0; has_policies && i <= count; i++) {
-        dr_str_add(&sql, i == 0 ? " UNION ALL SELECT 1" : ", NULL");
+    for (size_t i = 0; i < json_array_size(key); i++) {
+        add_column(", ", json_string_value(json_array_get(key, i)), as_it_is, &sql);
     }
-    dr_str_add(&sql, has_policies ? " WHERE row_security_active(?::text)" : "");
-    const struct dr_value name = {.type = DR_V_TEXT, .data = table.data, .len = table.len};
-    const enum dr_code rc =
-        sql.is_short || table.is_short
-            ? dr_fail_nomem(err)
-            : dr_sqldb_query(v->db, sql.data, &name, has_policies, take_row, v, err);
+    dr_str_add(&sql, " FROM ");
+    add_table(t, &sql);
+    dr_str_add(&sql, " t WHERE ");
+    add_candidates(v, t, false, &sql);
+    const enum dr_code rc = sql.is_short
+                                ? dr_fail_nomem(err)
+                                : dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
     dr_str_fini(&sql);
-    dr_str_fini(&table);
     return rc;
 }
 
@@ -280,8 +440,8 @@ static enum dr_code take_documents(void *arg, DR_UNUSED const struct dr_batch *b
         if (document == NULL || json_object_get(document, "$json") != NULL) {
             rc = dr_fail(err, DR_UNSUPPORTED, "a document is too large");
         }
-        for (size_t i = 0; i < json_array_size(v->probes); i++) {
-            json_t *probe = json_array_get(v->probes, i), *texts = json_array();
+        for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
+            json_t *probe = json_array_get(v->current->probes, i), *texts = json_array();
             bool is_found = false;
             subject_extract(&v->memory, document, text_in(probe, "column"), texts);
             for (size_t k = 0; !is_found && k < json_array_size(texts); k++) {
@@ -289,7 +449,9 @@ static enum dr_code take_documents(void *arg, DR_UNUSED const struct dr_batch *b
                 is_found =
                     holds_escaped(v, probe, json_string_value(text), json_string_length(text));
             }
-            count_item(probe, is_found);
+            if (is_found) {
+                count_item(v, probe, document, row->item->key, row->item->key_len);
+            }
             json_decref(texts);
         }
         json_decref(document);
@@ -304,15 +466,15 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     struct dr_prepared p = {0};
     enum dr_place place = DR_AT_NOTHING;
     json_t *any = json_array();
-    for (size_t i = 0; i < json_array_size(v->probes); i++) {
-        const json_t *probe = json_array_get(v->probes, i);
+    for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
+        const json_t *probe = json_array_get(v->current->probes, i);
         dr_json_push(&any, json_pack("{s:o}", text_in(probe, "column"), candidates_json(v, probe)));
     }
-    json_t *job =
-        json_pack("{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind", "mongodb.purge",
-                  "store", text_in(v->command, "store"), "database", v->database, "collections",
-                  v->table, "filter", "$or", any, "exact_types", true, "allow_scan", true,
-                  "whole_collection", true, "irreversible", true);
+    json_t *job = json_pack(
+        "{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind", "mongodb.purge", "store",
+        text_in(v->command, "store"), "database", text_in(v->current->table, "database"),
+        "collections", text_in(v->current->table, "name"), "filter", "$or", any, "exact_types",
+        true, "allow_scan", true, "whole_collection", true, "irreversible", true);
     enum dr_code rc = job == NULL ? dr_fail_nomem(err)
                                   : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
     if (rc == DR_OK) {
@@ -330,17 +492,9 @@ static bool is_loose_reference(const json_t *table, const json_t *column, const 
 {
     char buf[DR_GUESS_WORD_BYTES];
     const char *name = text_in(column, "name"), *word = dr_guess_singular(people, buf);
-    const json_t *parents = json_object_get(table, "parents");
-    for (size_t i = 0; i < json_array_size(parents); i++) {
-        const json_t *names = json_object_get(json_array_get(parents, i), "columns");
-        for (size_t k = 0; k < json_array_size(names); k++) {
-            if (json_equal(json_array_get(names, k), json_object_get(column, "name"))) {
-                return false;
-            }
-        }
-    }
-    return dr_guess_refers_to(column, people) && (strncasecmp(name, word, strlen(word)) == 0 ||
-                                                  strncasecmp(name, people, strlen(people)) == 0);
+    return dr_guess_link(table, column) == NULL && dr_guess_refers_to(column, people) &&
+           (strncasecmp(name, word, strlen(word)) == 0 ||
+            strncasecmp(name, people, strlen(people)) == 0);
 }
 
 static bool may_hold(const json_t *table, const json_t *mapped, const json_t *column,
@@ -349,10 +503,9 @@ static bool may_hold(const json_t *table, const json_t *mapped, const json_t *co
     const char *own = text_in(column, "name");
     const json_t *compared = json_object_get(json_object_get(mapped, "columns"), own);
     if (json_is_true(json_object_get(kind, "is_id"))) {
-        return json_integer_value(json_object_get(mapped, "kept")) == 0 &&
-               (compared != NULL ? json_object_get(compared, name) != NULL
-                                 : json_object_get(kind, "of") != NULL &&
-                                       is_loose_reference(table, column, text_in(kind, "of")));
+        return compared != NULL ? json_object_get(compared, name) != NULL
+                                : json_object_get(kind, "of") != NULL &&
+                                      is_loose_reference(table, column, text_in(kind, "of"));
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
@@ -363,110 +516,211 @@ static bool may_hold(const json_t *table, const json_t *mapped, const json_t *co
                       dr_guess_has_class(column, "text number other"));
 }
 
-static void add_probes(struct verifier *v, const json_t *table, const json_t *mapped,
-                       const json_t *column)
+/* The "when" of a polymorphic reference that the map lacks, such as owner_type = User; or NULL. */
+static json_t *guess_when(struct verifier *v, const struct target *t, const json_t *column,
+                          const char *people)
 {
-    const char *name;
-    json_t *kind;
-    json_object_foreach(v->kinds, name, kind)
-    {
-        if (json_object_size(json_object_get(kind, "set")) > 0 &&
-            (v->is_excluding ? strcmp(text_in(mapped, "key"), text_in(column, "name")) == 0 &&
-                                   strcmp(text_in(mapped, "ids"), name) == 0
-                             : may_hold(table, mapped, column, name, kind))) {
-            subject_push(&v->memory, v->probes,
-                         json_pack("{s:s, s:s, s:s, s:i}", "column", text_in(column, "name"),
-                                   "class", text_in(column, "class"), "kind", name, "items", 0));
-        }
+    char word[DR_GUESS_WORD_BYTES];
+    const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : NULL;
+    if (type == NULL) {
+        return NULL;
+    }
+    subject_put(&v->memory, t->conditions, type, json_null());
+    return json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
+}
+
+static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
+                      const char *name, const json_t *kind)
+{
+    const char *own = text_in(column, "name");
+    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
+    json_t *when = NULL;
+    bool is_suggested = false, is_free = false;
+    if (v->is_excluding) {
+        is_suggested = strcmp(text_in(t->mapped, "key"), own) == 0 &&
+                       strcmp(text_in(t->mapped, "ids"), name) == 0;
+    } else if (!is_set(kind, "is_id") || number_in(t->mapped, "kept") == 0 ||
+               json_is_object(json_object_get(t->mapped, "kept_ids"))) {
+        is_suggested = may_hold(t->table, t->mapped, column, name, kind);
+        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
+                                                : guess_when(v, t, column, text_in(kind, "of"));
+        is_free = !is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
+                  dr_guess_has_class(column, "text other");
+    }
+    if (is_suggested || is_free || when != NULL) {
+        subject_push(&v->memory, t->probes,
+                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:i, s:i}", "column", own, "class",
+                               text_in(column, "class"), "kind", name, "when", when, "is_free",
+                               is_free, "items", 0, "strays", 0));
     }
 }
 
-/* The outline of a collection has only the fields of some documents, so the map adds its own. */
-static void choose_probes(struct verifier *v, const json_t *table, const json_t *mapped)
+/* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
+ * So what is gone or hidden fails to be read, instead of being skipped. */
+static void add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank)
 {
-    const json_t *columns = json_object_get(table, "columns");
-    json_t *missing = json_copy(json_object_get(mapped, "columns")), *ignored;
+    json_t *missing = json_copy(mapped), *ignored;
     const char *name;
-    (void)json_array_clear(v->probes);
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        add_probes(v, table, mapped, json_array_get(columns, i));
-        (void)json_object_del(missing, text_in(json_array_get(columns, i), "name"));
+    (void)subject_have(&v->memory, missing != NULL || mapped == NULL);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        (void)json_object_del(missing, text_in(json_array_get(list, i), "name"));
     }
-    json_object_foreach(v->db == NULL ? missing : NULL, name, ignored)
+    json_object_foreach(missing, name, ignored)
     {
-        json_t *column = json_pack("{s:s, s:s}", "name", name, "class", "other");
-        if (subject_have(&v->memory, column != NULL)) {
-            add_probes(v, table, mapped, column);
-        }
-        json_decref(column);
+        subject_put(&v->memory, blank, "name", json_string(name));
+        subject_push(&v->memory, list, json_deep_copy(blank));
     }
     json_decref(missing);
+    json_decref(blank);
+}
+
+static void add_target(struct verifier *v, const json_t *table, const json_t *mapped)
+{
+    const struct target t = {.table = table,
+                             .mapped = mapped,
+                             .probes = json_array(),
+                             .conditions = json_object(),
+                             .is_large = number_in(table, "rows") > SAMPLE_ROWS,
+                             .has_candidates = true};
+    json_t *columns = json_object_get(table, "columns"), *kind;
+    const char *name;
+    (void)json_object_update(t.conditions, json_object_get(mapped, "conditions"));
+    add_missing(v, columns, json_object_get(mapped, "columns"),
+                json_pack("{s:s}", "class", "other"));
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        json_object_foreach(v->kinds, name, kind)
+        {
+            if (json_object_size(json_object_get(kind, "set")) > 0) {
+                add_probe(v, &t, json_array_get(columns, i), name, kind);
+            }
+        }
+    }
+    if (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding)) {
+        v->target[v->target_count++] = t;
+    } else {
+        json_decref(t.probes);
+        json_decref(t.conditions);
+    }
 }
 
 /* ---- tables ---- */
 
+/* Adds a row about the table to a list of the result. Takes `facts`. */
+static void report(struct verifier *v, const char *list, const json_t *table, json_t *facts)
+{
+    json_t *row = json_pack("{s:s, s:s++}", "store", text_in(v->command, "name"), "table",
+                            text_in(table, "database"), ".", text_in(table, "name"));
+    (void)subject_have(
+        &v->memory,
+        json_object_update_new(row, facts) == 0 &&
+            (v->is_excluding || json_array_append(json_object_get(v->result, list), row) == 0));
+    json_decref(row);
+}
+
 /* Notes a failure that another try would meet again, and returns any other. A server's message may
  * quote a value, so only its code is used. */
-static enum dr_code note_failure(struct verifier *v, enum dr_code rc, struct dr_err *err)
+static enum dr_code note_failure(struct verifier *v, const json_t *table, enum dr_code rc,
+                                 struct dr_err *err)
 {
     const bool is_server = v->db != NULL && dr_sqldb_info(v->db)->dialect != DR_SQL_SQLITE;
     struct dr_err ignored = {0};
-    const bool is_slow = is_server && v->table != NULL && (rc == DR_BUSY || rc == DR_UNREACHABLE) &&
+    const bool is_slow = is_server && v->target_count > 0 &&
+                         (rc == DR_BUSY || rc == DR_UNREACHABLE) &&
                          dr_sqldb_exec(v->db, "SELECT 1", NULL, 0, NULL, &ignored) == DR_OK;
     if (rc == DR_OK || rc == DR_STOPPED || (!is_slow && dr_code_retry(rc) != DR_RETRY_NEVER)) {
         return rc;
     }
-    const char *reason = is_slow                         ? "the server did not answer in time"
-                         : rc == DR_DENIED               ? "the login lacks a privilege"
+    const char *reason = is_slow              ? "the server did not answer in time"
+                         : rc == DR_DENIED    ? "the login lacks a privilege"
+                         : rc == DR_NOT_FOUND ? "the table or a column of the map is missing"
                          : rc == DR_REFUSED && is_server ? "row security may hide rows"
                                                          : "it could not be read";
-    subject_push(&v->memory, json_object_get(v->result, "not_searched"),
-                 json_pack("{s:s, s:s++, s:s}", "store", text_in(v->command, "name"), "table",
-                           v->database, ".", v->table != NULL ? v->table : "*", "reason", reason));
+    report(v, "not_searched", table, json_pack("{s:s}", "reason", reason));
     dr_err_clear(err);
     return DR_OK;
 }
 
-static enum dr_code search_table(struct verifier *v, const json_t *table, const json_t *mapped,
-                                 struct dr_err *err)
+static void drop_free_probes(struct verifier *v, const struct target *t)
 {
-    v->database = text_in(table, "database");
-    v->table = text_in(table, "name");
-    choose_probes(v, table, mapped);
-    if (json_array_size(v->probes) == 0) {
-        return DR_OK;
+    int count = 0;
+    for (size_t i = json_array_size(t->probes); i-- > 0;) {
+        count +=
+            is_set(json_array_get(t->probes, i), "is_free") && json_array_remove(t->probes, i) == 0;
     }
-    const enum dr_code rc = v->db != NULL ? read_rows(v, err) : read_documents(v, err);
-    for (size_t i = 0; i < json_array_size(v->probes); i++) {
-        const json_t *probe = json_array_get(v->probes, i);
-        const json_int_t items = json_integer_value(json_object_get(probe, "items"));
+    if (count > 0) {
+        report(v, "partly_searched", t->table, json_pack("{s:i}", "columns", count));
+    }
+}
+
+static enum dr_code search_target(struct verifier *v, const struct target *t, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    v->current = t;
+    if (v->db == NULL &&
+        is_set(t->table, "is_missing")) { /* the first write creates a collection */
+        return is_set(t->mapped, "exists") ? DR_NOT_FOUND : DR_OK;
+    }
+    if (t->is_large && !t->has_addresses) {
+        drop_free_probes(v, t);
+    }
+    if (json_array_size(t->probes) > 0 && (t->is_large || t->has_candidates)) {
+        rc = v->db != NULL ? read_rows(v, err) : read_documents(v, err);
+    }
+    for (size_t i = 0; i < json_array_size(t->probes); i++) {
+        const json_t *probe = json_array_get(t->probes, i);
+        const json_int_t items = number_in(probe, "items");
         if (items > 0) {
-            subject_push(&v->memory, json_object_get(v->result, "still_found"),
-                         json_pack("{s:s, s:s++, s:s, s:s, s:I, s:b}", "store",
-                                   text_in(v->command, "name"), "table", v->database, ".", v->table,
-                                   "column", text_in(probe, "column"), "holds",
-                                   text_in(probe, "kind"), "items", items, "kept",
-                                   items <= json_integer_value(json_object_get(mapped, "kept"))));
+            report(v, "still_found", t->table,
+                   json_pack("{s:s, s:s, s:I, s:b}", "column", text_in(probe, "column"), "holds",
+                             text_in(probe, "kind"), "items", items, "kept",
+                             number_in(probe, "strays") == 0 &&
+                                 items <= number_in(t->mapped, "kept")));
         }
     }
-    return note_failure(v, rc, err);
+    return rc == DR_OK && t->may_hide_rows ? DR_REFUSED : rc;
+}
+
+/* If the common sample fails, each table gets its own, to see which one is at fault. */
+static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
+{
+    struct dr_err ignored = {0};
+    enum dr_code rc = DR_OK;
+    const bool is_sampled =
+        v->db == NULL || v->is_excluding ||
+        (v->target_count > 1 && sample_rows(v, 0, v->target_count, &ignored) == DR_OK);
+    for (size_t i = 0; i < v->target_count; i++) {
+        const struct target *t = &v->target[i];
+        if (rc == DR_OK) {
+            rc = is_sampled ? DR_OK : sample_rows(v, i, i + 1, err);
+            rc = note_failure(v, t->table, rc == DR_OK ? search_target(v, t, err) : rc, err);
+        }
+        json_decref(t->probes);
+        json_decref(t->conditions);
+    }
+    v->target_count = 0;
+    return rc;
 }
 
 /* The first round drops ids that a row has now: a held one, or that of a newcomer. */
-static enum dr_code search_database(struct verifier *v, const char *database, const json_t *mapped,
+static enum dr_code search_database(struct verifier *v, const char *database, json_t *mapped,
                                     struct dr_err *err)
 {
     json_t *outline = NULL;
-    v->database = database;
-    v->table = NULL;
-    enum dr_code rc = note_failure(
-        v, dr_outline_read(text_in(v->command, "store"), database, false, &outline, err), err);
-    const json_t *tables = json_object_get(outline, "tables");
+    enum dr_code rc = dr_outline_read(text_in(v->command, "store"), database, false, &outline, err);
+    json_t *tables = json_object_get(outline, "tables");
+    json_t *blank = json_pack("{s:s, s:s, s:[], s:b}", "database",
+                              database[0] != '\0' ? database : text_in(outline, "database"), "name",
+                              "*", "columns", "is_missing", true);
+    rc = note_failure(v, blank, rc, err);
+    add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
     const size_t count = json_array_size(tables);
     for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
-        rc = search_table(v, table, json_object_get(mapped, text_in(table, "name")), err);
+        add_target(v, table, json_object_get(mapped, text_in(table, "name")));
+        if (v->target_count == TABLES_PER_SAMPLE || (i + 1) % count == 0) {
+            rc = search_targets(v, err);
+        }
     }
     json_decref(outline);
     return rc;
@@ -490,11 +744,12 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     struct verifier v = {.command = command,
                          .kinds = json_object_get(command, "kinds"),
-                         .result = json_pack("{s:[], s:[]}", "still_found", "not_searched"),
-                         .probes = json_array()};
+                         .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
+                                             "partly_searched")};
     const bool is_sql = json_is_true(json_object_get(command, "is_sql"));
     const char *name;
     json_t *member;
+    dr_fault_mark("subject.searching");
     json_object_foreach(v.kinds, name, member)
     {
         fold_values(&v, member);
@@ -508,9 +763,9 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
         rc = search_database(&v, name, member, err);
     }
     dr_sqldb_close(v.db);
-    json_decref(v.probes);
     dr_str_fini(&v.text);
     dr_str_fini(&v.folded);
+    dr_str_fini(&v.id);
     *out = v.result;
     return rc == DR_OK && !subject_have(&v.memory, v.result != NULL) ? dr_fail_nomem(err) : rc;
 }

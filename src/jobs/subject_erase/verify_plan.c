@@ -2,15 +2,22 @@
 /* Writes the commands of the independent search, which verify.c describes and runs. Pure. */
 #include <string.h>
 
+#include "base/json_write.h"
+#include "base/unicode.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "store/outline.h"
 
-enum { VALUES_PER_STEP = 25000 }; /* of each kind */
+enum {
+    VALUES_PER_STEP = 25000, /* of each kind */
+    KEPT_IDS_MAX = 25000,    /* further rows that stay are only counted */
+};
 
 struct planner {
     struct subject_search *search;
     json_t *kinds;   /* as in a command */
     json_t *kind_of; /* by identity, or by "PLACE.PATH": the name of its kind */
+    size_t kept_id_count;
+    struct dr_str text;
 };
 
 static json_t *member(struct subject_search *s, json_t *object, const char *key)
@@ -90,6 +97,32 @@ static void add_kinds(struct planner *p)
     }
 }
 
+static json_t *when_json(struct planner *p, const struct subject_site *site,
+                         const struct dr_subject_lookup *l, json_t *table)
+{
+    struct subject_search *s = p->search;
+    json_t *when = json_object();
+    for (uint32_t i = 1; i < l->term_count; i++) {
+        const struct dr_subject_term *t = &l->term[i];
+        const struct dr_sql_column *c =
+            site->table ? subject_column_of(site->table, t->field) : NULL;
+        const char *rest = t->field + (c != NULL ? strlen(c->name) : 0);
+        dr_unicode_fold(t->piece[0].text, strlen(t->piece[0].text), &p->text);
+        if (c != NULL) {
+            subject_put(s, member(s, table, "conditions"), c->name, json_null());
+        }
+        if (c != NULL && *rest == '\0' && c->logical != DR_LOGICAL_BINARY) {
+            (void)subject_rows_fit(site->table, t, &p->text);
+        }
+        subject_put(s, when,
+                    c == NULL       ? rest
+                    : *rest == '\0' ? c->name
+                                    : name_of(s, c->name, rest + 1),
+                    p->text.is_short ? NULL : json_string(dr_str_text(&p->text)));
+    }
+    return when;
+}
+
 /* An id says nothing without the other terms of its lookup, and is expected in rows that stay. */
 static void add_term(struct planner *p, const struct subject_site *site,
                      const struct dr_subject_lookup *l, const struct dr_subject_term *t,
@@ -98,19 +131,57 @@ static void add_term(struct planner *p, const struct subject_site *site,
     struct subject_search *s = p->search;
     const struct dr_sql_column *c = site->table ? subject_column_of(site->table, t->field) : NULL;
     const char *column = c != NULL ? c->name : t->field;
-    const bool is_plain = l->term_count == 1 && t->piece_count == 1 &&
+    const bool is_plain = (l->term_count == 1 || l->term[1].is_constant) && t->piece_count == 1 &&
                           strlen(column) == strlen(t->field) && site->shared == 0 &&
                           (site->action == DR_SUBJECT_DELETE || site->is_mention);
     json_t *kinds = member(s, member(s, table, "columns"), column);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const char *name = name_of(s, l->source != NULL ? l->source->name : NULL, t->piece[i].text);
         const char *kind = json_string_value(json_object_get(p->kind_of, name));
-        if (t->piece[i].is_reference && kind != NULL &&
-            (is_plain ||
-             json_is_false(json_object_get(json_object_get(p->kinds, kind), "is_id")))) {
+        if (!t->piece[i].is_reference || kind == NULL) {
+            continue;
+        }
+        if (json_is_false(json_object_get(json_object_get(p->kinds, kind), "is_id"))) {
             subject_put(s, kinds, kind, json_true());
+        } else if (is_plain && json_object_get(kinds, kind) == NULL) {
+            subject_put(s, kinds, kind, json_pack("[o]", when_json(p, site, l, table)));
+        } else if (is_plain) {
+            subject_push(s, json_object_get(kinds, kind), when_json(p, site, l, table));
         }
     }
+}
+
+/* Notes that `count` of the `items`, whose keys are their ids, stay in the table. */
+static void add_kept(struct planner *p, const struct dr_sql_table *t, json_t *items, uint64_t count,
+                     json_t *table)
+{
+    struct subject_search *s = p->search;
+    if (count == 0) {
+        return;
+    }
+    json_t *columns = json_array(), *ids = member(s, table, "kept_ids"), *ignored;
+    const char *id;
+    size_t bytes;
+    bool is_known = json_is_object(ids) && (t == NULL || t->key.count > 0) &&
+                    json_object_size(items) >= count &&
+                    p->kept_id_count + json_object_size(items) <= KEPT_IDS_MAX;
+    for (uint32_t i = 0; t != NULL && i < t->key.count; i++) {
+        const struct dr_sql_column *c = &t->column[t->key.at[i]];
+        is_known = is_known && strcmp(c->read, c->quoted) == 0;
+        dr_json_push(&columns, json_string(c->name));
+    }
+    json_object_keylen_foreach(is_known ? items : NULL, id, bytes, ignored)
+    {
+        dr_str_clear(&p->text);
+        dr_json_write_hex(&p->text, id, bytes);
+        subject_put(s, ids, dr_str_text(&p->text), p->text.is_short ? NULL : json_true());
+        p->kept_id_count++;
+    }
+    subject_put(s, table, "kept_ids", is_known ? json_incref(ids) : json_null());
+    subject_put(s, table, "id_columns", columns);
+    subject_put(
+        s, table, "kept",
+        json_integer(json_integer_value(json_object_get(table, "kept")) + (json_int_t)count));
 }
 
 static void add_site(struct planner *p, const struct subject_site *site, json_t *databases)
@@ -120,12 +191,14 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
     const struct dr_sql_table *t = site->table;
     const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
     json_t *table = member(s, member(s, databases, database), t ? t->listed_name : place->table);
-    const uint64_t kept =
-        (site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count) +
-        (site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0);
-    subject_put(
-        s, table, "kept",
-        json_integer(json_integer_value(json_object_get(table, "kept")) + (json_int_t)kept));
+    add_kept(p, t, site->seen,
+             site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count,
+             table);
+    add_kept(p, t, site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
+             table);
+    if (site->count > 0) {
+        subject_put(s, table, "exists", json_true());
+    }
     if (site->is_person && key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, key_of(site))));
@@ -164,7 +237,7 @@ static json_t *slice_kinds(struct planner *p, size_t first)
 
 json_t *subject_verify_commands(struct subject_search *s)
 {
-    struct planner p = {s, json_object(), json_object()};
+    struct planner p = {.search = s, .kinds = json_object(), .kind_of = json_object()};
     json_t *stores = json_object(), *commands = json_array(), *store;
     const char *url;
     add_kinds(&p);
@@ -193,5 +266,6 @@ json_t *subject_verify_commands(struct subject_search *s)
     json_decref(stores);
     json_decref(p.kinds);
     json_decref(p.kind_of);
+    dr_str_fini(&p.text);
     return commands;
 }
