@@ -33,6 +33,13 @@ INSERT INTO orders VALUES (1, 1, 1500000000000, 5), (2, 2, 1500000000000, 7), (3
 INSERT INTO parcels VALUES (1, 1, 'a'), (2, 2, 'b');
 INSERT INTO articles VALUES (1, 1);
 """
+LEFT_BY_DRAFT = {("unmapped", "suppliers"), ("unmapped", "parcels"), ("review", "users"), ("review", "orders")}
+DOUBTFUL = {
+    "gifts": "user_id int, guest_email text, FOREIGN KEY (user_id) REFERENCES users (id) ON DELETE CASCADE",
+    "letters": "a int NOT NULL, b int NOT NULL, body text, FOREIGN KEY (a) REFERENCES users (id), "
+               "FOREIGN KEY (b) REFERENCES users (id)",
+    "tags": "owner_type text, owner_id int", "admin_log": "content_type_id int, object_id text",
+    "postmeta": "meta_key text, meta_value text", "hooks": "payload json"}
 
 
 def drover(folder, *words, code=0):
@@ -53,6 +60,12 @@ def draft(folder, name, *words):
 def findings(folder, *words, code=FOUND):
     answer = json.loads(drover(folder, "subject", "check", *words, "--json", code=code))
     return {(finding["type"], finding["table"]) for finding in answer["findings"]}
+
+
+def decisions(place):
+    """Its children, without the wording of their reviews."""
+    return {name: {key: key == "review" or value for key, value in child.items()}
+            for name, child in place["children"].items()}
 
 
 def save(folder, name, values):
@@ -131,9 +144,10 @@ def a_drafted_map_finds_a_person_and_the_check_finds_the_rest(site):
     places = values["places"]
     assert values["identities"] == ["email", "user_id"]
     assert places["users"]["find"] == [{"id": "user_id"}, {"email": {"from": "email", "ignore_case": True}}]
-    assert places["users"]["children"]["articles"] == {"mentions": ["created_by"]}, places
+    assert decisions(places["users"]) == {"articles": {"mentions": ["created_by"]}, "likes": {"mentions": ["user_id"]},
+                                          "orders": {"mentions": ["user_id"], "review": True}}, places
     assert {place.get("table", name) for name, place in places.items()} == {"users", "events", *ODD}
-    assert {("unmapped", "suppliers"), ("review", "users")} <= findings(site.home, "--map", "map.yaml")
+    assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT
     drover(site.home, "subject", "find", "--map", "map.yaml", "email=ann@example.org")
 
 
@@ -150,6 +164,31 @@ def the_check_counts_children_other_maps_and_reasons(site):
         ("missing", "gone")}
 
 
+@case(*ENGINES)
+def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
+    def check(places, *excused, code=FOUND):
+        places = {"users": {"find": {"email": "email"}}, **places}
+        return findings(site.home, "--map", save(site.home, "doubts.json", {
+            "identities": ["email"], "places": {name: {"store": "shop", **place} for name, place in places.items()},
+            "not_personal": {"shop": dict.fromkeys([*ODD, "events", "suppliers", *excused], "test data")}}), code=code)
+    doubts = {("polymorphic", "tags"), ("polymorphic", "admin_log"), ("key_value", "postmeta"), ("json", "hooks")}
+    settled = {"gifts": {"find": {"guest_email": "email"}}, "hooks": {"find": {"payload.to": "email"}},
+               "tags": {"find": {"owner_id": "users.id"}, "when": {"owner_type": "User"}},
+               "postmeta": {"find": {"meta_value": "email"}}}
+    site.sql("".join(f"CREATE TABLE {name} (id int PRIMARY KEY, {columns});" for name, columns in DOUBTFUL.items()))
+    try:
+        assert check({}) == doubts | {("unsearched", "gifts")}
+        assert check(settled, "admin_log.object_id", code=0) == set()
+        settled["tags"]["review"] = "ask the team"
+        assert check(settled, "admin_log") == {("review", "tags")}
+        users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
+        assert all(f"{table}." in users["review"] for _, table in doubts), users
+        assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
+        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {("review", "letters")}
+    finally:
+        site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
+
+
 @case("postgres")
 def schemas_and_partitions_are_tables_of_their_own_name(site):
     site.sql("CREATE SCHEMA crm; CREATE TABLE crm.calls (at timestamptz, phone text) PARTITION BY RANGE (at);"
@@ -157,7 +196,7 @@ def schemas_and_partitions_are_tables_of_their_own_name(site):
     policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--database", "crm")["policies"]
     assert [(p["database"], p["table"]) for p in policies.values()] == [("crm", "calls")]
     draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
-    assert {("unmapped", "suppliers"), ("unmapped", "calls")} <= findings(site.home, "--map", "map.yaml")
+    assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | {("unmapped", "calls")}
     site.sql("DROP SCHEMA crm CASCADE;")
 
 
