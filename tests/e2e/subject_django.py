@@ -102,15 +102,39 @@ def make_rows(rng, model, user):
     return list(rows.values())
 
 
+def drop_contested(rows, user):
+    """Removes the rows that cannot outlive Ann but are not hers alone, which no draft may decide on."""
+    by_id = {model: {row["id"]: row for row in rows[model]} for model in rows}
+
+    def claims(model, row):
+        found = {row["email"]} if model is user else set()
+        for key in keys_of(model):
+            if not key.null:
+                found |= claims(key.related_model, by_id[key.related_model][row[key.attname]])
+                found |= {"the company"} if key.name in ("edited_by", "assignee") or model.__name__ == "Team" else set()
+        return found | {row.get("guest_email")} - {None}
+
+    for model in rows:
+        if not model._meta.auto_created:
+            rows[model] = [row for row in rows[model] if not claims(model, row) > {ANN}]
+    for model in rows:
+        for key in keys_of(model):
+            left = {row["id"] for row in rows[key.related_model]}
+            rows[model] = [row if row[key.attname] in left else row | {key.attname: None}
+                           for row in rows[model] if key.null or row[key.attname] in left]
+
+
 class App:
     """One seed's models and rows, in the site's database and in the twin."""
 
-    def __init__(self, site, seed):
+    def __init__(self, site, seed, is_contested=True):
         rng = random.Random(seed)
-        self.site, self.models = site, make_models(rng)
+        self.site, self.seed, self.models = site, seed, make_models(rng)
         self.user = self.models[0]
         self.map = pathlib.Path(site.folder + "-map.yaml")
         rows = {model: make_rows(rng, model, self.user) for model in self.models}
+        if not is_contested:
+            drop_contested(rows, self.user)
         shutil.rmtree(site.data, ignore_errors=True)
         for alias in connections:
             self.create(alias, rows)
@@ -184,7 +208,7 @@ class App:
 
 
 def for_each_seed(site, check):
-    """`check` returns whether drover has erased, which it must do for a fair share of the seeds."""
+    """`check` returns whether drover has erased, and judges a refusal itself."""
     count, first = 60 if IS_LONG else 4, 1 if site.kind == "sqlite" else 101
     seeds = [int(os.environ["SEED"])] if "SEED" in os.environ else range(first, first + count)
     erased, failures = 0, []
@@ -196,7 +220,6 @@ def for_each_seed(site, check):
             failures.append(f"SEED={seed}\n{app.describe()}\n{error}")
     print(f"{site.kind} {check.__name__}: seeds {seeds[0]} to {seeds[-1]}, {erased} erased", flush=True)
     assert not failures, "\n\n".join(failures)
-    assert erased >= len(seeds) // 3
 
 
 @case("sqlite", "postgres")
@@ -213,11 +236,12 @@ def a_finished_map_erases_what_django_deletes(site):
 
 @case("sqlite", "postgres")
 def a_draft_deletes_what_django_keeps_only_after_naming_the_table(site):
-    def drafted(app):
+    def drafted(app, may_refuse=True):
         text = app.drafted_map()
         app.map.write_text(text, encoding="utf-8")
         site.drover("subject", "find", "--map", str(app.map), f"email={ANN}")
         has_erased, said = app.erase(text)
+        assert "shared:" not in text and (has_erased or may_refuse), said
         if has_erased:
             found = app.dump()
             lost = {table for table, rows in app.expected.items() if rows.keys() - found[table].keys()}
@@ -227,6 +251,8 @@ def a_draft_deletes_what_django_keeps_only_after_naming_the_table(site):
             # Only RESTRICT and guests' addresses can mislead the draft.
             assert not lost or app.protected or "guest_email" in text, f"{lost}\n{said}"
             app.roll_back()
+        else:
+            drafted(App(site, app.seed, is_contested=False), may_refuse=False)
         return has_erased
     for_each_seed(site, drafted)
 
