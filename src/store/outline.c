@@ -13,7 +13,12 @@
 #include "store/sql_table.h"
 #include "store/store_private.h"
 
-enum { WORDS_BYTES = 1024, TIME_BYTES = 40, DAY_BYTES = sizeof "2026-01-31" - 1 };
+enum {
+    PARTITIONS_MAX = 8,
+    WORDS_BYTES = 1024,
+    TIME_BYTES = 40,
+    DAY_BYTES = sizeof "2026-01-31" - 1
+};
 
 bool dr_outline_has_word(const char *name, const char *words)
 {
@@ -265,19 +270,45 @@ static json_t *names_of(const struct dr_sql_table *t, struct dr_sql_columns colu
     return names;
 }
 
-static json_t *parents_of(const struct dr_sql_table *t)
+static void add_parents(const struct dr_sql_table *t, json_t **parents)
 {
-    json_t *parents = json_array();
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-        dr_json_push(
-            &parents,
+        json_t *parent =
             json_pack("{s:o, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "database",
                       k->parent_schema, "table", k->parent_table, "is_cascade",
                       k->on_delete == DR_SQL_CASCADE, "is_reset",
-                      k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT));
+                      k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
+        size_t n = 0;
+        while (n < json_array_size(*parents) && !json_equal(json_array_get(*parents, n), parent)) {
+            n++;
+        }
+        if (n == json_array_size(*parents)) {
+            dr_json_push(parents, json_incref(parent));
+        }
+        json_decref(parent);
     }
-    return parents;
+}
+
+/* A key may be declared on partitions only. */
+static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                              json_t **parents, struct dr_err *err)
+{
+    struct dr_sql_table *whole = NULL;
+    enum dr_code rc = dr_sql_table_read(db, t->schema, t->name, DR_SQL_STORAGE, &whole, err);
+    for (uint32_t i = 0; rc == DR_OK && i < whole->partitions.count && i < PARTITIONS_MAX; i++) {
+        const struct dr_sql_relative *name = &whole->partitions.at[i];
+        struct dr_sql_table *partition = NULL;
+        if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
+            rc = dr_sql_table_read(db, name->schema, name->name, 0, &partition, err);
+        }
+        if (partition != NULL) {
+            add_parents(partition, parents);
+        }
+        dr_sql_table_destroy(partition);
+    }
+    dr_sql_table_destroy(whole);
+    return rc;
 }
 
 static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
@@ -302,22 +333,27 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
     struct dr_sql_table *t = NULL;
     struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
                                  .table = json_string_value(json_array_get(name, 1))};
-    json_t *columns = json_array();
+    json_t *columns = json_array(), *parents = json_array();
     enum dr_code rc = dr_sql_table_read(db, size.schema, size.table, 0, &t, err);
     if (rc == DR_OK && is_measured) {
         rc = measure(db, t, &size, err);
     }
+    if (rc == DR_OK && t->is_partitioned) {
+        rc = add_parents_of_partitions(db, t, &parents, err);
+    }
     if (rc == DR_OK) {
+        add_parents(t, &parents);
         rc = read_columns(db, t, is_measured, &columns, err);
     }
     if (rc == DR_OK) {
         rc = dr_outline_add_table(
             tables,
-            json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:o}", "database", size.schema, "name",
+            json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O}", "database", size.schema, "name",
                       size.table, "rows", (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
-                      "key", names_of(t, t->key), "columns", columns, "parents", parents_of(t)),
+                      "key", names_of(t, t->key), "columns", columns, "parents", parents),
             err);
     }
+    json_decref(parents);
     json_decref(columns);
     dr_sql_table_destroy(t);
     return rc;

@@ -227,6 +227,23 @@ def documents_and_objects_that_others_share_stay(shop):
 
 
 @case
+def items_of_two_people_stay_without_a_table_of_people(shop):
+    pairs = {1: (4, 4), 2: (4, 14), 3: (14, 4), 4: (0, 4), 5: (14, 14)}
+    shop.documents.insert("shop", "users", [{"_id": 4}, {"_id": 14}])
+    shop.documents.insert("shop", "calls", [{"_id": n, "a": a, "b": b} for n, (a, b) in pairs.items()])
+    shop.qdrant.call("PUT", "/collections/embeddings/points?wait=true", {"points": [
+        {"id": n, "vector": [1.0, 1.0], "payload": {"a": a, "b": b}} for n, (a, b) in pairs.items()]})
+    write_map(shop, """
+      users: {store: docs, database: shop, find: {_id: user_id}}
+      calls: {store: docs, database: shop, find: [{a: users._id}, {b: users._id}]}
+      embeddings: {store: search, find: [{a: user_id}, {b: user_id}]}""", "[user_id]")
+    shop.run("subject", "erase", "user_id=4", "--yes")
+    assert [call["_id"] for call in shop.documents.find("shop", "calls")] == [2, 3, 5]
+    assert sorted(point["id"] for point in shop.qdrant.points("embeddings").values() if point["id"] < 9) == [2, 3, 5]
+    assert (certificate(shop)["shared"], certificate(shop)["others"]) == (4, 1)
+
+
+@case
 def held_items_stay_and_are_counted(shop):
     shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
     shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")

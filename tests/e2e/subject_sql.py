@@ -11,6 +11,7 @@ from sql_site import DROVER, KILLED, REFUSED, Site  # first, because it finds te
 from ports import reserve_port
 from sql_cases import ALL, case, run_cases
 from tcp_proxy import Rule, TcpProxy
+import subject_owners  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 
 USAGE, INPUT = 2, 4

@@ -120,8 +120,9 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     } else if (!is_first || subject_site_see(s, site, row->item->key, row->item->key_len, kept)) {
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
-        } else if (site->place->kind == DR_SUBJECT_MONGODB) {
-            subject_push(s, site->keys, json_pack("[O]", json_object_get(item, "_id")));
+        } else if (!has_names(site)) {
+            const char *key = site->place->kind == DR_SUBJECT_MONGODB ? "_id" : "id";
+            subject_push(s, site->keys, json_pack("[O]", json_object_get(item, key)));
         }
         subject_push(s, site->rows, json_incref(kept));
         if (s->wants_items && !site->is_mention) {
@@ -178,7 +179,7 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     const bool needs_all = s->wants_items || json_object_size(site->wanted) > 0 ||
                            (!has_names(site) && is_direct) ||
                            (kind == DR_SUBJECT_MONGODB && has_texts(site));
-    const bool is_judged = kind == DR_SUBJECT_MONGODB && site->sharing != DR_SUBJECT_SHARED_ERASE;
+    const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
     struct reading r = {s, site, needs_all || is_judged, needs_all};
     site->near_misses = 0;
     /* The plans of Redis only estimate. */

@@ -32,6 +32,17 @@ static const char *text_at(const struct selection *sel, size_t n, uint32_t term)
     return json_string_value(json_array_get(json_array_get(sel->tuples, n), term));
 }
 
+static json_t *keys_json(const struct selection *sel)
+{
+    json_t *keys = json_array();
+    for (size_t n = sel->from; n < sel->upto; n++) {
+        json_t *tuple = json_array_get(sel->tuples, n);
+        dr_json_push(&keys,
+                     json_incref(json_array_size(tuple) == 1 ? json_array_get(tuple, 0) : tuple));
+    }
+    return keys;
+}
+
 static bool is_masking(const struct writer *w)
 {
     return w->use != SUBJECT_READ && w->site->action == DR_SUBJECT_MASK;
@@ -111,13 +122,7 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
     const struct dr_sql_table *t = w->site->table;
     assert(t != NULL);
     const bool is_family = !is_masking(w) && w->site->has_links;
-    json_t *keys = json_array();
     json_t *columns = names_json(sel->column, sel->column_count);
-    for (size_t n = sel->from; n < sel->upto; n++) {
-        json_t *tuple = json_array_get(sel->tuples, n);
-        dr_json_push(&keys,
-                     json_incref(json_array_size(tuple) == 1 ? json_array_get(tuple, 0) : tuple));
-    }
     for (uint32_t i = 0; sel->lookup != NULL && i < sel->lookup->term_count; i++) {
         dr_json_push(&columns, json_string(sel->lookup->term[i].field));
     }
@@ -125,7 +130,7 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
                             is_masking(w) ? "sql.mask"
                             : is_family   ? "sql.purge-family"
                                           : "sql.purge",
-                            "database", t->schema, "table", t->listed_name, "keys", keys,
+                            "database", t->schema, "table", t->listed_name, "keys", keys_json(sel),
                             "keys_columns", columns);
     if (is_family) {
         dr_json_put(&job, "relations", relations_json(w));
@@ -214,13 +219,10 @@ static uint32_t count_varying(const struct dr_subject_lookup *l)
 static json_t *mongodb_filter(const struct selection *sel)
 {
     const struct dr_subject_lookup *l = sel->lookup;
-    json_t *list = json_array();
     if (l == NULL) {
-        for (size_t n = sel->from; n < sel->upto; n++) {
-            dr_json_push(&list, json_incref(json_array_get(json_array_get(sel->tuples, n), 0)));
-        }
-        return json_pack("{s:{s:o}}", "_id", "$in", list);
+        return json_pack("{s:{s:o}}", "_id", "$in", keys_json(sel));
     }
+    json_t *list = json_array();
     const uint32_t varying = count_varying(l);
     for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
         json_t *all = json_object();
@@ -281,7 +283,9 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
 
 static json_t *qdrant_filter(const struct selection *sel)
 {
-    assert(sel->lookup != NULL); /* points are never inexact, so never chosen by keys */
+    if (sel->lookup == NULL) {
+        return json_pack("{s:[{s:o}]}", "must", "has_id", keys_json(sel));
+    }
     const uint32_t varying = count_varying(sel->lookup);
     json_t *any = json_array();
     json_t *all = json_array();

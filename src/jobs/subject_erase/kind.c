@@ -16,7 +16,7 @@ static enum dr_code read_map(const json_t *given, const char *name, struct dr_su
 {
     if (given == NULL || json_is_string(given)) {
         const char *text = json_string_value(given);
-        if (text != NULL && strpbrk(text, ":{") == NULL) {
+        if (text != NULL && text[strspn(text, " \r\n")] != '\0' && strpbrk(text, ":{") == NULL) {
             return dr_fail(err, DR_INPUT,
                            "\"map\" takes the map itself, not a path; leave it out for the default "
                            "map");

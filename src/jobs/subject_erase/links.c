@@ -149,7 +149,9 @@ static void decide(struct subject_search *s, struct subject_link *l,
         release(s, l);
     }
     if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
-        l->rule = SUBJECT_DELETE;
+        l->rule = !resets                                ? SUBJECT_DELETE
+                  : l->key->on_delete == DR_SQL_SET_NULL ? SUBJECT_SET_NULL
+                                                         : SUBJECT_GONE_BEFORE;
     }
 }
 
@@ -183,6 +185,7 @@ static void add_links(struct subject_search *s, struct subject_site *site)
         }
         s->link[s->link_count++] = l;
         site->has_links = true;
+        subject_role_check(s, r);
         decide(s, l, r);
     }
 }
@@ -275,10 +278,17 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
     }
 }
 
-/* A table's only key owns its rows, whatever it is called. */
-static void doubt_owner(struct subject_search *s, const struct subject_link *l)
+/* A table's only key owns its rows, whatever it is called. The plan names such guesses. */
+static void doubt_role(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_reference r = {l->parent->table, l->table, l->key, l->is_declared};
+    if (l->is_mention && !l->is_repeated && !subject_key_resets(l->key) &&
+        subject_role_given(s, &r) == SUBJECT_NO_ROLE && subject_role_is_aside(s, &r)) {
+        subject_push(s, s->warnings,
+                     json_sprintf("%s: its rows stay, because %s may be NULL and is taken as a "
+                                  "mention; list it under \"owners\" or \"mentions\"",
+                                  l->table->name, l->key->child_column[l->key->columns.count - 1]));
+    }
     if (l->child != NULL && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
         !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
         subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
@@ -304,7 +314,7 @@ void subject_links_follow(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        doubt_owner(s, s->link[i]);
+        doubt_role(s, s->link[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
@@ -374,10 +384,10 @@ void subject_links_check(struct subject_search *s)
             subject_fail(
                 s, DR_REFUSED,
                 "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
-                "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s, or "
+                "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
                 "mask %s instead",
                 l->child->place->where, c.strangers, l->table->name, column, l->parent->name,
-                l->child->is_listed ? l->child->name : l->child->root->name,
+                l->child->name, l->child->is_listed ? "" : " under \"children\"",
                 subject_key_is_nullable(l->table, k) ? ", list that column under \"mentions\"" : "",
                 l->parent->name);
         } else if (c.strangers > 0) {

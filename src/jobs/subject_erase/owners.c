@@ -3,19 +3,19 @@
  * nearest owning reference leads to: a comment to its author rather than to the author of its post,
  * and a message to both its sender and its recipient. */
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
+#include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 #include "store/outline.h"
 
 enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
 
-/* An owning reference to an SQL table: a link, or a lookup by a unique value. */
+/* An owning reference: a link, or a lookup by a unique value. */
 struct edge {
-    const void *holder; /* the table of its items, or else their site */
-    const struct dr_sql_table *parent;
+    const void *holder;                /* the table of its items, or else their site */
+    const struct dr_sql_table *parent; /* NULL: to people who have no SQL table */
     uint32_t count;
     const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
     const struct dr_subject_lookup *lookup; /* or NULL */
@@ -43,9 +43,9 @@ static const void *holder_of(const struct subject_site *site)
     return site->table != NULL ? (const void *)site->table : site;
 }
 
-static int *depth_of(const struct judge *j, const struct dr_sql_table *t)
+static int depth_of(const struct judge *j, const struct dr_sql_table *t)
 {
-    return &j->depth[subject_table_index(j->search, t)];
+    return t == NULL ? 0 : j->depth[subject_table_index(j->search, t)];
 }
 
 /* ---- edges ---- */
@@ -58,6 +58,7 @@ static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *
     if ((!e.is_mention ||
          (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent))) &&
         subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
+        e.rank = e.is_mention ? SUBJECT_RANK_MENTION : e.rank;
         j->edge[j->edge_count++] = e;
     }
 }
@@ -124,6 +125,44 @@ static bool read_lookup(const struct subject_search *s, const struct dr_subject_
     return true;
 }
 
+/* Whether the lookup compares one field with the ids of people. */
+static bool takes_ids(const struct subject_search *s, const struct subject_site *site, uint32_t i)
+{
+    const struct dr_subject_lookup *l = &site->place->lookup[i];
+    const char *name = l->term[0].piece[0].text;
+    if (site->is_person || l->by != DR_SUBJECT_BY_FIELDS || l->term[0].piece_count > 1 ||
+        l->term[0].ignores_case || (l->term_count > 1 && !l->term[1].is_constant)) {
+        return false;
+    }
+    if (l->source != NULL) {
+        return s->site[l->source->index]->is_person && strcmp(name, "_id") == 0;
+    }
+    return !site->is_partial && json_array_size(site->values[i].tuples) > 0 &&
+           dr_outline_has_word(name, DR_GUESS_PEOPLE) && dr_outline_has_word(name, "id uuid");
+}
+
+/* Without a table to look in, every other id stands for somebody else. */
+static void add_ids(struct judge *j, const struct subject_site *site, uint32_t i)
+{
+    const struct dr_subject_lookup *l = &site->place->lookup[i];
+    const json_t *tuples = site->values[i].tuples;
+    if (!subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
+        return;
+    }
+    struct edge *e = &j->edge[j->edge_count++];
+    *e = (struct edge){.holder = holder_of(site),
+                       .count = 1,
+                       .from = {l->term[0].field},
+                       .lookup = l,
+                       .rank = dr_guess_is_mention(l->term[0].field) ? SUBJECT_RANK_WEAK
+                                                                     : SUBJECT_RANK_PLAIN,
+                       .owners = json_object()};
+    for (size_t n = 0; n < json_array_size(tuples); n++) {
+        subject_put(j->search, e->owners,
+                    json_string_value(json_array_get(json_array_get(tuples, n), 0)), json_true());
+    }
+}
+
 static void add_lookups(struct judge *j, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
@@ -135,6 +174,8 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
             e.holder = holder_of(site);
             e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             add_edge(j, e, site->table != NULL ? site->table : &named);
+        } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
+            add_ids(j, site, i);
         }
     }
 }
@@ -152,8 +193,8 @@ static void measure_depths(struct judge *j)
             for (size_t k = 0; k < j->edge_count; k++) {
                 const struct edge *e = &j->edge[k];
                 if (!e->is_mention && e->holder == s->table[i].table &&
-                    *depth_of(j, e->parent) + 1 < j->depth[i]) {
-                    j->depth[i] = *depth_of(j, e->parent) + 1;
+                    depth_of(j, e->parent) + 1 < j->depth[i]) {
+                    j->depth[i] = depth_of(j, e->parent) + 1;
                     has_changed = true;
                 }
             }
@@ -227,7 +268,7 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
     if (subject_is_own(j->search, t, id, bytes)) {
         return json_true();
     }
-    if (*depth_of(j, t) > 0) {
+    if (depth_of(j, t) > 0) {
         return v->who != NULL && v->other <= v->own ? json_incref(v->who)
                : v->own < INT_MAX                   ? json_true()
                                                     : json_null();
@@ -258,7 +299,7 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
         }
     }
     subject_rows_each(s, e->parent, e->to, e->count, tuples, gather, &parents);
-    struct verdict *v = weigh(j, e->parent, parents.rows, *depth_of(j, e->parent));
+    struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
     json_object_keylen_foreach(v != NULL ? parents.rows : NULL, id, bytes, item)
     {
         json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
@@ -283,9 +324,21 @@ static void note_own_parents(struct subject_search *s, struct edge *e)
     }
 }
 
+/* A short cut for most rows: one column that refers to a row of the people. */
+static bool is_plainly_own(const struct edge *e, const json_t *row)
+{
+    const char *value = json_string_value(json_object_get(row, e->from[0]));
+    return e->count == 1 && (e->lookup == NULL || e->lookup->term_count == 1) && value != NULL &&
+           json_is_true(json_object_get(e->owners, value));
+}
+
 static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, struct verdict *v)
 {
-    const int distance = *depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+    const int distance = depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+    if (is_plainly_own(e, row)) {
+        v->own = distance < v->own ? distance : v->own;
+        return;
+    }
     const char *value;
     json_t *ignored;
     json_t *values = json_object();
@@ -294,6 +347,10 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
     }
     json_object_foreach(values, value, ignored)
     {
+        if (e->parent == NULL && json_object_get(e->owners, value) == NULL &&
+            !subject_is_placeholder(value)) {
+            subject_put(j->search, e->owners, value, json_string_nocheck(value));
+        }
         json_t *who = json_object_get(e->owners, value);
         v->own = json_is_true(who) && distance < v->own ? distance : v->own;
         if (json_is_string(who) && distance < v->other) {
@@ -319,19 +376,23 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
     for (size_t i = 0; v != NULL && subject_ok(s) && count > 0 && i < j->edge_count; i++) {
         struct edge *e = &j->edge[i];
         if (e->holder != holder || (e->is_mention && !j->takes_mentions) ||
-            *depth_of(j, e->parent) >= depth) {
+            (e->parent != NULL && depth_of(j, e->parent) >= depth)) {
             continue;
         }
         json_t *values = json_object();
         size_t n = 0;
-        json_object_foreach(rows, id, row)
-        {
-            subject_combine(s, meets_conditions(s, e, row) ? row : NULL, e->from, e->count, values);
-        }
-        if (e->owners == NULL) {
+        if (e->owners == NULL && e->parent != NULL) {
             note_own_parents(s, e);
         }
-        find_owners(j, e, values);
+        json_object_foreach(rows, id, row)
+        {
+            if (!is_plainly_own(e, row) && meets_conditions(s, e, row)) {
+                subject_combine(s, row, e->from, e->count, values);
+            }
+        }
+        if (e->parent != NULL) {
+            find_owners(j, e, values);
+        }
         json_object_foreach(rows, id, row)
         {
             weigh_row(j, e, row, &v[n++]);
@@ -409,7 +470,7 @@ static int distance_by_lookups(const struct judge *j, const struct subject_site 
         const struct dr_subject_place *source = site->place->lookup[i].source;
         const struct dr_sql_table *t =
             source != NULL ? j->search->site[source->index]->table : NULL;
-        const int own = t != NULL ? *depth_of(j, t) : source != NULL;
+        const int own = t != NULL ? depth_of(j, t) : source != NULL;
         bool is_edge = false;
         for (size_t k = 0; k < j->edge_count; k++) {
             is_edge = is_edge || (j->edge[k].lookup == &site->place->lookup[i] &&
@@ -425,7 +486,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
 {
     struct subject_search *s = j->search;
     const bool is_people = site->is_person || (site->root == site && site->table != NULL &&
-                                               *depth_of(j, site->table) == 0);
+                                               depth_of(j, site->table) == 0);
     const int by_lookups = distance_by_lookups(j, site);
     j->takes_mentions = site->root == site;
     struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
@@ -438,14 +499,15 @@ static void judge_site(struct judge *j, struct subject_site *site)
         const bool is_looked_up = n < site->looked_up;
         const struct verdict *own = &v[n++];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
-        if (is_people ? is_looked_up : own->who == NULL || own->other > distance) {
+        const bool is_another = is_people && !is_looked_up;
+        if (!is_another && (own->who == NULL || own->other > distance)) {
             continue;
         }
-        json_t *person = is_people ? json_stringn_nocheck(id, bytes) : NULL;
+        json_t *person = is_another ? json_stringn_nocheck(id, bytes) : NULL;
         if (site->action != DR_SUBJECT_KEEP) {
-            touch(s, is_people ? person : own->who);
+            touch(s, is_another ? person : own->who);
         }
-        if (must_withhold(s, site, !is_people && own->other == distance)) {
+        if (must_withhold(s, site, !is_another && own->other == distance)) {
             withhold(j, site, id, bytes);
         }
         json_decref(person);
@@ -487,7 +549,7 @@ static bool is_referred_to(const struct judge *j, const struct subject_site *sit
     for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
         struct edge e;
         const bool is_plain = read_lookup(j->search, &site->place->lookup[i], &e);
-        if (site->place->lookup[i].source != NULL && *depth_of(j, site->table) > 0 &&
+        if (site->place->lookup[i].source != NULL && depth_of(j, site->table) > 0 &&
             !(is_plain && is_key(e.parent, e.to, e.count)) &&
             is_key(site->table, e.from, e.count + !is_plain)) {
             return true;
@@ -540,21 +602,21 @@ static void judge_avoided(struct judge *j, const struct subject_site *site)
 static void count_others(struct judge *j)
 {
     struct subject_search *s = j->search;
-    const char *name, *id;
+    const char *id;
     size_t bytes;
-    json_t *rows, *row;
+    json_t *row;
     for (size_t i = 0; s->is_erasing && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         const bool is_cleared = l->is_mention ? l->parent->action == DR_SUBJECT_DELETE
                                               : l->child != NULL && l->child->is_mention;
-        if (is_cleared && !l->is_repeated && *depth_of(j, l->table) < FAR) {
+        if (is_cleared && !l->is_repeated && depth_of(j, l->table) < FAR) {
             read_referrers(s, l, NULL);
         }
     }
-    json_object_foreach(s->strangers, name, rows)
-    {
-        const struct dr_sql_table *t = s->table[strtoul(name, NULL, 10)].table;
-        struct verdict *v = weigh(j, t, rows, *depth_of(j, t) > 0 ? FAR : 0);
+    for (size_t i = 0; i < s->table_count; i++) {
+        const struct dr_sql_table *t = s->table[i].table;
+        json_t *rows = s->table[i].strangers;
+        struct verdict *v = weigh(j, t, rows, j->depth[i] > 0 ? FAR : 0);
         size_t n = 0;
         json_object_keylen_foreach(v != NULL ? rows : NULL, id, bytes, row)
         {
@@ -574,7 +636,7 @@ static void judge_all(struct judge *j)
         add_link(j, i);
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table != NULL || s->site[i]->place->kind == DR_SUBJECT_MONGODB) {
+        if (s->site[i]->place->table != NULL) {
             add_lookups(j, s->site[i]);
         }
     }

@@ -16,6 +16,7 @@ struct resolver {
     json_t *doubted; /* as keys "POSITION IDENTITY": found values that also name somebody else */
     size_t *own;     /* for each site and person: the number of their item from 1, or 0 */
     bool *is_refused;
+    size_t mismatches; /* lines whose item has one of their identities with another value */
     bool has_learned;
 };
 
@@ -154,6 +155,33 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
     return has_conflict;
 }
 
+/* The item of a line may have another address, because that has changed. But it is somebody else's
+ * if the line also leads elsewhere, or if its id was erased before and may have been given out
+ * again. Returns whether a line was refused. */
+static bool check_given(struct resolver *r, const struct subject_site *site, const size_t *own,
+                        size_t sites)
+{
+    struct subject_search *s = r->search;
+    const size_t count = json_array_size(r->given);
+    bool has_refused = false;
+    for (size_t person = 0; person < count; person++) {
+        const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
+        size_t items = 0;
+        if (own[person] == 0 || (is_on_record && site->action == DR_SUBJECT_MASK) ||
+            json_object_size(json_array_get(r->given, person)) < 2 ||
+            !contradicts(s, site, json_array_get(site->rows, own[person] - 1), person)) {
+            continue;
+        }
+        for (size_t n = 0; n < sites; n++) {
+            items += r->own[count * n + person] != 0;
+        }
+        r->mismatches++;
+        r->is_refused[person] = r->is_refused[person] || is_on_record || items > 1;
+        has_refused = has_refused || r->is_refused[person];
+    }
+    return has_refused;
+}
+
 /* ---- further identities ---- */
 
 static bool has_value(const json_t *values, const char *value, bool ignores_case)
@@ -202,13 +230,39 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
     return is_new;
 }
 
-static bool learn(struct resolver *r, const struct subject_site *site, const size_t *own)
+/* A lookup with "when" does not see all items that have a value. */
+static void doubt_taken(struct resolver *r, struct subject_site *site,
+                        const struct dr_subject_term *t, const size_t *own)
+{
+    struct subject_search *s = r->search;
+    const char *identity = t->piece[0].text;
+    char note[NOTE_BYTES];
+    (void)json_object_clear(s->shared_values);
+    const json_t *taken = subject_shared_values(s, site, &t->field, 1);
+    for (size_t n = 0; json_object_size(taken) > 0 && n < json_array_size(s->people); n++) {
+        json_t *texts = json_array();
+        if (own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
+            subject_extract(s, json_array_get(site->rows, own[n] - 1), t->field, texts);
+        }
+        for (size_t i = 0; i < json_array_size(texts); i++) {
+            if (json_object_get(taken, json_string_value(json_array_get(texts, i))) != NULL) {
+                subject_put(s, r->doubted, note_of(n, identity, note), json_string(identity));
+            }
+        }
+        json_decref(texts);
+    }
+}
+
+static bool learn(struct resolver *r, struct subject_site *site, const size_t *own)
 {
     struct subject_search *s = r->search;
     char note[NOTE_BYTES];
     bool is_new = false;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
+        if (t != NULL && site->place->lookup[i].term_count > 1) {
+            doubt_taken(r, site, t, own);
+        }
         for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
             if (own[n] != 0 &&
                 json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == NULL) {
@@ -238,6 +292,7 @@ static void begin(struct resolver *r, size_t sites)
     }
     memset(r->own, 0, sites * count * sizeof *r->own);
     memset(s->is_found, 0, count * sizeof *s->is_found);
+    r->mismatches = 0;
     r->has_learned = false;
 }
 
@@ -252,6 +307,22 @@ static void note_asked(struct subject_search *s, struct subject_site *site)
                      subject_identity_term(l) != NULL && subject_compares_key(site, l)
                          ? json_copy(site->values[i].tuples)
                          : json_null());
+    }
+}
+
+/* Nor for a given one, if all deleted items would be found again by another identity. */
+static void forget_asked(struct subject_search *s, const struct subject_site *site)
+{
+    bool is_found = site->action == DR_SUBJECT_DELETE && json_array_size(site->rows) > 0;
+    for (size_t n = 0; is_found && n < json_array_size(site->rows); n++) {
+        is_found = false;
+        for (uint32_t i = 0; !is_found && i < site->place->lookup_count; i++) {
+            is_found = json_is_null(json_array_get(site->asked, i)) &&
+                       subject_values_match(s, site, i, json_array_get(site->rows, n), NULL);
+        }
+    }
+    for (size_t i = 0; is_found && i < json_array_size(site->asked); i++) {
+        (void)json_array_clear(json_array_get(site->asked, i));
     }
 }
 
@@ -271,6 +342,11 @@ static bool run_round(struct resolver *r, size_t sites)
             }
             has_conflict = assign(r, s->site[i], first, r->own + count * n++) || has_conflict;
         }
+    }
+    for (size_t i = 0, n = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
+        has_conflict =
+            (s->site[i]->is_person && check_given(r, s->site[i], r->own + count * n++, sites)) ||
+            has_conflict;
     }
     if (has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
         subject_fail(s, DR_BUSY, "the people's own items changed during the search; try again");
@@ -308,6 +384,13 @@ static void report(const struct resolver *r)
                                   json_array_size(s->refused),
                                   json_integer_value(json_array_get(s->refused, 0))));
     }
+    if (r->mismatches > 0) {
+        subject_push(
+            s, s->warnings,
+            json_sprintf("the person's own item has only some of the given identifiers, so check "
+                         "that it is the right person; people for whom that is so: %zu",
+                         r->mismatches));
+    }
     if (json_object_size(r->doubted) > 0) {
         subject_push(
             s, s->warnings,
@@ -339,6 +422,9 @@ void subject_people_resolve(struct subject_search *s)
         while (subject_ok(s) && run_round(&r, sites)) {
         }
         report(&r);
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        forget_asked(s, s->site[i]);
     }
     json_decref(r.doubted);
     dr_free(r.own);

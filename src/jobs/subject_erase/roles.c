@@ -67,23 +67,54 @@ static size_t count_listed(const json_t *names, const struct subject_reference *
 }
 
 /* Keys may share a column, such as the tenant's, so a mention wins. */
-enum subject_role subject_role_given(const struct subject_search *s,
-                                     const struct subject_reference *r)
+static const struct subject_site *find_caller(const struct subject_search *s,
+                                              const struct subject_reference *r,
+                                              enum subject_role role)
 {
-    bool is_owner = false, has_owners = false;
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
         if (s->site[i]->table != r->table) {
             continue;
         }
         const size_t owners = count_listed(p->owners, r), mentions = count_listed(p->mentions, r);
-        if (mentions > 0 && mentions >= owners) {
-            return SUBJECT_MENTION;
+        if (role == SUBJECT_OWNER ? owners > mentions : mentions > 0 && mentions >= owners) {
+            return s->site[i];
         }
-        is_owner = is_owner || owners > 0;
-        has_owners = has_owners || p->owners != NULL;
     }
-    return is_owner ? SUBJECT_OWNER : has_owners ? SUBJECT_MENTION : SUBJECT_NO_ROLE;
+    return NULL;
+}
+
+/* For the table, or with NULL for any. */
+static bool names_owners(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        if (s->site[i]->place->owners != NULL && (t == NULL || s->site[i]->table == t)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum subject_role subject_role_given(const struct subject_search *s,
+                                     const struct subject_reference *r)
+{
+    return find_caller(s, r, SUBJECT_MENTION) != NULL ? SUBJECT_MENTION
+           : find_caller(s, r, SUBJECT_OWNER) != NULL ? SUBJECT_OWNER
+           : names_owners(s, r->table)                ? SUBJECT_MENTION
+                                                      : SUBJECT_NO_ROLE;
+}
+
+void subject_role_check(struct subject_search *s, const struct subject_reference *r)
+{
+    const struct subject_site *owning = find_caller(s, r, SUBJECT_OWNER);
+    const struct subject_site *mentioning = find_caller(s, r, SUBJECT_MENTION);
+    const char *column = r->key->child_column[r->key->columns.count - 1];
+    if (owning != NULL && mentioning != NULL) {
+        subject_fail(s, DR_INPUT,
+                     "%s: %s is under \"mentions\" here, but under \"owners\" of %s, which is the "
+                     "same table; remove one of the two",
+                     mentioning->place->where, column, owning->name);
+    }
 }
 
 /* ---- names ---- */
@@ -115,21 +146,38 @@ int subject_role_rank(const struct subject_search *s, const struct subject_refer
 
 /* ---- the schema ---- */
 
-static bool is_listed_child(const struct subject_search *s, const struct dr_sql_table *t)
+static const struct dr_subject_place *find_listed_child(const struct subject_search *s,
+                                                        const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->table == t && s->site[i]->root != s->site[i]) {
-            return true;
+            return s->site[i]->place;
         }
     }
-    return false;
+    return NULL;
+}
+
+/* An order is not its basket's, nor a forum its last post's. A map that names no owners may be
+ * older than that choice, so there only the column's name counts. */
+bool subject_role_is_aside(const struct subject_search *s, const struct subject_reference *r)
+{
+    const char *column = r->key->child_column[r->key->columns.count - 1];
+    const struct dr_subject_place *listed = find_listed_child(s, r->table);
+    const bool is_chosen = /* and not only listed for its mentions */
+        listed != NULL && (listed->mentions == NULL || listed->action != DR_SUBJECT_DELETE);
+    return (r->is_declared || r->key->is_implied) && r->key->on_delete != DR_SQL_CASCADE &&
+           subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
+           !subject_is_anchor(s, r->parent) && !is_chosen &&
+           (dr_outline_has_word(column, "first last latest current live") ||
+            (names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
 /* These never own, even as a table's only key: a reply is not its parent's, nor a customer the
  * support agent's. */
 static bool is_plain_mention(const struct subject_search *s, const struct subject_reference *r)
 {
-    if (subject_key_resets(r->key) && !is_listed_child(s, r->table)) {
+    if ((subject_key_resets(r->key) && find_listed_child(s, r->table) == NULL) ||
+        subject_role_is_aside(s, r)) {
         return true;
     }
     return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&

@@ -157,18 +157,6 @@ static void make_id(struct query *q, const struct dr_value *value)
     }
 }
 
-static bool is_deleted(const struct query *q)
-{
-    for (size_t i = 0; i < q->search->site_count; i++) {
-        const struct subject_site *site = q->search->site[i];
-        if (site->table == q->table && site->action == DR_SUBJECT_DELETE &&
-            json_object_getn(site->seen, q->id.data, q->id.len) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Numbers and dates have several spellings, so there the server's word counts. */
 static bool is_exact(struct query *q, const json_t *row)
 {
@@ -199,7 +187,8 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
     if (q->spellings != NULL) {
         subject_combine(s, row, field, q->compared_count, q->spellings);
     }
-    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP && is_deleted(q)) ||
+    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP &&
+         subject_is_deleted(s, q->table, q->id.data, q->id.len)) ||
         !subject_site_see(s, site, q->id.data, q->id.len, row)) {
         return;
     }

@@ -56,6 +56,9 @@ static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
         return false;
     }
     json_t *job = dr_child_repeated_job(lease);
+    if (job != NULL) {
+        dr_fault_mark("subject.looks_again");
+    }
     const bool is_gone = subject_rows_are_gone(job);
     json_decref(job);
     return is_gone;

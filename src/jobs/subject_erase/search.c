@@ -259,7 +259,20 @@ static void forget_pass(struct subject_search *s)
     memset(s->is_found, 0, json_array_size(s->people) * sizeof *s->is_found);
 }
 
-static void count_shared(struct subject_site *site)
+bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_table *t,
+                        const char *id, size_t bytes)
+{
+    for (size_t i = 0; t != NULL && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table == t && site->action == DR_SUBJECT_DELETE &&
+            json_object_getn(site->seen, id, bytes) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void count_shared(const struct subject_search *s, struct subject_site *site)
 {
     const char *id;
     size_t bytes;
@@ -267,7 +280,8 @@ static void count_shared(struct subject_site *site)
     site->shared = 0;
     json_object_keylen_foreach(site->avoided, id, bytes, ignored)
     {
-        site->shared += json_object_getn(site->seen, id, bytes) == NULL;
+        site->shared += json_object_getn(site->seen, id, bytes) == NULL &&
+                        !subject_is_deleted(s, site->table, id, bytes);
     }
 }
 
@@ -280,7 +294,7 @@ static void run_passes(struct subject_search *s)
         read_places(s);
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        count_shared(s->site[i]);
+        count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
     if (s->is_erasing) {
@@ -295,7 +309,6 @@ void subject_search_run(struct subject_search *s)
     s->refused = json_array();
     s->shared_values = json_object();
     s->usable = json_object();
-    s->strangers = json_object();
     s->touched = json_object();
     s->is_found = dr_calloc(json_array_size(s->people) + 1, sizeof *s->is_found);
     if (!subject_have(s, s->arena != NULL && s->is_found != NULL)) {
@@ -337,13 +350,13 @@ void subject_search_fini(struct subject_search *s)
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
+        json_decref(s->table[i].strangers);
     }
     json_decref(s->warnings);
     json_decref(s->refused);
     json_decref(s->completed);
     json_decref(s->shared_values);
     json_decref(s->usable);
-    json_decref(s->strangers);
     json_decref(s->touched);
     dr_free(s->is_found);
     dr_arena_destroy(s->arena);

@@ -100,6 +100,7 @@ struct subject_table {
     const char *url;
     struct dr_sqldb *db;
     struct dr_sql_table *table; /* NULL in the entry that owns `db` */
+    json_t *strangers;          /* {ID: ROW}: rows of others that the request touches; or NULL */
     bool is_followed;           /* the references to it are listed */
 };
 
@@ -108,7 +109,8 @@ struct subject_search {
     const json_t
         *people;         /* the run adds the identities in their own items; a value may be a list */
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
-    const json_t *recalled; /* the same from archives; they count unless somebody else has them */
+    const json_t *recalled;   /* the same from archives; they count unless somebody else has them */
+    const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
     bool is_erasing, wants_items;
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
@@ -133,7 +135,6 @@ struct subject_search {
     json_t *completed;       /* what `people` points to, if it is not the caller's list */
     json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
     json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
-    json_t *strangers;     /* {TABLE: {ID: ROW}}: rows of others that the request touches */
     json_t *touched;       /* as keys: the people who are counted in `others` */
 };
 
@@ -179,6 +180,9 @@ void subject_site_clear(struct subject_search *s, struct subject_site *site);
 /* Reads the items of a root's lookups, without its children. */
 void subject_site_read(struct subject_search *s, struct subject_site *site);
 bool subject_site_starts_at_identity(const struct subject_site *site);
+/* Whether a site of the table, which may be NULL, deletes the row. */
+bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_table *t,
+                        const char *id, size_t bytes);
 /* The answer of dr_subject_service.find. NULL when memory is short. */
 json_t *subject_search_json(const struct subject_search *s);
 
@@ -260,11 +264,16 @@ enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
 /* What the map says of the reference. */
 enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r);
+/* Refuses a map that says both. */
+void subject_role_check(struct subject_search *s, const struct subject_reference *r);
+/* Whether it is a nullable key, not to the people, that only the map could make an owner. */
+bool subject_role_is_aside(const struct subject_search *s, const struct subject_reference *r);
 bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
 /* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
 enum {
     SUBJECT_RANK_NAMED,
     SUBJECT_RANK_PLAIN,
+    SUBJECT_RANK_MENTION, /* that is named like an owner */
     SUBJECT_RANK_VALUE,
     SUBJECT_RANK_WEAK,
     SUBJECT_RANKS

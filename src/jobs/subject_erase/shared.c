@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks whether somebody else has a value too, before it is used to find further items: the id of a
  * shared address, that of all guests, or the name of a default avatar. */
-#include <stdio.h>
 #include <string.h>
 
 #include "jobs/subject_erase/search_private.h"
 
-enum { STRANGERS_MAX = 10000, NUMBER_BYTES = 24 };
+enum { STRANGERS_MAX = 10000 };
 
 bool subject_is_placeholder(const char *text)
 {
@@ -34,12 +33,8 @@ bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t
 void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
                            const char *id, size_t bytes)
 {
-    char name[NUMBER_BYTES];
-    (void)snprintf(name, sizeof name, "%zu", subject_table_index(s, t));
-    if (json_object_get(s->strangers, name) == NULL) {
-        subject_put(s, s->strangers, name, json_object());
-    }
-    json_t *rows = json_object_get(s->strangers, name);
+    struct subject_table *entry = &s->table[subject_table_index(s, t)];
+    json_t *rows = entry->strangers = entry->strangers != NULL ? entry->strangers : json_object();
     if (json_object_size(rows) < STRANGERS_MAX) {
         (void)subject_have(s, json_object_setn_nocheck(rows, id, bytes, row) == 0);
     }
@@ -63,16 +58,15 @@ static bool claim(struct subject_search *s, struct subject_site *site, json_t *s
 
 bool subject_claim_strangers(struct subject_search *s)
 {
-    char name[NUMBER_BYTES];
     bool is_any = false;
     for (size_t i = 0; i < s->site_count; i++) {
-        if (s->site[i]->table != NULL) {
-            (void)snprintf(name, sizeof name, "%zu", subject_table_index(s, s->site[i]->table));
-            is_any = claim(s, s->site[i], json_object_get(s->strangers, name)) || is_any;
-        }
+        const struct dr_sql_table *t = s->site[i]->table;
+        is_any =
+            (t != NULL && claim(s, s->site[i], s->table[subject_table_index(s, t)].strangers)) ||
+            is_any;
     }
-    if (is_any) {
-        (void)json_object_clear(s->strangers);
+    for (size_t i = 0; is_any && i < s->table_count; i++) {
+        (void)json_object_clear(s->table[i].strangers);
     }
     return is_any;
 }

@@ -19,7 +19,8 @@ struct preparer {
     const struct dr_context *context;
     json_t *warnings; /* as keys */
     struct subject_archives archives;
-    bool *was_erased; /* of each person: by an erasure that can still be rolled back */
+    bool *is_on_record; /* see subject_search */
+    bool *was_erased;   /* of each person: by an erasure that can still be rolled back */
 };
 
 /* ---- dry plans ---- */
@@ -219,6 +220,8 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
 {
     const struct preparer *p = arg;
     struct dr_op op;
+    p->is_on_record[person] =
+        p->is_on_record[person] || e->state == DR_ERASURE_DONE || e->state == DR_ERASURE_FINAL;
     p->was_erased[person] = p->was_erased[person] || e->state == DR_ERASURE_DONE;
     if (e->state != DR_ERASURE_OPEN || p->request->is_dry_run ||
         dr_queue_op(p->context->queue, e->op_id, &op, NULL) != DR_OK || op.ended_at != 0 ||
@@ -269,10 +272,12 @@ static void prepare(struct preparer *p, bool has_holds)
     *s = (struct subject_search){.map = e->map,
                                  .people = e->people,
                                  .known = e->known,
+                                 .is_on_record = p->is_on_record,
                                  .is_erasing = true,
                                  .has_holds = has_holds,
                                  .keeps_connections = true};
-    if (subject_have(s, p->was_erased != NULL) && has_queue && !e->is_replay) {
+    if (subject_have(s, p->was_erased != NULL && p->is_on_record != NULL) && has_queue &&
+        !e->is_replay) {
         s->rc = dr_erasure_each_of_people(p->context->queue, e->people, note_earlier, p, &s->err);
     }
     if (subject_ok(s)) {
@@ -319,6 +324,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .search = s,
                          .context = context,
                          .warnings = json_object(),
+                         .is_on_record = dr_calloc(json_array_size(e->people) + 1, sizeof(bool)),
                          .was_erased = dr_calloc(json_array_size(e->people) + 1, sizeof(bool))};
     dr_sqldb_spare_use(true);
     dr_sqldb_catalog_begin();
@@ -326,6 +332,8 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     dr_sqldb_catalog_end();
     dr_sqldb_spare_use(false);
     dr_sqldb_spare_close(true);
+    s->is_on_record = NULL;
+    dr_free(p.is_on_record);
     dr_free(p.was_erased);
     subject_archives_fini(s, &p.archives);
     json_decref(p.warnings);

@@ -154,7 +154,8 @@ static void combine_from(struct subject_search *s, const json_t *item, const cha
         (void)json_array_remove(tuple, n);
     }
     for (size_t i = 0; n == count && i < count; i++) {
-        dr_str_addf(&id, "%s%s", i > 0 ? "\n" : "", json_string_value(json_array_get(tuple, i)));
+        dr_str_add(&id, i > 0 ? "\n" : "");
+        dr_str_add(&id, json_string_value(json_array_get(tuple, i)));
     }
     if (n == count) {
         subject_put(s, set, dr_str_text(&id), id.is_short ? NULL : json_copy(tuple));

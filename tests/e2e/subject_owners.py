@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of subject_sql.py: keys and identifiers that seem to lead to the person, and lead to somebody else."""
+from sql_site import KILLED, REFUSED
+from sql_cases import case
+
+INPUT = 4
+
+
+@case("sqlite", long=("postgres",))
+def a_nullable_key_that_the_map_does_not_name_takes_no_rows(s):
+    s.sql("""CREATE TABLE posters (id int PRIMARY KEY, email text); INSERT INTO posters VALUES (1, 'a@p'), (2, 'b@p');
+        CREATE TABLE drafts (id int PRIMARY KEY, poster_id int REFERENCES posters, email text);
+        CREATE TABLE draft_files (id int PRIMARY KEY, draft_id int REFERENCES drafts);
+        CREATE TABLE boards (id int PRIMARY KEY, last_draft_id int REFERENCES drafts);
+        CREATE TABLE prints (id int PRIMARY KEY, draft_id int REFERENCES drafts);
+        INSERT INTO drafts VALUES (1, 1, NULL), (2, 2, NULL); INSERT INTO draft_files VALUES (1, 1);
+        INSERT INTO boards VALUES (1, 1); INSERT INTO prints VALUES (1, 1);""")
+    posters = "\n  posters: {store: db, find: {email: email}%s}"
+    s.write_map(posters % "")
+    s.erase_and_undo(["email=a@p"], {"drafts": "2", "draft_files": "", "boards": "1", "prints": ""})
+    posters %= ", children: {drafts: {owners: poster_id}}"
+    s.write_map(posters)
+    assert [text.split(":")[0] for text in s.find("email=a@p")["warnings"]] == ["boards", "prints"]
+    s.erase_and_undo(["email=a@p"], {"drafts": "2", "draft_files": "", "boards": "1", "prints": "1"})
+    s.write_map(posters + "\n  again: {store: db, table: drafts, find: {email: email}, mentions: poster_id}")
+    assert ":5:" in s.subject("erase", "email=a@p", "--yes", code=INPUT)
+
+
+@case("postgres")
+def keys_on_some_partitions_count_for_all(s):
+    s.sql("""CREATE SCHEMA videos; SET search_path = videos;
+        CREATE TABLE customer (id int PRIMARY KEY, email text); CREATE TABLE staff (id int PRIMARY KEY, email text);
+        CREATE TABLE payment (id int PRIMARY KEY, customer_id int NOT NULL, staff_id int NOT NULL, paid_by int,
+                              cents int) PARTITION BY RANGE (id);
+        CREATE TABLE early PARTITION OF payment FOR VALUES FROM (0) TO (10);
+        CREATE TABLE late PARTITION OF payment DEFAULT;
+        ALTER TABLE early ADD FOREIGN KEY (customer_id) REFERENCES customer,
+            ADD FOREIGN KEY (staff_id) REFERENCES staff,
+            ADD FOREIGN KEY (paid_by) REFERENCES customer ON DELETE SET NULL;
+        INSERT INTO customer VALUES (1, 'a@v'), (2, 'b@v'); INSERT INTO staff VALUES (1, 's@v');
+        INSERT INTO payment VALUES (1, 1, 1, NULL), (2, 2, 1, 1), (11, 1, 1, NULL), (12, 2, 1, 1);
+        RESET search_path;""")
+    draft = s.drover("subject", "map", "--url", s.url, "--database", "videos", "--quiet")
+    s.write_map(draft.split("\nplaces:")[1], "[email, customer_id]")
+    assert s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})["references_cleared"] == 2
+    s.write_map("""
+      customer: {store: db, database: videos, find: {email: email}}
+      staff: {store: db, database: videos, find: {email: email}, people: true}
+      payment: {store: db, database: videos, find: {customer_id: customer.id}, mentions: staff_id}""")
+    assert s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})["verified"]
+
+
+@case("sqlite")
+def an_id_that_was_given_out_again_is_not_erased_again(s):
+    s.sql("""CREATE TABLE tenants (id int PRIMARY KEY, email text);
+        INSERT INTO tenants VALUES (1, 'a@t'), (2, 'b@t');""")
+    s.write_map("\n  tenants: {store: db, find: [{id: id}, {email: email}]}")
+    assert len(s.find("id=2", "email=former@t")["warnings"]) == 1
+    s.subject("erase", "id=1", "email=a@t", "--yes", code=KILLED, fault="subject.looks_again=kill")
+    s.sql("INSERT INTO tenants VALUES (1, 'new@t');")
+    s.drover("run", "1")
+    s.subject("erase", "id=1", "email=a@t", "--yes", code=REFUSED)
+    assert s.rows("tenants", columns="email") == ["b@t", "new@t"]
+    s.subject("erase", "id=1", "email=new@t", "--yes")
+    assert s.rows("tenants", columns="email") == ["b@t"]
+
+
+@case("sqlite")
+def a_found_identity_is_not_used_if_an_excluded_row_has_it(s):
+    s.sql("""CREATE TABLE callers (id int PRIMARY KEY, phone text, kind text);
+        CREATE TABLE texts (id int PRIMARY KEY, phone text); INSERT INTO texts VALUES (1, '555'), (2, '777');
+        INSERT INTO callers VALUES (1, '555', 'adult'), (2, '555', 'child'), (3, '777', 'adult');""")
+    s.write_map("""
+      callers: {store: db, find: [{id: id}, {phone: phone}], when: {kind: adult}}
+      texts: {store: db, find: {phone: phone}}""", "[id, phone]")
+    assert s.counts("id=1") == {"callers": 1}
+    assert s.counts("id=3") == {"callers": 1, "texts": 1}
