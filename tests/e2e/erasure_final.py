@@ -461,6 +461,15 @@ def a_child_with_another_owner_is_listed_when_its_parent_is_left_out(site):
 
 
 @case("sqlite")
+def an_export_does_not_follow_the_archived_row_of_another(site):
+    shop = forum(site, """INSERT INTO orders VALUES (1, 2, 'ann@x'), (2, 1, 'ann@x');
+        INSERT INTO parcels VALUES (1, 1), (2, 2);""", orders={"shared": "erase"})
+    shop.purge("orders", "id > 0")
+    report = shop.json("subject", "export", "--map", shop.map, "email=ann@x")
+    assert [item["id"] for one in report["places"] if one["place"] == "parcels" for item in one["items"]] == [2]
+
+
+@case("sqlite")
 def a_final_erasure_leaves_the_undo_of_another(site):
     shop = forum(site, "INSERT INTO orders VALUES (1, 2, 'ann@x'); INSERT INTO parcels VALUES (1, 1);")
     bob = shop.erase(who="bob@x")

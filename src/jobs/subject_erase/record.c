@@ -184,7 +184,8 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     }
     (void)json_array_clear(r->names);
     (void)json_array_clear(r->paths);
-    if (site->sharing != DR_SUBJECT_UNDECIDED) {
+    /* An access report must not follow other people's archived rows, whatever the map erases. */
+    if (site->sharing != DR_SUBJECT_UNDECIDED && !r->search->wants_items) {
         dr_json_put(&place, "sharing",
                     json_string(site->sharing == DR_SUBJECT_SHARED_ERASE ? "erase" : "keep"));
     }
