@@ -13,6 +13,7 @@ from sql_cases import ALL, case, run_cases
 from tcp_proxy import Rule, TcpProxy
 import subject_owners  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
+import subject_wide  # noqa: F401 (it registers its cases)
 
 USAGE, INPUT = 2, 4
 

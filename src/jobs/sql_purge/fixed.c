@@ -17,9 +17,6 @@
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 
-/* What a request with slices selects without one. */
-static const char no_row[] = "1 = 0";
-
 static const char *text_of(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
@@ -70,7 +67,8 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
     json_t *spec = json_copy(r->json);
     (void)json_object_del(spec, "moment");
     if (p->where == NULL && (p->is_listed || r->age != NULL)) {
-        dr_json_put(&spec, "where", json_string(r->age != NULL ? DR_SQL_EVERY_ROW : no_row));
+        dr_json_put(&spec, "where",
+                    json_string(r->age != NULL ? DR_SQL_EVERY_ROW : DR_PURGE_NO_ROW));
     }
     if (r->age != NULL) {
         dr_json_put(&spec, "age_where",
@@ -128,9 +126,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     json_t *fixed = json_pack(
         "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
         "local", json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"),
-        "where", no_row, "fixed_where", s->where, "warning", json_object_get(moment, "warning"),
-        "written_where", json_object_get(moment, "written_where"), "sight",
-        json_object_get(moment, "sight"));
+        "where", DR_PURGE_NO_ROW, "fixed_where", s->where, "warning",
+        json_object_get(moment, "warning"), "written_where",
+        json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
         return dr_fail_nomem(err);

@@ -515,6 +515,11 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (rc == DR_OK) {
         rc = read_ends(s, f, err);
     }
+    if (rc == DR_OK && w->spec.where != NULL && strcmp(w->spec.where, DR_PURGE_NO_ROW) == 0) {
+        f->explained =
+            (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
+        return count_all(s, f, c, err);
+    }
     if (rc == DR_OK) {
         rc = explain_both(s, f, err);
     }

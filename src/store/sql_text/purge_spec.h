@@ -36,4 +36,7 @@ DR_MUST enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 
+/* What a request with slices selects without one. */
+#define DR_PURGE_NO_ROW "1 = 0"
+
 #endif
