@@ -244,6 +244,15 @@ def items_of_two_people_stay_without_a_table_of_people(shop):
 
 
 @case
+def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
+    shop.documents.insert("shop", "memos", [{"_id": 1, "read_by": [4]}, {"_id": 2, "read_by": [4, 14]}])
+    write_map(shop, "  memos: {store: docs, database: shop, find: {read_by: id}, mask: {read_by: null}}")
+    shop.run("subject", "erase", "id=4", "--yes")
+    assert [memo["read_by"] for memo in shop.documents.find("shop", "memos")] == [None, [4, 14]]
+    assert (certificate(shop)["shared"], certificate(shop)["verified"]) == (1, False)
+
+
+@case
 def held_items_stay_and_are_counted(shop):
     shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
     shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")

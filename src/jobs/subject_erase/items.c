@@ -97,6 +97,26 @@ static json_t *fields_of_point(const struct reading *r, const json_t *point)
     return fields;
 }
 
+/* A mask replaces all entries of a list, also those that mention somebody else. */
+static bool mentions_others(const struct reading *r, json_t *row)
+{
+    const struct dr_subject_place *p = r->site->place;
+    bool does = false;
+    for (uint32_t i = 0; r->site->is_mention && !does && i < p->lookup_count; i++) {
+        const char *field = p->lookup[i].term[0].field;
+        const json_t *texts = subject_values_match(r->search, r->site, i, row, NULL)
+                                  ? json_object_get(row, field)
+                                  : NULL;
+        json_t *one = json_copy(row);
+        for (size_t n = 0; !does && n < json_array_size(texts); n++) {
+            subject_put(r->search, one, field, json_incref(json_array_get(texts, n)));
+            does = !subject_values_match(r->search, r->site, i, one, NULL);
+        }
+        json_decref(one);
+    }
+    return does;
+}
+
 static void take_row(const struct reading *r, const struct dr_archived_row *row)
 {
     struct subject_search *s = r->search;
@@ -109,6 +129,11 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     json_t *kept = row_of(r, fields);
     if (!subject_have(s, item != NULL && fields != NULL && kept != NULL)) {
         goto out;
+    }
+    if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
+        mentions_others(r, kept)) {
+        (void)subject_have(s, json_object_setn_nocheck(site->withheld, row->item->key,
+                                                       row->item->key_len, json_true()) == 0);
     }
     if (is_large && !r->needs_all) {
         (void)subject_site_see(s, site, row->item->key, row->item->key_len, NULL);
