@@ -105,6 +105,7 @@ struct dr_sql_foreign_key {
     bool is_readable;                     /* this login sees all rows of the child */
     bool is_indexed;                      /* an index of the child begins with one of the columns */
     bool is_to_partition;                 /* it is declared on one partition of the parent */
+    bool has_period;                      /* the last columns match if they overlap */
     bool is_implied; /* the child is a partition that lacks this key, which a sibling has */
 };
 

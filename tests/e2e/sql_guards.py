@@ -262,6 +262,43 @@ def rows_of_tables_that_inherit_are_never_passed_over(db):
     assert db.rows("log", columns="tableoid, id") == whole
 
 
+@case("postgres")
+def the_heirs_of_a_child_share_its_fate(db):
+    db.fill("payer", "id int PRIMARY KEY", "n", 3)
+    tables = ("payment", "seen")
+    for t, rule in zip(tables, ("RESTRICT", "SET NULL")):
+        key = f"FOREIGN KEY (payer) REFERENCES payer ON DELETE {rule}"
+        db.sql(f"CREATE TABLE {t} (id int PRIMARY KEY, payer int, {key});"
+               f"CREATE TABLE {t}_own (PRIMARY KEY (id), {key}) INHERITS ({t});"
+               f"CREATE TABLE {t}_bare (PRIMARY KEY (id)) INHERITS ({t});"
+               + "".join(f"INSERT INTO {t}{end} VALUES (1, 1), (2, 2);" for end in ("", "_own", "_bare")))
+    whole = [db.rows(t, columns="tableoid, *") for t in tables]
+    db.purge("payer", "id = 1", "--with-children")
+    assert db.rows("payment") == ["2\t2"] * 3 and db.rows("seen", "payer IS NULL", "id") == ["1"] * 3
+    db.drover("rollback", "1", "--yes")
+    assert [db.rows(t, columns="tableoid, *") for t in tables] == whole
+
+
+@case("postgres")
+def a_period_key_refers_to_the_rows_that_it_overlaps(db):
+    if db.number("SHOW server_version_num") < 180000:
+        return
+    columns = "id int, item int4range, valid int4range, PRIMARY KEY (item, valid WITHOUT OVERLAPS)"
+    db.fill("price", columns, "n, '[1,2)', int4range(n * 10, n * 10 + 10)", 4)
+    db.sql(f"CREATE TABLE offer ({columns}, FOREIGN KEY (item, PERIOD valid) REFERENCES price);"
+           "INSERT INTO offer VALUES (1, '[1,2)', '[25,35)'), (2, '[1,2)', '[41,42)');")
+    whole = db.rows("price"), db.rows("offer")
+    for role in "SUPERUSER", "NOSUPERUSER":  # the first may switch foreign keys off
+        db.admin(f"ALTER ROLE drover {role};")
+        for option, prices, offers in ("--with-children", 2, 1), ("--skip-referenced", 3, 2):
+            db.purge("price", "id < 3", option)
+            assert (len(db.rows("price")), len(db.rows("offer"))) == (prices, offers)
+            db.drover("rollback", "1", "--yes")
+            assert (db.rows("price"), db.rows("offer")) == whole
+    db.sql("ALTER TABLE price ALTER id SET NOT NULL, ADD UNIQUE (id);")
+    db.there_and_back("price", "id < 3", stays="id > 1")
+
+
 # ---- counts that fail ----
 
 @case("postgres")

@@ -21,7 +21,7 @@ const char *family_census_chosen(const struct family_model *m, const struct fami
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
-/* Makes it empty. */
+/* Makes it empty. MariaDB and MySQL may require a primary key, and a handle may be too long. */
 static void create_set(const struct family_model *m, struct family_table *t, enum set set)
 {
     struct family_db *db = m->db;
@@ -38,8 +38,10 @@ static void create_set(const struct family_model *m, struct family_table *t, enu
                     set_name(m, t, set));
     }
     t->sets_made |= 1U << set;
-    family_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
-                family_take(db, &columns), t->quoted);
+    family_exec(
+        db, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
+        db->sql->engine == DR_SQL_MARIADB ? "(drover_n BIGINT AUTO_INCREMENT PRIMARY KEY)" : "",
+        family_take(db, &columns), t->quoted);
     if (db->rc == DR_DENIED) {
         dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
                 t->shown);
@@ -57,32 +59,46 @@ static const char *second_name(const struct family_model *m, const struct family
     }
     const char *copy = family_text(db, "%s.drover_copy_%zu", family_quote(db, m->database), number);
     family_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
-    family_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT * FROM %s", copy, set_name(m, t, set));
+    family_exec(db, "CREATE TEMPORARY TABLE %s (PRIMARY KEY (drover_n)) AS SELECT * FROM %s", copy,
+                set_name(m, t, set));
     return copy;
 }
 
-static const char *is_in(struct family_db *db, const struct family_columns *own,
-                         const struct family_columns *theirs, const char *source)
+/* PostgreSQL only. */
+static const char *has_match(struct family_db *db, const struct family_columns *own,
+                             const struct family_columns *theirs, const char *source,
+                             const char *when)
 {
-    return family_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+    struct dr_str names = {0};
+    struct dr_str match = {0};
+    for (size_t i = 0; i < own->count; i++) {
+        const bool is_period = i + 1 == own->count && (own->has_period || theirs->has_period);
+        dr_str_addf(&names, "%sdrover_%zu", i > 0 ? ", " : "", i);
+        dr_str_addf(&match, "%sdrover_%zu %s %s", i > 0 ? " AND " : "", i, is_period ? "&&" : "=",
+                    own->at[i]->quoted);
+    }
+    return family_text(db, "EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE %s%s)",
+                       theirs->text, source, family_take(db, &names), family_take(db, &match),
+                       when);
 }
 
-/* The opposite of is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
+const char *family_is_in(struct family_db *db, const struct family_columns *own,
+                         const struct family_columns *theirs, const char *source)
+{
+    return own->has_period || theirs->has_period
+               ? has_match(db, own, theirs, source, "")
+               : family_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+}
+
+/* The opposite of family_is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
 static const char *is_not_in(struct family_db *db, const struct family_columns *own,
                              const struct family_columns *theirs, const char *source,
                              const char *when)
 {
-    struct dr_str list = {0};
-    if (db->sql->engine != DR_SQL_POSTGRES) {
-        return family_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
-                           is_in(db, own, theirs, source), when);
-    }
-    for (size_t i = 0; i < own->count; i++) {
-        dr_str_addf(&list, "%sdrover_%zu", i > 0 ? ", " : "", i);
-    }
-    const char *names = family_take(db, &list);
-    return family_text(db, "NOT EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE (%s) = (%s)%s)",
-                       theirs->text, source, names, names, own->text, when);
+    return db->sql->engine == DR_SQL_POSTGRES
+               ? family_text(db, "NOT %s", has_match(db, own, theirs, source, when))
+               : family_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
+                             family_is_in(db, own, theirs, source), when);
 }
 
 /* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
@@ -98,8 +114,8 @@ static uint64_t extend(const struct family_model *m, struct family_table *t, enu
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
-    uint64_t added = family_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
-                                 t->handle.text, source, condition, is_new);
+    uint64_t added = family_exec(db, "INSERT INTO %s (%s) SELECT %s FROM %s WHERE %s AND %s", name,
+                                 t->handle.text, t->handle.text, source, condition, is_new);
     if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
         family_exec(db, "ANALYZE %s", name);
     }
@@ -113,7 +129,7 @@ static const char *is_reached(const struct family_model *m, const struct family_
 {
     const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
                                          : set_name(m, l->parent, REACHED);
-    return family_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, parents), l->when);
+    return family_text(m->db, "%s%s", family_is_in(m->db, &l->from, &l->to, parents), l->when);
 }
 
 /* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
@@ -189,13 +205,13 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
             (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0))) {
             continue;
         }
-        const char *staying =
-            family_text(db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
-                        l->action == FAMILY_KEEP
-                            ? "1 = 1"
-                            : is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
-        l->rows += extend(m, t, HELD, set_name(m, t, REACHED), is_in(db, &l->to, &l->from, staying),
-                          &t->held);
+        const char *staying = family_text(
+            db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
+            l->action == FAMILY_KEEP
+                ? "1 = 1"
+                : family_is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
+        l->rows += extend(m, t, HELD, set_name(m, t, REACHED),
+                          family_is_in(db, &l->to, &l->from, staying), &t->held);
     }
     return t->held - before;
 }

@@ -71,7 +71,13 @@ static const char *children_of(struct family_run *r, const struct family_link *l
         lock_index_entries(&r->db, l, parents, buffer);
     }
     dr_str_clear(buffer);
-    family_add_in(&r->db, &l->from, parents, &l->to, buffer);
+    if (l->from.has_period) {
+        const char *source =
+            family_text(&r->db, "%s WHERE %s", l->parent->quoted, family_by_key(&r->db, parents));
+        dr_str_add(buffer, family_is_in(&r->db, &l->from, &l->to, source));
+    } else {
+        family_add_in(&r->db, &l->from, parents, &l->to, buffer);
+    }
     dr_str_add(buffer, l->when);
     return family_view(&r->db, buffer);
 }

@@ -220,6 +220,7 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
         family_columns_add(db, &l.from, from);
         family_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
     }
+    l.from.has_period = k->has_period;
     l.action = action_of(m, job, k, &l);
     add_link(db, l);
 }
@@ -366,6 +367,38 @@ static void cut_chain(struct family_model *m, struct family_table *t, const char
     }
 }
 
+static struct family_columns same_columns(struct family_db *db, const struct family_table *t,
+                                          const struct family_columns *others)
+{
+    struct family_columns list = {0};
+    for (size_t i = 0; i < others->count; i++) {
+        family_columns_add(db, &list, family_column_need(db, t, others->at[i]->name));
+    }
+    return list;
+}
+
+/* A query of the child also shows the rows of its heirs, but its foreign keys do not cover them. */
+static void add_heirs(struct family_model *m, const json_t *tenant, const struct family_link *l)
+{
+    const struct dr_sql_relatives *heirs = &l->child->described->heirs;
+    for (uint32_t i = 0; i < heirs->count; i++) {
+        struct family_link copy = *l;
+        copy.child = family_table_find(m, heirs->at[i].schema, heirs->at[i].name);
+        if (copy.child == NULL || copy.child->is_kept || l->child == l->parent || m->is_whole ||
+            l->from.has_period || family_heirs_have_link(l, copy.child)) {
+            continue;
+        }
+        copy.from = same_columns(m->db, copy.child, &l->from);
+        copy.reset = same_columns(m->db, copy.child, &l->reset);
+        copy.is_declared = false;
+        copy.is_inherited = true;
+        if (copy.action == FAMILY_DELETE && tenant != NULL) {
+            add_boundary(m->db, tenant, &copy);
+        }
+        add_link(m->db, copy);
+    }
+}
+
 static void add_links(struct family_model *m, const json_t *job, struct family_table *t)
 {
     const json_t *relations = json_object_get(job, "relations");
@@ -381,6 +414,14 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
             add_relation(m, t, json_array_get(relations, i));
         }
     }
+    /* A key WITHOUT OVERLAPS is taken only where one is needed: stored steps depend on the keys. */
+    if (t->key.count == 0 && m->db->sql->engine == DR_SQL_POSTGRES &&
+        (t->links != NULL ||
+         (t->seed != NULL && !m->is_whole && json_object_get(job, "tenant") == NULL))) {
+        for (uint32_t k = 0; k < t->described->key.count; k++) {
+            family_columns_add(m->db, &t->key, &t->column[t->described->key.at[k]]);
+        }
+    }
     add_to_handle(m->db, t, &t->key);
     for (struct family_link *l = t->links; l != NULL; l = l->next) {
         add_to_handle(m->db, t, &l->to);
@@ -394,6 +435,11 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
     const json_t *chain = t->seed == NULL ? NULL : json_object_get(job, "cut_chain");
     for (size_t i = 0; i < json_array_size(chain); i++) {
         cut_chain(m, t, json_string_value(json_array_get(chain, i)));
+    }
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action != FAMILY_KEEP) {
+            add_heirs(m, json_object_get(job, "tenant"), l);
+        }
     }
 }
 
@@ -487,6 +533,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
             expect_relations(m, json_object_get(job, "relations"));
             seed(m, job);
             follow(m, job);
+            family_heirs_describe(m, job);
         }
         dr_sqldb_catalog_end();
         db->arena = scratch;

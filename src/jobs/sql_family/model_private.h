@@ -28,6 +28,7 @@ struct family_columns {
     struct family_column **at;
     size_t count, room;
     const char *text; /* "a", "b" */
+    bool has_period;  /* of a link's child: the last column matches the ranges that it overlaps */
 };
 
 struct family_index {
@@ -47,11 +48,12 @@ struct family_link {
     const json_t *when_values; /* the same as the job has it, or NULL */
     const char *of_tenant;     /* the condition for the tenant's children, or NULL */
     bool is_declared;
-    bool is_boundary; /* keeps the rows of other tenants */
-    bool is_guard;    /* keeps the rows that a rollback could not put back */
-    bool is_legal;    /* a guard that keeps the rows under legal holds instead */
-    uint64_t rows;    /* census: rows first reached this way; FAMILY_KEEP: parents that stay */
-    bool is_probed;   /* the parents at hand have exactly `children` by it */
+    bool is_inherited; /* from a link to a table that the child inherits from */
+    bool is_boundary;  /* keeps the rows of other tenants */
+    bool is_guard;     /* keeps the rows that a rollback could not put back */
+    bool is_legal;     /* a guard that keeps the rows under legal holds instead */
+    uint64_t rows;     /* census: rows first reached this way; FAMILY_KEEP: parents that stay */
+    bool is_probed;    /* the parents at hand have exactly `children` by it */
     uint64_t children;
     struct family_link *next;    /* of the same parent */
     struct family_link *next_up; /* of the same child */
@@ -211,6 +213,10 @@ const char *family_model_shape(const struct family_model *m);
 /* ---- heirs.c ---- */
 
 void family_heirs_seed(struct family_model *m, const struct family_table *t);
+/* Whether the heir of the link's child has a link or a foreign key on the same columns. */
+bool family_heirs_have_link(const struct family_link *l, const struct family_table *heir);
+/* Adds the inherited links to m->links, when all links are known. */
+void family_heirs_describe(struct family_model *m, const json_t *job);
 /* Whether `other`, which may be NULL, inherits from the table and the job deals with its rows. */
 bool family_heirs_cover(const struct family_table *t, const struct family_table *other);
 
@@ -242,6 +248,9 @@ void family_links_rename_back(struct family_db *db, json_t *links, const json_t 
 
 /* ---- census.c ---- */
 
+/* The condition that `own` match `theirs` in a row of `source`, which is a text for FROM. */
+const char *family_is_in(struct family_db *db, const struct family_columns *own,
+                         const struct family_columns *theirs, const char *source);
 /* Narrows a condition to the rows that are not held, and that a rollback could put back. */
 const char *family_erasable(struct family_db *db, const struct family_table *t,
                             const char *condition);

@@ -9,8 +9,9 @@ enum { LINKS_MIN = 3, LINKS_MAX = 1000, PARENTS_MAX = 8, CHILDREN_MAX = 100 };
 static bool can_probe(const struct family_link *l)
 {
     const struct family_index *first = l->parent->indexes;
-    return l->is_declared && !l->is_guard && first != NULL && first->described->is_primary &&
-           family_columns_start_with(&first->columns, &l->to) && family_link_index(l) != NULL;
+    return l->is_declared && !l->is_guard && !l->from.has_period && first != NULL &&
+           first->described->is_primary && family_columns_start_with(&first->columns, &l->to) &&
+           family_link_index(l) != NULL;
 }
 
 bool family_has_triggers(const struct family_model *m)

@@ -16,6 +16,15 @@ struct undoing {
     const json_t *reset;
 };
 
+/* A table that inherits may have rows with the same keys. */
+static const char *own_rows(const struct undoing *u)
+{
+    const struct dr_sql_table *t = u->place.table;
+    return t->dialect == DR_SQL_POSTGRES && !t->is_partitioned
+               ? family_text(u->db, "ONLY %s", t->quoted)
+               : t->quoted;
+}
+
 static bool is_reset(const struct undoing *u, uint32_t k)
 {
     return json_object_get(u->reset, u->section->shape.column[k].name) != NULL;
@@ -44,7 +53,7 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 
 static bool is_only_one(const struct undoing *u, const struct dr_str *condition)
 {
-    return family_number(u->db, "SELECT count(*) FROM %s WHERE %s", u->place.table->quoted,
+    return family_number(u->db, "SELECT count(*) FROM %s WHERE %s", own_rows(u),
                          family_view(u->db, condition)) == 1;
 }
 
@@ -139,8 +148,8 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
 
 static uint64_t count_where(const struct undoing *u, const char *rows, const char *condition)
 {
-    return family_number(u->db, "SELECT count(*) FROM %s WHERE (%s)%s", u->place.table->quoted,
-                         rows, condition);
+    return family_number(u->db, "SELECT count(*) FROM %s WHERE (%s)%s", own_rows(u), rows,
+                         condition);
 }
 
 /* Says why a single row did not get its reference back. */
@@ -176,9 +185,8 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
         back = count_where(u, rows, family_view(db, &t.is_unchanged));
     } else {
-        updated =
-            family_exec(db, "%s %s SET %s WHERE (%s)%s", db->sql->update, u->place.table->quoted,
-                        family_view(db, &t.set), rows, family_view(db, &t.is_unchanged));
+        updated = family_exec(db, "%s %s SET %s WHERE (%s)%s", db->sql->update, own_rows(u),
+                              family_view(db, &t.set), rows, family_view(db, &t.is_unchanged));
     }
     back += count_where(u, rows, family_view(db, &t.is_back));
     bool is_done = family_ok(db) && back == count;

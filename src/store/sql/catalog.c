@@ -173,7 +173,8 @@ static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_
         dr_sql_quote_name(&columns, k->child_column[i]);
         dr_str_add(&join, i == 0 ? "drover_child." : " AND drover_child.");
         dr_sql_quote_name(&join, k->child_column[i]);
-        dr_str_addf(&join, " = %s.%s", t->quoted, t->column[k->columns.at[i]].quoted);
+        dr_str_addf(&join, " %s %s.%s", k->has_period && i + 1 == k->columns.count ? "&&" : "=",
+                    t->quoted, t->column[k->columns.at[i]].quoted);
     }
     struct sql_store_child *c = &t->child[t->child_count++];
     *c = (struct sql_store_child){

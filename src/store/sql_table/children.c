@@ -118,6 +118,7 @@ static void take_child(struct sql_reading *r, const struct dr_value *v)
         k->is_indexed = k->is_indexed || sql_table_is_true(&v[14]);
         k->is_to_partition = sql_table_is_true(&v[15]);
         k->is_implied = sql_table_is_true(&v[16]);
+        k->has_period = r->table->dialect == DR_SQL_POSTGRES && sql_table_is_true(&v[17]);
         k->is_self = is_child(k, r->table->schema, r->table->listed_name);
     }
 }
