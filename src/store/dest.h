@@ -20,9 +20,10 @@ struct dr_dest_survey {
     /* A NULL schema is filled in: from "schema.table" if `may_split`, or else from the URL. */
     struct dr_dest_table dest;
     bool may_split;
-    bool is_missing;     /* out: the table will be created */
-    bool takes_doubles;  /* out: no unique key keeps a row from being written twice */
-    const char *warning; /* out: for the plan, or NULL */
+    bool is_missing;        /* out: the table will be created */
+    bool takes_doubles;     /* out: no unique key keeps a row from being written twice */
+    const char *new_ledger; /* out: the name of the ledger if it will be created, or NULL */
+    const char *warning;    /* out: for the plan, or NULL */
 };
 /* DR_REFUSED if the move or its rollback would fail. Only reads. Texts are in the arena. */
 DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a,
@@ -38,7 +39,8 @@ DR_MUST enum dr_code dr_dest_create(const char *job, const char *op_uid, struct 
 void dr_dest_destroy(struct dr_dest *d); /* accepts NULL */
 
 /* Creates what is missing for batches with this schema. Call it before a frame is archived. */
-DR_MUST enum dr_code dr_dest_prepare(struct dr_dest *d, const char *schema, struct dr_err *err);
+DR_MUST enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
+                                     struct dr_err *err);
 /* DR_REFUSED unless this is a destination that the operation has prepared. Only reads. */
 DR_MUST enum dr_code dr_dest_recognise(struct dr_dest *d, struct dr_err *err);
 /* `batch` has all items of the frame. Writes them, and commits. One that is there already is left

@@ -448,5 +448,67 @@ def the_same_command_after_a_kill_doubles_nothing(db):
         assert move.moved() == move.due and sorted(move.rows() + move.due) == move.whole
 
 
+@case("mariadb", long=INNODB)
+def settings_of_the_server_change_no_job(db):
+    move = Move(db, "twins")
+    db.sql(f"DROP TABLE {move.history};")
+    move.old = []
+    db.fill("owners", "id int PRIMARY KEY, boss int, FOREIGN KEY (boss) REFERENCES owners (id)", "n, NULL", 20)
+    db.fill("pets", "id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES owners (id)", "n", 20)
+    key = "sql_require_primary_key" if db.kind == "mysql" else "innodb_force_primary_key"
+    settings = dict.fromkeys((key, "sql_select_limit", "sql_safe_updates", "max_join_size", "sql_auto_is_null",
+                              "completion_type"), 1)
+
+    def under_settings(action, *args):
+        db.admin("".join(f"SET GLOBAL {name} = {value};" for name, value in settings.items()))
+        try:
+            action(*args)
+        finally:
+            db.admin("".join(f"SET GLOBAL {name} = DEFAULT;" for name in settings))
+
+    under_settings(move.run)
+    move.check_moved()
+    assert db.rows(move.history) == move.due
+    under_settings(move.roll_back)
+    move.check_back()
+    under_settings(db.purge, "owners", "id > 1", "--with-children")
+    assert db.rows("pets") == ["1"]
+    under_settings(move.roll_back)
+    assert len(db.rows("pets")) == 20
+
+
+@case("postgres")
+def a_new_history_table_gets_no_new_readers(db):
+    db.admin("CREATE ROLE analyst; CREATE ROLE outsider;")
+    db.sql("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO analyst, outsider, PUBLIC;")
+    for security, seen in ("DISABLE", "40"), ("ENABLE", "0"):
+        move = Move(db)
+        db.sql(f"REVOKE ALL ON {move.table} FROM outsider, PUBLIC;"
+               f"ALTER TABLE {move.table} {security} ROW LEVEL SECURITY;")
+        move.run()
+        assert db.admin(f"SELECT has_table_privilege('outsider', '{move.history}', 'SELECT');"
+                        f"SET ROLE analyst; SELECT count(*) FROM {move.history};").split() == ["f", seen]
+    db.sql("ALTER DEFAULT PRIVILEGES REVOKE SELECT ON TABLES FROM analyst, outsider, PUBLIC;")
+    move.roll_back()
+    move.check_back()
+
+
+@case("postgres")
+def no_table_is_created_that_a_subscriber_lacks(plain):
+    with contextlib.closing(Site("postgres", plain.folder + "-logical", ("-c", "wal_level=logical"))) as db:
+        move = Move(db, "twins")
+        db.admin("SELECT pg_create_logical_replication_slot('reports', 'pgoutput'); CREATE PUBLICATION p;"
+                 + "".join(f"ALTER TABLE {t} REPLICA IDENTITY FULL;" for t in (move.table, move.history)))
+        for tables in "ALL TABLES", "TABLES IN SCHEMA public":
+            db.admin(f"DROP PUBLICATION p; CREATE PUBLICATION p FOR {tables};")
+            assert "drover_moves" in move.run(code=REFUSED)
+        db.admin(f"SELECT pg_drop_replication_slot('reports'); DROP TABLE {move.history};")
+        move.old = []
+        assert "drover_moves" in move.run("--dry-run")
+        move.run()
+        move.roll_back()
+        move.check_back()
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(open_site))

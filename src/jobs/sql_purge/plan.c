@@ -323,6 +323,9 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
     dr_plan_add_scope(p, "moved to", "%s.%s in %s%s", move->dest.schema, move->dest.table,
                       dr_url_redact(move->dest.url, url, sizeof url),
                       move->is_missing ? " (a new table)" : "");
+    if (move->new_ledger != NULL) {
+        dr_plan_add_scope(p, "ledger", "%s.%s (a new table)", move->dest.schema, move->new_ledger);
+    }
     if (move->warning != NULL) {
         dr_plan_warn(p, &w->part, move->warning);
     }

@@ -5,6 +5,9 @@
 #include "store/dest/dest_private.h"
 #include "store/sql_text/sql_create.h"
 #include <stdio.h>
+#include <text/store/dest/readers.sql.h>
+#include <text/store/dest/restrict.sql.h>
+#include <text/store/dest/subscribed.sql.h>
 
 const char *dest_file_of(const char *url, char path[PATH_MAX])
 {
@@ -78,15 +81,12 @@ void dest_aim_shape(struct dr_sql_shape *shape, const struct dr_dest_table *to)
         shape->column_count > 1 && shape->column[shape->column_count - 1].is_rowid;
 }
 
-enum dr_code dest_read_shape(const json_t *schema, const struct dr_dest_table *to,
-                             struct dr_arena *a, struct dr_sql_shape *out, struct dr_err *err)
+enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a, struct dr_sql_shape *out,
+                             struct dr_err *err)
 {
     enum dr_code rc =
         dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0), a, out, err);
     out->engine = json_string_value(json_object_get(schema, "engine"));
-    if (rc == DR_OK) {
-        dest_aim_shape(out, to);
-    }
     return rc;
 }
 
@@ -105,8 +105,8 @@ static enum dr_code knows_types(struct dr_sqldb *db, const struct dr_sql_shape *
     return rc;
 }
 
-enum dr_code dest_add_create(struct dr_sqldb *db, const struct dr_sql_shape *shape,
-                             struct dr_str *sql, struct dr_err *err)
+static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_shape *shape,
+                                       struct dr_str *sql, struct dr_err *err)
 {
     json_t *own = dr_sql_schema_json(db, json_array());
     struct dr_sql_create create = {.shape = shape,
@@ -114,7 +114,8 @@ enum dr_code dest_add_create(struct dr_sqldb *db, const struct dr_sql_shape *sha
                                    .to_engine = json_string_value(json_object_get(own, "engine")),
                                    .schema = shape->schema,
                                    .table = shape->table,
-                                   .has_key = true};
+                                   .has_key = true,
+                                   .needs_key = true};
     enum dr_code rc =
         own == NULL ? dr_fail_nomem(err) : knows_types(db, shape, &create.has_user_types, err);
     if (rc == DR_OK) {
@@ -122,4 +123,53 @@ enum dr_code dest_add_create(struct dr_sqldb *db, const struct dr_sql_shape *sha
     }
     json_decref(own);
     return rc;
+}
+
+enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
+                             const struct dr_sql_shape *shape, struct dr_str *sql,
+                             struct dr_err *err)
+{
+    const struct dr_value name = dest_text(schema);
+    bool is_subscribed = false;
+    enum dr_code rc = DR_OK;
+    if (shape == NULL) {
+        dest_add_ledger_create(db, schema, sql);
+    } else {
+        rc = add_history_create(db, shape, sql, err);
+    }
+    if (rc == DR_OK && dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
+        rc = dest_ask(db, subscribed_sql, &name, 1, &is_subscribed, err);
+    }
+    if (rc == DR_OK && is_subscribed) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "the new table %s.%s would be published, and would stop a subscriber that lacks it; "
+            "create it on each subscriber and then here, as docs/sql-purge.md describes",
+            schema, shape == NULL ? DEST_LEDGER : shape->table);
+    }
+    return rc == DR_OK && sql->is_short ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dest_find_readers(const struct dr_dest_table *from, struct dr_arena *a,
+                               struct dr_value *out, struct dr_err *err)
+{
+    const struct dr_value name[] = {dest_text(from->schema), dest_text(from->table)};
+    struct dr_sqldb *db = NULL;
+    bool is_found = false;
+    enum dr_code rc = dr_sqldb_open(from->url, &db, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_value(db, readers_sql, name, 2, a, out, &is_found, err);
+    }
+    dr_sqldb_close(db);
+    return rc;
+}
+
+enum dr_code dest_restrict(struct dr_sqldb *db, const struct dr_dest_table *to,
+                           struct dr_value readers, struct dr_arena *a, struct dr_err *err)
+{
+    const struct dr_value param[] = {dest_text(to->schema), dest_text(to->table), readers};
+    struct dr_value sql = {0};
+    bool is_found = false;
+    enum dr_code rc = dr_sqldb_value(db, restrict_sql, param, 3, a, &sql, &is_found, err);
+    return rc == DR_OK ? dr_sqldb_exec(db, sql.data, NULL, 0, NULL, err) : rc;
 }

@@ -114,9 +114,10 @@ static enum dr_code create_file(const char *path, struct dr_err *err)
     return rc;
 }
 
-/* `shape` is NULL for the ledger. Two purges may create the same table at once; IF NOT EXISTS does
- * not settle that on PostgreSQL. */
+/* `shape`, `from` and `a` are NULL for the ledger. Two purges may create the same table at once; IF
+ * NOT EXISTS does not settle that on PostgreSQL. */
 static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_shape *shape,
+                                 const struct dr_dest_table *from, struct dr_arena *a,
                                  struct dr_err *err)
 {
     struct dr_sql_table *table = NULL;
@@ -127,20 +128,29 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
         dr_sql_table_destroy(table);
         return rc;
     }
-    if (shape == NULL) {
-        dest_add_ledger_create(d->db, d->to.schema, &sql);
-    } else {
-        rc = dest_add_create(d->db, shape, &sql, err);
+    const bool has_grants = shape != NULL && dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
+    struct dr_value readers = dest_text("{}");
+    rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
+    if (rc == DR_OK && has_grants && shape->engine != NULL &&
+        strcmp(shape->engine, "postgresql") == 0) {
+        rc = dest_find_readers(from, a, &readers, err);
+    }
+    if (rc == DR_OK && has_grants) {
+        rc = begin(d, err);
     }
     if (rc == DR_OK) {
-        rc = sql.is_short ? dr_fail_nomem(err)
-                          : dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
+        rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
+    }
+    if (rc == DR_OK && has_grants &&
+        (rc = dest_restrict(d->db, &d->to, readers, a, err)) == DR_OK) {
+        rc = dr_sqldb_commit(d->db, err);
     }
     dr_str_fini(&sql);
     return rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : rc;
 }
 
-static enum dr_code create_tables(struct dr_dest *d, const char *text, struct dr_err *err)
+static enum dr_code create_tables(struct dr_dest *d, const char *source_url, const char *text,
+                                  struct dr_err *err)
 {
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_shape shape;
@@ -149,14 +159,16 @@ static enum dr_code create_tables(struct dr_dest *d, const char *text, struct dr
         a == NULL ? dr_fail_nomem(err)
                   : dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err);
     if (rc == DR_OK) {
-        rc = dest_read_shape(schema, &d->to, a, &shape, err);
+        rc = dest_read_shape(schema, a, &shape, err);
     }
     if (rc == DR_OK) {
-        rc = create_table(d, &shape, err);
+        const struct dr_dest_table from = {source_url, shape.schema, shape.table};
+        dest_aim_shape(&shape, &d->to);
+        rc = create_table(d, &shape, &from, a, err);
     }
     json_decref(schema);
     dr_arena_destroy(a);
-    return rc == DR_OK ? create_table(d, NULL, err) : rc;
+    return rc == DR_OK ? create_table(d, NULL, NULL, NULL, err) : rc;
 }
 
 static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)
@@ -169,7 +181,8 @@ static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err
     return rc == DR_OK ? dr_sqldb_commit(d->db, err) : rc;
 }
 
-enum dr_code dr_dest_prepare(struct dr_dest *d, const char *schema, struct dr_err *err)
+enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
+                             struct dr_err *err)
 {
     if (d->is_prepared) {
         return DR_OK;
@@ -180,7 +193,7 @@ enum dr_code dr_dest_prepare(struct dr_dest *d, const char *schema, struct dr_er
         rc = connect_once(d, err);
     }
     if (rc == DR_OK) {
-        rc = create_tables(d, schema == NULL ? "{}" : schema, err);
+        rc = create_tables(d, source_url, schema == NULL ? "{}" : schema, err);
     }
     if (rc == DR_OK) {
         rc = mark_destination(d, err);

@@ -428,12 +428,8 @@ static enum dr_code need_create(const struct survey *x, bool is_ledger, struct d
     const struct dr_value schema = dest_text(x->s->dest.schema);
     struct dr_str sql = {0};
     bool may = true;
-    enum dr_code rc = DR_OK;
-    if (is_ledger) {
-        dest_add_ledger_create(x->db, x->s->dest.schema, &sql);
-    } else {
-        rc = dest_add_create(x->db, &x->shape, &sql, err);
-    }
+    enum dr_code rc =
+        dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err);
     if (rc == DR_OK && x->dialect == DR_SQL_MARIADB) {
         rc = dr_sql_promise_may_prepare(x->db, sql.is_short ? NULL : dr_str_text(&sql), &may, err);
     } else if (rc == DR_OK && x->dialect == DR_SQL_POSTGRES) {
@@ -502,8 +498,9 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
     if (rc != DR_OK || x->db == NULL) {
         return rc;
     }
-    rc = dest_read_shape(x->schema, to, x->arena, &x->shape, err);
+    rc = dest_read_shape(x->schema, x->arena, &x->shape, err);
     if (rc == DR_OK) {
+        dest_aim_shape(&x->shape, to);
         rc = dest_describe(x->db, to->schema, to->table, &x->table, err);
     }
     if (rc == DR_OK) {
@@ -544,6 +541,7 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
                 dr_url_redact(s->dest.url, shown, sizeof shown));
     }
     s->is_missing = x.table == NULL;
+    s->new_ledger = x.ledger == NULL ? DEST_LEDGER : NULL;
     s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
     s->warning = x.warning.len == 0 ? NULL : dr_arena_strdup(a, dr_str_text(&x.warning));
     if (rc == DR_OK && (x.warning.is_short || (x.warning.len > 0 && s->warning == NULL))) {

@@ -15,8 +15,9 @@
 static const char session_setup[] =
     "SET SESSION sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
     "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', autocommit = 1, "
-    "sql_safe_updates = 0, sql_select_limit = DEFAULT, unique_checks = 1, foreign_key_checks = 1, "
-    "sql_big_selects = 1, "
+    "sql_safe_updates = 0, unique_checks = 1, foreign_key_checks = 1, "
+    "sql_big_selects = 1, sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, "
+    "completion_type = 0, "
     "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
     "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED)";
 

@@ -251,7 +251,7 @@ static void lock_mariadb(struct exchange *e)
                  "\"drover_log_{shard}\" AS l WRITE, drover_shards READ");
     const char *lock = admin_format(x, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
     uint32_t ms = x->id->lock_ms;
-    admin_run(x, "CREATE TABLE \"%s\" (n INT) COMMENT = '" SENTRY "'", e->leaving);
+    admin_run(x, "CREATE TABLE \"%s\" (n INT PRIMARY KEY) COMMENT = '" SENTRY "'", e->leaving);
     admin_run(x, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
     if (e->swap->is_to_plain) { /* or Spider would lock the shards as well */
         admin_exec(x, "SET SESSION spider_local_lock_table = 1");

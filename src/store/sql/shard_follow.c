@@ -142,9 +142,11 @@ static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = sql_shard_exec(to->db, NULL, err,
-                            "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s)%s", m->id->name,
-                            keys.data, to->is_pg ? " ON COMMIT DROP" : " ENGINE=InnoDB");
+        rc = sql_shard_exec(
+            to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
+            keys.data,
+            to->is_pg ? ") ON COMMIT DROP"
+                      : ", drover_n BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB");
     }
     dr_str_fini(&keys);
     return rc;

@@ -397,8 +397,9 @@ static void add_column(const struct creation *x, uint32_t at, struct dr_str *sql
     }
 }
 
-/* A key that is too long for MariaDB becomes a plain index on its first characters. */
-static void add_key(const struct creation *x, struct dr_str *sql)
+/* A key that is too long for MariaDB becomes a plain index on its first characters. Returns
+ * whether it is a primary key. */
+static bool add_key(const struct creation *x, struct dr_str *sql)
 {
     const struct dr_sql_shape *shape = x->create->shape;
     long share = KEY_BYTES_MAX / (long)shape->key.count;
@@ -421,6 +422,7 @@ static void add_key(const struct creation *x, struct dr_str *sql)
         }
     }
     dr_str_addc(sql, ')');
+    return is_whole;
 }
 
 static bool is_too_wide(const struct creation *x)
@@ -462,8 +464,10 @@ enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str
     if (*comma == '\0') {
         return dr_fail(err, DR_INPUT, "table %s would have no columns", create->table);
     }
-    if (create->has_key && create->shape->key.count > 0) {
-        add_key(&x, sql);
+    const bool has_key = create->has_key && create->shape->key.count > 0 && add_key(&x, sql);
+    if (!has_key && create->needs_key && is_mariadb_family(x.to)) {
+        dr_str_add(sql, ", drover_row bigint AUTO_INCREMENT PRIMARY KEY");
+        dr_str_add(sql, " /*!80023 INVISIBLE */ /*M!100303 INVISIBLE */");
     }
     dr_str_add(sql, is_mariadb_family(x.to) ? ") ENGINE=InnoDB" : ")");
     return sql->is_short ? dr_fail_nomem(err) : DR_OK;

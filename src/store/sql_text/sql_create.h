@@ -10,6 +10,7 @@ struct dr_sql_create {
     const char *from_engine, *to_engine; /* as in a schema; from_engine may be "" */
     const char *schema, *table;          /* of the new table; schema may be NULL */
     bool has_key;                        /* the shape's key becomes its primary key */
+    bool needs_key; /* MariaDB, MySQL: failing that, an invisible column does */
     /* Types that a user defined, such as PostgreSQL's enums and domains, exist there too. */
     bool has_user_types;
 };
