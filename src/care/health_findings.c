@@ -113,14 +113,15 @@ void dr_health_report_fini(struct dr_health_report *r)
  */
 
 static const char *const all_types[] = {
-    "stuck_operations",   "failed_operations",    "rollback_failures",    "quarantine",
-    "orphaned_resources", "high_queue_depth",     "dead_workers",         "owner_missing",
-    "unreachable_nodes",  "under_replicated",     "table_mismatch",       "cleanup_failing",
-    "locked_tables",      "non_primary_clusters", "incomplete_rollbacks", "damaged_archives",
-    "overdue_archives",   "orphaned_archives",    "outdated_queue",       "low_disk_space",
-    "locked_archives",    "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
-    "wrong_policy_file",  "failed_policies",      "silent_policies",      "overdue_policies",
-    "waiting_policies",   "suspended_policies",   "shrunken_holds",       "uncounted_holds",
+    "stuck_operations",    "failed_operations",    "rollback_failures",    "quarantine",
+    "orphaned_resources",  "high_queue_depth",     "dead_workers",         "owner_missing",
+    "unreachable_nodes",   "under_replicated",     "table_mismatch",       "cleanup_failing",
+    "locked_tables",       "non_primary_clusters", "incomplete_rollbacks", "damaged_archives",
+    "overdue_archives",    "orphaned_archives",    "outdated_queue",       "low_disk_space",
+    "locked_archives",     "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
+    "wrong_policy_file",   "failed_policies",      "silent_policies",      "overdue_policies",
+    "waiting_policies",    "suspended_policies",   "shrunken_holds",       "uncounted_holds",
+    "detached_partitions",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

@@ -241,7 +241,7 @@ static const struct answer {
     {"failed_policies", TELL},        {"silent_policies", TELL},
     {"overdue_policies", TELL},       {"waiting_policies", TELL},
     {"suspended_policies", TELL},     {"shrunken_holds", TELL},
-    {"uncounted_holds", TELL},
+    {"uncounted_holds", TELL},        {"detached_partitions", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

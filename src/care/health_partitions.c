@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds partitions that an interrupted operation has detached and not dropped. Any thread. */
+#include "base/json_build.h"
+#include "care/health_private.h"
+#include "engine/operation/steer.h"
+#include "store/connection/sqldb.h"
+
+struct search {
+    struct dr_queue *queue;
+    json_t *asked; /* URLs as keys */
+    json_t *found;
+};
+
+static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    dr_json_push(arg, json_pack("{s:s%}", "table", (const char *)v->data, (size_t)v->len));
+    return DR_OK;
+}
+
+static void ask_store(struct search *s, const struct dr_op *op)
+{
+    static const char sql[] =
+        "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
+        "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 100";
+    struct dr_sqldb *db = NULL;
+    struct dr_err why = {0};
+    dr_json_put(&s->asked, op->store_url, json_true());
+    enum dr_code rc = dr_sqldb_open(op->store_url, &db, &why);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_query(db, sql, NULL, 0, take_table, &s->found, &why);
+    }
+    if (rc != DR_OK && rc != DR_INPUT) { /* DR_INPUT: it is not an SQL server */
+        dr_json_push(&s->found,
+                     json_pack("{s:I, s:s}", "operation", (json_int_t)op->id, "reason", why.msg));
+    }
+    dr_sqldb_close(db);
+}
+
+static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct search *s = arg;
+    char holder[DR_NAME_BYTES];
+    char *text = NULL;
+    if (op->started_at == 0 || op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
+        op->is_archive_expired || json_object_get(s->asked, op->store_url) != NULL ||
+        (op->status == DR_O_RUNNING && dr_queue_is_owned(s->queue, holder, sizeof holder))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_texts(s->queue, op->id, &text, NULL, NULL, err);
+    json_t *job = text == NULL ? NULL : json_loads(text, 0, NULL);
+    if (json_is_true(json_object_get(job, "drop_partitions"))) {
+        ask_store(s, op);
+    }
+    json_decref(job);
+    dr_free(text);
+    return rc == DR_NOT_FOUND ? DR_OK : rc; /* removed meanwhile */
+}
+
+enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,
+                                       struct dr_err *err)
+{
+    struct search s = {q, json_object(), json_array()};
+    enum dr_code rc = dr_each_op(q, look_at_op, &s, err);
+    if (rc == DR_OK) {
+        rc = dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
+                            json_incref(s.found),
+                            "do not drop these tables, which may hold the only copy of their rows; "
+                            "finish the purge with drover run OPERATION, or roll it back",
+                            err);
+    }
+    json_decref(s.asked);
+    json_decref(s.found);
+    return rc;
+}
