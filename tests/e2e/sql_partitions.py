@@ -502,5 +502,70 @@ def other_tables_are_purged_as_usual(db):
     db.purge("plain", "id < 9", "--drop-partitions", "--with-children", code=INPUT)
 
 
+@case("mariadb", long=INNODB)
+def no_id_is_given_out_twice(db):
+    for fault, has_trigger in ("", False), ("", True), ("store.sql.partition.exchanged=kill", False):
+        table = next(names)
+        create(db, table, "id int AUTO_INCREMENT, shop int, PRIMARY KEY (id, shop)", "shop", {"p1": 2, "p2": 3})
+        db.admin(f"INSERT INTO {table} VALUES (1, 2), (20, 1);"
+                 + f"CREATE TRIGGER {table}t BEFORE UPDATE ON {table} FOR EACH ROW SET @a = 1;" * has_trigger)
+        db.purge(table, "shop < 2", "--drop-partitions", fault=fault, code=KILLED if fault else 0)
+        assert fault or "p1" not in definition(db, table)
+        insert = f"INSERT INTO {table} (shop) VALUES (2); SELECT LAST_INSERT_ID()"
+        assert db.number(insert) == 21
+        db.sql(f"DELETE FROM {table} WHERE id = 21;")
+        db.drover("rollback", "1", "--yes")
+        assert db.number(insert) == 22
+
+
+@case(long=("mariadb",))
+def no_id_of_myisam_is_given_out_twice(db):
+    create(db, "isam", "id int AUTO_INCREMENT, shop int, PRIMARY KEY (id, shop)", "shop", {"p1": 2, "p2": 3})
+    db.sql("ALTER TABLE isam ENGINE=MyISAM; INSERT INTO isam VALUES (1, 2), (20, 1);")
+    db.purge("isam", "shop < 2", "--drop-partitions")
+    db.sql("INSERT INTO isam (shop) VALUES (2);")
+    assert db.rows("isam", columns="id") == ["1", "21"] and not leftovers(db)
+
+
+@case("postgres", long=SERVERS)
+def a_partition_follows_a_new_name_and_key(db):
+    m = Months(db, sub=True)
+    m.run()
+    old, m.table = m.table, next(names)
+    key = f"CONSTRAINT {old}_pkey" if is_pg(db) else "PRIMARY KEY"
+    db.sql(f"ALTER TABLE {old} DROP {key}, ADD PRIMARY KEY (at, id, v); ALTER TABLE {old} RENAME TO {m.table};")
+    db.drover("rollback", "1", "--yes", "--rename-table", f"{old}={m.table}")
+    assert db.rows(m.table) == m.whole and m.partitions()[:2] == ["p1", "p2"]
+
+
+@case("postgres", long=SERVERS)
+def a_short_run_time_still_deletes_rows(db):
+    m = Months(db)
+    db.purge(m.table, DUE, "--drop-partitions", "--run-time", "5s", "--rate", "10", batch=2)
+    assert len(m.whole) - len(db.rows(m.table)) == db.items()["done"] > 0
+    m.roll_back()
+
+
+@case(long=("mysql",))
+def no_drop_is_promised_after_an_instant_column(db):
+    m = Months(db)
+    db.sql(f"ALTER TABLE {m.table} ADD COLUMN more int;")
+    assert m.planned() == ""
+    db.sql(f"OPTIMIZE TABLE {m.table};")
+    m.look()
+    m.run()
+    m.check_purged()
+
+
+@case("postgres", long=SERVERS)
+def health_names_a_detached_partition(db):
+    m = Months(db)
+    m.run(code=KILLED, fault="partition.detached=kill")
+    said = subprocess.run([DROVER, "--data", db.data, "health"], capture_output=True, text=True, check=False).stdout
+    assert leftovers(db)[0] in said, said
+    m.roll_back()
+    assert "drover_detached" not in db.drover("health")
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(open_site))

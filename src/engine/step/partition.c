@@ -16,6 +16,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/fault.h"
+#include "base/units.h"
 #include "engine/step/step_private.h"
 
 enum { COPY_ITEMS = 10000, COPY_BYTES = 8 * 1024 * 1024, COPY_MS = 1000, COPIES_MAX = 3 };
@@ -323,6 +324,42 @@ static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
+static uint64_t read_run_time_ms(const struct dr_step_run *run)
+{
+    json_t *job = json_loads(run->spec.range.spec, 0, NULL);
+    struct dr_err ignored = {0};
+    struct dr_jr jr;
+    uint64_t seconds = 0;
+    dr_jr_init(&jr, job, "job", &ignored);
+    (void)dr_jr_span(&jr, "run_time", false, DR_SECOND_MS, 1, UINT32_MAX, &seconds);
+    json_decref(job);
+    return seconds * DR_SECOND_MS;
+}
+
+/* Each operation archives a partition from its start, so one that outlasts the run time would never
+ * go. DR_REFUSED if nothing is deleted at half time, and the archiving will not end in time. */
+static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
+{
+    const uint64_t frames = dr_archive_frames(run->writer);
+    const bool is_due = frames % (frames / 16 + 1) == 0; /* summing up looks at every frame */
+    const uint64_t run_time_ms = is_due ? read_run_time_ms(run) : 0;
+    struct frame_sums sums = {0};
+    struct dr_op op = {0};
+    if (run_time_ms == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_op(run->env->queue, run->lease->op_id, &op, err);
+    const double spent =
+        (double)(dr_queue_now(run->env->queue) - op.wanted_since) / (double)run_time_ms;
+    if (rc != DR_OK || op.items_done > 0 || spent < 0.5) {
+        return rc;
+    }
+    rc = sum_frames(run, &sums, err);
+    return rc == DR_OK && (double)sums.live < spent * (double)run->lease->estimated
+               ? dr_fail(err, DR_REFUSED, "--run-time is too short to archive it whole")
+               : rc;
+}
+
 /* DR_REFUSED if it must stay. */
 static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
 {
@@ -353,7 +390,10 @@ static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *bud
         return count_rows(run, err);
     }
     if (run->spec.with_archive) {
-        enum dr_code rc = archive_some(run, budget, report, err);
+        enum dr_code rc = check_pace(run, err);
+        if (rc == DR_OK) {
+            rc = archive_some(run, budget, report, err);
+        }
         if (rc != DR_OK || report->read > 0) {
             return rc;
         }
@@ -435,6 +475,10 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
     if (rc == DR_OK && is_writing && undo->choice == NULL && m->undo_position == 0 &&
         (m->done == 0 || run->partition_state == DR_PARTITION_DETACHED)) {
         rc = settle(run, err);
+    }
+    if (rc == DR_OK && undo->restore.fit != NULL &&
+        (rc = run->partition_ops->follow(run->partition, undo->restore.fit, err)) == DR_OK) {
+        rc = find(run, err);
     }
     if (rc == DR_OK && is_writing && run->partition_state == DR_PARTITION_GONE) {
         rc = run->partition_ops->remake(run->partition, &difference, err);

@@ -4,6 +4,8 @@
  * DDL has no transactions here. To detach, each sub-partition is exchanged with an empty table, and
  * the partition is dropped if it is empty then. All that happens under LOCK TABLES. The table with
  * the number 0 is made last and dropped first, so the others only count while it exists. */
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/fault.h"
@@ -18,7 +20,7 @@ struct layout {
 
 static const char *table_name(const struct dr_partition *p)
 {
-    return partition_member(p->definition, "table");
+    return p->successor != NULL ? p->successor : partition_member(p->definition, "table");
 }
 
 static const char *partition_name(struct dr_partition *p)
@@ -120,6 +122,17 @@ static bool may_run(struct dr_partition *p, const char *sql)
     return !is_denied;
 }
 
+/* MySQL refuses to exchange such a partition. Only a login with PROCESS can find that out. */
+static bool has_instant_columns(struct dr_partition *p)
+{
+    const struct partition_rows rows = partition_ask(
+        p,
+        "SELECT 1 FROM information_schema.INNODB_TABLES t WHERE LOCATE(CONCAT(?, '/', ?, '#p#'), "
+        "t.NAME) = 1 AND (INSTANT_COLS > 0 /*!80029 OR TOTAL_ROW_VERSIONS > 0 */) LIMIT 1",
+        p->table->schema, p->table->name);
+    return !partition_forgive(p, NULL) && rows.count > 0;
+}
+
 static const char *find_obstacle(struct dr_partition *p)
 {
     const struct dr_sql_table *t = p->table;
@@ -136,6 +149,10 @@ static const char *find_obstacle(struct dr_partition *p)
                                    absent)) ||
         !may_run(p, partition_text(p, "LOCK TABLES %s WRITE", absent))) {
         return "this login needs ALTER, CREATE, DROP, INSERT and LOCK TABLES on the database";
+    }
+    if (p->store->info->is_mysql && has_instant_columns(p)) {
+        return "MySQL cannot detach it after an instant ADD or DROP COLUMN; rebuild the table with "
+               "OPTIMIZE TABLE";
     }
     return NULL;
 }
@@ -286,11 +303,36 @@ static void drop(struct dr_partition *p)
     }
 }
 
+/* The next AUTO_INCREMENT value, or 0. It follows the name of the engine. */
+static uint64_t read_counter(struct dr_partition *p, const char *table)
+{
+    static const char option[] = " AUTO_INCREMENT=";
+    const struct partition_rows shown =
+        partition_ask(p, partition_text(p, "SHOW CREATE TABLE %s", table), NULL, NULL);
+    const char *options = strstr(partition_cell(&shown, 0, 1), "\n) ");
+    const char *at = options == NULL ? NULL : strstr(options, option);
+    return at == NULL ? 0 : strtoull(at + strlen(option), NULL, 10);
+}
+
+/* A table's counter is the highest of its partitions', and would leave with that partition. This
+ * writes it to all of them, raised to `least`. The table must be locked. */
+static void spread_counter(struct dr_partition *p, uint64_t least)
+{
+    const uint64_t now = read_counter(p, table_name(p));
+    /* MyISAM refuses, which must not keep a detaching that has begun from ending. */
+    if ((now > 0 || least > 0) &&
+        (p->table->is_transactional || p->state == DR_PARTITION_ATTACHED)) {
+        partition_run(p, "ALTER TABLE %s AUTO_INCREMENT = %" PRIu64 ", ALGORITHM = INPLACE",
+                      table_name(p), now > least ? now : least);
+    }
+}
+
 /* MariaDB's exchange waits for itself if a third table is locked, as those of triggers are. */
 static void exchange(struct dr_partition *p, size_t i)
 {
     const bool must_unlock = !p->store->info->is_mysql && p->table->trigger_count > 0;
     lock(p, table_name(p), held_name(p, i));
+    spread_counter(p, read_counter(p, held_name(p, i)));
     if (!has_rows(p, piece_source(p, i)) || has_rows(p, held_name(p, i))) {
         return;
     }
@@ -301,7 +343,8 @@ static void exchange(struct dr_partition *p, size_t i)
                   piece_name(p, i), held_name(p, i));
     dr_fault_mark("store.sql.partition.exchanged");
     if (must_unlock) {
-        lock(p, table_name(p), NULL);
+        lock(p, table_name(p), held_name(p, i));
+        spread_counter(p, read_counter(p, held_name(p, i)));
     }
 }
 
@@ -357,6 +400,7 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     }
     list(p, NULL, &level);
     lock(p, table_name(p), NULL); /* behind a long reader, the rows would be copied in vain */
+    const uint64_t counter = read_counter(p, table_name(p));
     partition_run(p, "UNLOCK TABLES");
     for (size_t i = 0; !is_made && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
@@ -369,6 +413,10 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     }
     if (!is_made) {
         partition_run(p, "ALTER TABLE %s ADD PARTITION (%s)", table_name(p), own);
+    }
+    if (read_counter(p, table_name(p)) < counter) {
+        lock(p, table_name(p), NULL);
+        spread_counter(p, counter);
     }
     unlock(p);
     (void)partition_forgive(p, difference);

@@ -9,6 +9,7 @@
 
 #include "base/json_build.h"
 #include "store/sql/partition_private.h"
+#include "store/sql_text/sqltext.h"
 
 enum {
     LOCK_MS = 200,    /* while drover waits for the table, the application waits too */
@@ -141,7 +142,47 @@ static void drop(struct dr_partition *p)
     }
 }
 
-static void run_lines(struct dr_partition *p, const char *key, struct dr_err *difference)
+/* The table that a partition goes back into, as it is today. */
+struct parent {
+    const char *name;
+    const char *key; /* "PRIMARY KEY (...)", or "" */
+};
+
+/* The parent of a sub-partition keeps its name when the table is renamed. */
+static struct parent find_parent(struct dr_partition *p)
+{
+    const struct partition_rows inner = partition_ask(
+        p, "SELECT 1 FROM pg_catalog.pg_class WHERE oid = to_regclass(?::text) AND relispartition",
+        member(p, "parent"), NULL);
+    const char *name =
+        p->successor != NULL && inner.count == 0 ? p->successor : member(p, "parent");
+    const struct partition_rows key =
+        partition_ask(p,
+                      "SELECT pg_get_constraintdef(oid) FROM pg_catalog.pg_constraint WHERE "
+                      "conrelid = to_regclass(?::text) AND contype = 'p'",
+                      name, NULL);
+    return (struct parent){name, partition_cell(&key, 0, 0)};
+}
+
+/* Gives a stored statement the parent's present name and primary key. */
+static const char *update_line(struct dr_partition *p, const struct parent *parent,
+                               const char *line)
+{
+    const char *like = partition_text(p, "(LIKE %s ", member(p, "parent"));
+    for (const char *at = line; *at != '\0'; at += dr_sql_token_bytes(at)) {
+        if (strncmp(at, like, strlen(like)) == 0) {
+            return partition_text(p, "%.*s(LIKE %s %s", (int)(at - line), line, parent->name,
+                                  at + strlen(like));
+        }
+        if (parent->key[0] != '\0' && strncmp(at, "PRIMARY KEY (", 13) == 0) {
+            return partition_text(p, "%.*s%s", (int)(at - line), line, parent->key);
+        }
+    }
+    return line;
+}
+
+static void run_lines(struct dr_partition *p, const struct parent *parent, const char *key,
+                      struct dr_err *difference)
 {
     const json_t *lines = json_object_get(p->definition, key);
     for (size_t i = 0; p->rc == DR_OK && i < json_array_size(lines); i++) {
@@ -149,7 +190,7 @@ static void run_lines(struct dr_partition *p, const char *key, struct dr_err *di
         if (difference != NULL) {
             partition_run(p, "SAVEPOINT drover_fit");
         }
-        partition_run(p, "%s", line == NULL ? "" : line);
+        partition_run(p, "%s", line == NULL ? "" : update_line(p, parent, line));
         if (difference != NULL) {
             const bool has_failed = partition_forgive(p, difference);
             partition_run(p, "%s SAVEPOINT drover_fit", has_failed ? "ROLLBACK TO" : "RELEASE");
@@ -173,10 +214,9 @@ static void revoke_defaults(struct dr_partition *p)
 }
 
 /* A partition cannot be attached while the default partition has rows that belong in it. */
-static void take_from_default(struct dr_partition *p)
+static void take_from_default(struct dr_partition *p, const char *parent)
 {
-    const struct partition_rows found =
-        partition_ask(p, partition_default_sql, member(p, "parent"), NULL);
+    const struct partition_rows found = partition_ask(p, partition_default_sql, parent, NULL);
     const char *columns = partition_cell(&found, 0, 1);
     if (found.count > 0) {
         partition_run(p,
@@ -190,13 +230,14 @@ static void take_from_default(struct dr_partition *p)
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
     struct dr_err part = {0};
+    const struct parent parent = find_parent(p);
     begin(p, LOCK_MS);
-    run_lines(p, "create", NULL);
+    run_lines(p, &parent, "create", NULL);
     revoke_defaults(p);
-    run_lines(p, "fit", &part);
-    run_lines(p, "attach", NULL);
-    take_from_default(p);
-    partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", member(p, "parent"), member(p, "id"),
+    run_lines(p, &parent, "fit", &part);
+    run_lines(p, &parent, "attach", NULL);
+    take_from_default(p, parent.name);
+    partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
                   member(p, "bound"));
     end(p);
     if (!partition_forgive(p, difference)) {

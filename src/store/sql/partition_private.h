@@ -27,7 +27,8 @@ struct dr_partition {
 
     json_t *planned; /* {"name", "definition", "recheck"}; the definition is the dialect's own */
     const json_t *definition;
-    const char *hold; /* the name of the table for the detached rows */
+    const char *successor; /* the quoted name of a renamed table, or NULL */
+    const char *hold;      /* the name of the table for the detached rows */
     enum dr_partition_state state;
     const char *schema_text;
     struct partition_twin *twin; /* the rows that a table without a key has more than once */

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "base/array.h"
+#include "store/restore.h"
 #include "store/sql/partition_private.h"
 #include "store/sql_text/sqltext.h"
 
@@ -367,6 +368,30 @@ static enum dr_code drop_partition(struct dr_partition *p, struct dr_err *err)
     return explain_wait(p, "dropped");
 }
 
+static enum dr_code follow_table(struct dr_partition *p, const json_t *fit, struct dr_err *err)
+{
+    struct dr_fit_place old = {.fit = fit};
+    struct dr_sql_table *t = NULL;
+    enum dr_code rc = sql_store_split_name(p->collection, p->arena, &old.schema, &old.table, err);
+    const char *name = rc == DR_OK ? dr_fit_table_name(&old) : NULL;
+    const char *schema = old.schema;
+    if (name == NULL) {
+        return rc;
+    }
+    begin_call(p, err);
+    p->rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
+    if (p->rc == DR_NOT_FOUND &&
+        sql_store_split_name(name, p->arena, &schema, &name, NULL) == DR_OK) {
+        p->rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
+    }
+    if (!partition_forgive(p, NULL) && t != NULL) {
+        dr_sql_table_destroy(p->table);
+        p->table = t;
+        p->successor = t->quoted;
+    }
+    return p->rc;
+}
+
 static enum dr_code remake_partition(struct dr_partition *p, struct dr_err *difference,
                                      struct dr_err *err)
 {
@@ -385,5 +410,6 @@ const struct dr_partition_ops sql_store_partition_ops = {
     .compare = compare_partition,
     .detach = detach_partition,
     .drop = drop_partition,
+    .follow = follow_table,
     .remake = remake_partition,
 };

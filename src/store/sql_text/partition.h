@@ -36,6 +36,9 @@ struct dr_partition_ops {
     enum dr_code (*detach)(struct dr_partition *p, struct dr_err *err);
     /* Drops the detached rows. In the other states it removes what an interrupted try has left. */
     enum dr_code (*drop)(struct dr_partition *p, struct dr_err *err);
+    /* Turns to the table that a rollback's options name instead, if that exists. Only `find` and
+     * `remake` may follow. */
+    enum dr_code (*follow)(struct dr_partition *p, const json_t *fit, struct dr_err *err);
     /* Makes it again, without its rows. Sets `difference`, and succeeds, if that is not possible or
      * only in part. */
     enum dr_code (*remake)(struct dr_partition *p, struct dr_err *difference, struct dr_err *err);
