@@ -17,10 +17,14 @@ def a_nullable_key_that_the_map_does_not_name_takes_no_rows(s):
         INSERT INTO boards VALUES (1, 1); INSERT INTO prints VALUES (1, 1);""")
     posters = "\n  posters: {store: db, find: {email: email}%s}"
     s.write_map(posters % "")
-    s.erase_and_undo(["email=a@p"], {"drafts": "2", "draft_files": "", "boards": "1", "prints": ""})
-    posters %= ", children: {drafts: {owners: poster_id}}"
+    assert s.counts("email=a@p") == {"posters": 1, "drafts": 1, "draft_files": 1, "prints": 1}
+    assert "last_draft_id" in s.subject("erase", "email=a@p", "--yes", code=REFUSED)
+    posters %= ", children: {drafts: {owners: poster_id}%s}"
+    s.write_map(posters % "")
+    assert [text.split()[0] for text in s.find("email=a@p")["warnings"]] == ["boards", "prints"]
+    s.erase_and_undo(["email=b@p"], {"drafts": "1", "boards": "1", "prints": "1"})
+    posters %= ", boards: {mentions: last_draft_id}, prints: {mentions: draft_id}"
     s.write_map(posters)
-    assert [text.split(":")[0] for text in s.find("email=a@p")["warnings"]] == ["boards", "prints"]
     s.erase_and_undo(["email=a@p"], {"drafts": "2", "draft_files": "", "boards": "1", "prints": "1"})
     s.write_map(posters + "\n  again: {store: db, table: drafts, find: {email: email}, mentions: poster_id}")
     assert ":5:" in s.subject("erase", "email=a@p", "--yes", code=INPUT)

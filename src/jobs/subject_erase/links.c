@@ -134,6 +134,7 @@ static void decide(struct subject_search *s, struct subject_link *l,
             : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
                   !subject_role_owns(s, r)) {
         clear_mention(l);
+        l->is_unclear = !resets && subject_role_is_unclear(s, r) && !leads_back(s, l, false);
     } else if (listed != NULL) {
         l->child = listed;
         if (listed->action == DR_SUBJECT_DELETE) {
@@ -243,7 +244,8 @@ static void choose_read(struct subject_search *s)
         for (size_t i = 0; i < s->link_count; i++) {
             const struct subject_link *l = s->link[i];
             if (!l->parent->is_read &&
-                (l->child != NULL ? l->child->is_read : l->rule == SUBJECT_GONE_BEFORE)) {
+                (l->child != NULL ? l->child->is_read
+                                  : l->rule == SUBJECT_GONE_BEFORE || l->is_unclear)) {
                 has_changed = l->parent->is_read = true;
             }
         }
@@ -282,10 +284,9 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
 static void doubt_role(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_reference r = {l->parent->table, l->table, l->key, l->is_declared};
-    if (l->is_mention && !l->is_repeated && !subject_key_resets(l->key) &&
-        subject_role_given(s, &r) == SUBJECT_NO_ROLE && subject_role_is_aside(s, &r)) {
+    if (l->is_unclear && !l->is_repeated && !s->is_erasing) {
         subject_push(s, s->warnings,
-                     json_sprintf("%s: its rows stay, because %s may be NULL and is taken as a "
+                     json_sprintf("%s is left out, because %s may be NULL and is taken as a "
                                   "mention; list it under \"owners\" or \"mentions\"",
                                   l->table->name, l->key->child_column[l->key->columns.count - 1]));
     }
@@ -361,7 +362,7 @@ static bool may_be_in_the_way(const struct subject_link *l)
     if (l->is_repeated || l->parent->action != DR_SUBJECT_DELETE) {
         return false;
     }
-    return l->child == NULL ? l->rule == SUBJECT_GONE_BEFORE
+    return l->child == NULL ? l->rule == SUBJECT_GONE_BEFORE || l->is_unclear
                             : json_object_size(l->child->withheld) > 0 &&
                                   (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
 }
@@ -380,7 +381,15 @@ void subject_links_check(struct subject_search *s)
                               count_stranger, &c);
             json_decref(tuples);
         }
-        if (c.strangers > 0 && l->child != NULL) {
+        if (c.strangers > 0 && l->is_unclear) {
+            subject_fail(s, DR_REFUSED,
+                         "%s: %" PRIu64
+                         " rows of %s refer to the person's %s by %s, which may be NULL; under "
+                         "\"children\", list that column in \"mentions\" if those rows stay, or in "
+                         "\"owners\" if they are the person's",
+                         l->parent->root->place->where, c.strangers, l->table->name,
+                         l->parent->name, column);
+        } else if (c.strangers > 0 && l->child != NULL) {
             subject_fail(
                 s, DR_REFUSED,
                 "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "

@@ -156,10 +156,9 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
 }
 
 /* The item of a line may have another address, because that has changed. But it is somebody else's
- * if the line also leads elsewhere, or if its id was erased before and may have been given out
- * again. Returns whether a line was refused. */
-static bool check_given(struct resolver *r, const struct subject_site *site, const size_t *own,
-                        size_t sites)
+ * if the line also leads to a second item with several identities, or if its id was erased before
+ * and may have been given out again. Returns whether a line was refused. */
+static bool check_given(struct resolver *r, const struct subject_site *site, const size_t *own)
 {
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
@@ -172,8 +171,9 @@ static bool check_given(struct resolver *r, const struct subject_site *site, con
             !contradicts(s, site, json_array_get(site->rows, own[person] - 1), person)) {
             continue;
         }
-        for (size_t n = 0; n < sites; n++) {
-            items += r->own[count * n + person] != 0;
+        for (size_t i = 0, n = 0; i < s->map->place_count; i++) {
+            items += s->site[i]->is_person && r->own[count * n++ + person] != 0 &&
+                     s->site[i]->place->lookup_count > 1;
         }
         r->mismatches++;
         r->is_refused[person] = r->is_refused[person] || is_on_record || items > 1;
@@ -345,7 +345,7 @@ static bool run_round(struct resolver *r, size_t sites)
     }
     for (size_t i = 0, n = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
         has_conflict =
-            (s->site[i]->is_person && check_given(r, s->site[i], r->own + count * n++, sites)) ||
+            (s->site[i]->is_person && check_given(r, s->site[i], r->own + count * n++)) ||
             has_conflict;
     }
     if (has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {

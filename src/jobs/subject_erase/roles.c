@@ -159,7 +159,7 @@ static const struct dr_subject_place *find_listed_child(const struct subject_sea
 
 /* An order is not its basket's, nor a forum its last post's. A map that names no owners may be
  * older than that choice, so there only the column's name counts. */
-bool subject_role_is_aside(const struct subject_search *s, const struct subject_reference *r)
+static bool is_aside(const struct subject_search *s, const struct subject_reference *r)
 {
     const char *column = r->key->child_column[r->key->columns.count - 1];
     const struct dr_subject_place *listed = find_listed_child(s, r->table);
@@ -168,7 +168,7 @@ bool subject_role_is_aside(const struct subject_search *s, const struct subject_
     return (r->is_declared || r->key->is_implied) && r->key->on_delete != DR_SQL_CASCADE &&
            subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
            !subject_is_anchor(s, r->parent) && !is_chosen &&
-           (dr_outline_has_word(column, "first last latest current live") ||
+           (dr_outline_has_word(column, "first last latest") ||
             (names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
@@ -176,8 +176,7 @@ bool subject_role_is_aside(const struct subject_search *s, const struct subject_
  * support agent's. */
 static bool is_plain_mention(const struct subject_search *s, const struct subject_reference *r)
 {
-    if ((subject_key_resets(r->key) && find_listed_child(s, r->table) == NULL) ||
-        subject_role_is_aside(s, r)) {
+    if (subject_key_resets(r->key) && find_listed_child(s, r->table) == NULL) {
         return true;
     }
     return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&
@@ -222,7 +221,7 @@ static bool outweighs(const struct subject_search *s, const struct subject_refer
             (theirs == CASCADING || subject_key_is_nullable(r->table, r->key)));
 }
 
-bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r)
+static bool may_own(const struct subject_search *s, const struct subject_reference *r)
 {
     const enum subject_role given = subject_role_given(s, r);
     if (given != SUBJECT_NO_ROLE || is_plain_mention(s, r)) {
@@ -236,6 +235,16 @@ bool subject_role_owns(const struct subject_search *s, const struct subject_refe
         }
     }
     return true;
+}
+
+bool subject_role_is_unclear(const struct subject_search *s, const struct subject_reference *r)
+{
+    return is_aside(s, r) && subject_role_given(s, r) == SUBJECT_NO_ROLE && may_own(s, r);
+}
+
+bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r)
+{
+    return may_own(s, r) && !subject_role_is_unclear(s, r);
 }
 
 /* ---- masks that only clear mentions ---- */

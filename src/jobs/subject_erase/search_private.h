@@ -92,6 +92,7 @@ struct subject_link {
     bool is_declared;
     enum subject_rule rule;
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
+    bool is_unclear;  /* a mention only as long as it has no rows; then the map must decide */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
 };
@@ -267,7 +268,7 @@ enum subject_role subject_role_given(const struct subject_search *s,
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);
 /* Whether it is a nullable key, not to the people, that only the map could make an owner. */
-bool subject_role_is_aside(const struct subject_search *s, const struct subject_reference *r);
+bool subject_role_is_unclear(const struct subject_search *s, const struct subject_reference *r);
 bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
 /* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
 enum {
