@@ -10,6 +10,7 @@
 #include "care/policy/runner.h"
 #include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
+#include "engine/undo/address.h"
 #include "engine/undo/rollback.h"
 #include "tables/health/health.h"
 
@@ -61,7 +62,7 @@ static enum dr_code run_record(struct dr_queue *q, const struct dr_context *cont
 {
     struct dr_err failure = {0};
     char what[DR_NAME_BYTES + 64];
-    enum dr_code did = dr_session_run_once(context, c->store_url, c->node, c->command, &failure);
+    enum dr_code did = dr_address_clean_up(q, context, c, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
         enum dr_code rc = add_error(errors, what, failure.msg, err);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
+#include "engine/undo/address.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
 
@@ -119,8 +120,7 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
                                struct dr_err *err)
 {
     struct dr_err failure = {0};
-    enum dr_code rc =
-        dr_session_run_once(&c->context, one->store_url, one->node, one->command, &failure);
+    enum dr_code rc = dr_address_clean_up(c->queue, &c->context, one, &failure);
     if (rc == DR_OK) {
         t->done++;
     } else {

@@ -91,15 +91,3 @@ enum dr_code dr_session_command(const struct dr_session *s, const char *node, co
     return is_for_runner(s, text) ? s->runner->command(s->impl, node, text, err)
                                   : dr_store_command(s->store, node, text, err);
 }
-
-enum dr_code dr_session_run_once(const struct dr_context *context, const char *url,
-                                 const char *node, const char *text, struct dr_err *err)
-{
-    struct dr_session s;
-    enum dr_code rc = dr_session_open(context, dr_runner_find(url, text), url, &s, err);
-    if (rc == DR_OK) {
-        rc = dr_session_command(&s, node, text, err);
-    }
-    dr_session_close(&s);
-    return rc;
-}

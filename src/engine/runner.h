@@ -82,8 +82,4 @@ DR_MUST enum dr_code dr_session_check(const struct dr_session *s, const char *no
 DR_MUST enum dr_code dr_session_command(const struct dr_session *s, const char *node,
                                         const char *text, struct dr_err *err);
 
-/* Runs one command in a session of its own, as clean-up records need it. */
-DR_MUST enum dr_code dr_session_run_once(const struct dr_context *context, const char *url,
-                                         const char *node, const char *text, struct dr_err *err);
-
 #endif

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rollbacks on Redis and Valkey after something has changed: memory, limits, passwords, clocks, primaries and slots."""
+import contextlib
 import glob
 import os
 import random
@@ -14,6 +15,7 @@ from lost_folder import lose  # noqa: E402
 from peak import run_within  # noqa: E402
 from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
 from redis_site import pairs, wait_until  # noqa: E402
+from tcp_proxy import TcpProxy  # noqa: E402
 
 TYPES = {"types": ["string", "list", "set", "hash", "zset", "stream"]}
 FAR_MS = 4000000000123
@@ -387,6 +389,18 @@ def a_new_url_must_lead_to_the_same_database(site):
     server.kill()
     replica("REPLICAOF", "NO", "ONE")
     assert site.rollback("--url", replica.url) == (20, 0, 0) and replica("DBSIZE") == 20 and stranger("DBSIZE") == 0
+
+
+@case(REDIS)
+def another_server_behind_a_tunnel_gets_no_keys(site):
+    server, stranger = site.server(), site.server()
+    fill(server, 20)
+    with contextlib.closing(TcpProxy(server.port)) as tunnel:
+        site.purge(f"redis://127.0.0.1:{tunnel.port}")
+        tunnel.target = ("127.0.0.1", stranger.port)
+        site.rollback(code=BLOCKED)
+        tunnel.target = ("127.0.0.1", server.port)
+        assert site.rollback() == (20, 0, 0) and server("DBSIZE") == 20 and stranger("DBSIZE") == 0
 
 
 def roll_back_across(site, server, disturb):

@@ -12,6 +12,7 @@ import sys
 
 from sql_site import BLOCKED, DROVER, KILLED, REFUSED, SUPPORT, Site, open_site, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+from tcp_proxy import TcpProxy
 
 
 def password_words(db):
@@ -413,6 +414,43 @@ def a_new_password_or_address_is_taken_and_another_database_is_not(db):
     db.admin(f"ALTER USER mover {password_words(db)} 'third';")
     os.environ["SHOP_PASSWORD"] = "third"
     assert roll_back(db) == (10, 0, 0)
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def another_server_at_the_same_address_is_left_alone(db):
+    with contextlib.closing(Site(db.kind, db.folder + "3")) as other, contextlib.closing(TcpProxy(db.port)) as tunnel:
+        url = db.url.replace(f":{db.port}/", f":{tunnel.port}/")
+        for site in (db, other):
+            site.fill("tunnelled", "id int PRIMARY KEY, port int", f"n, {site.port}", 300)
+        whole, untouched = db.rows("tunnelled"), other.rows("tunnelled")
+        for options, fault in (((), "erase.after"), (("--with-children",), "family.committed")):
+            tunnel.target = ("127.0.0.1", db.port)
+            db.purge("tunnelled", "id <= 200", *options, url=url, batch=20, fault=f"{fault}=kill", code=KILLED)
+            tunnel.target = ("127.0.0.1", other.port)
+            db.drover("run", "1", code=BLOCKED)
+            db.drover("rollback", "1", "--dry-run", code=REFUSED)
+            db.drover("rollback", "1", "--yes", "--url", url, code=REFUSED)
+            db.drover("rollback", "1", "--yes", code=BLOCKED)
+            tunnel.target = ("127.0.0.1", db.port)
+            db.drover("rollback", "1", "--yes")
+            assert (db.rows("tunnelled"), other.rows("tunnelled")) == (whole, untouched)
+
+        # The server closes an idle connection, and the next one leads elsewhere.
+        with running(DROVER, "--data", db.data, *db.job("tunnelled", "id <= 290", url), "--rate", "10",
+                     "--batch-max", "2") as purge:
+            until(lambda: len(db.rows("tunnelled")) < 300)
+            tunnel.target = ("127.0.0.1", other.port)
+            db.admin("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'drover';"
+                     if db.kind == "postgres" else
+                     db.admin("SELECT CONCAT('KILL ', id, ';') FROM information_schema.processlist"
+                              " WHERE user = 'drover' AND command = 'Sleep';") if db.kind == "mysql" else
+                     "KILL USER drover;")
+            assert purge.wait(300) == BLOCKED
+        assert other.rows("tunnelled") == untouched
+
+        other.sql("DELETE FROM tunnelled;")
+        db.drover("rollback", "1", "--yes", "--url", url, "--same-database")
+        assert set(other.rows("tunnelled") + db.rows("tunnelled")) == set(whole)
 
 
 @case("postgres", "pgbouncer-transaction")

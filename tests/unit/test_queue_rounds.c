@@ -216,9 +216,9 @@ static void test_only_the_login_may_differ_in_the_same_place(void **state)
         assert_int_equal(dr_url_is_same_place(cases[i].a, cases[i].b), cases[i].is_same);
         assert_int_equal(dr_url_is_same_place(cases[i].b, cases[i].a), cases[i].is_same);
     }
-    assert_true(dr_address_shares_word("a bc", "x bc y"));
-    assert_false(dr_address_shares_word("a bc ", " b abc"));
-    assert_false(dr_address_shares_word("", ""));
+    assert_true(dr_identity_shares_word("a bc", "x bc y"));
+    assert_false(dr_identity_shares_word("a bc ", " b abc"));
+    assert_false(dr_identity_shares_word("", ""));
 }
 
 static void test_the_most_exact_option_wins(void **state)

@@ -334,7 +334,7 @@ static bool is_nearby(const json_t *place, const struct erasure_origin *origin)
     const char *id = json_string_value(json_object_get(place, "database_id"));
     return (url != NULL && origin->url != NULL && dr_url_is_same_place(url, origin->url)) ||
            (id != NULL && origin->database_id != NULL &&
-            dr_address_shares_word(id, origin->database_id));
+            dr_identity_shares_word(id, origin->database_id));
 }
 
 enum dr_code erasure_marks_aim(struct erasure_marks *list, const struct erasure_origin *origin,

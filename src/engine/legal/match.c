@@ -107,7 +107,7 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
     if (is_catalog(hold->store_url) || is_catalog(url)) {
         return LEGAL_PERHAPS;
     }
-    if (dr_address_shares_word(hold->identity, identity) || is_same_name(hold->store_url, url) ||
+    if (dr_identity_shares_word(hold->identity, identity) || is_same_name(hold->store_url, url) ||
         dr_url_is_same_place(hold->store_url, url) ||
         (has_engine(url, "mysql") && shares_server(hold->identity, identity))) {
         return LEGAL_SAME;
@@ -130,7 +130,7 @@ static void take_match(void *arg, const struct dr_legal_row *row)
         return;
     }
     json_t *hold = json_loads(row->selection, 0, NULL);
-    if (!dr_address_shares_word(row->identity, s->identity)) {
+    if (!dr_identity_shares_word(row->identity, s->identity)) {
         (void)json_object_del(hold, "oid"); /* a restored dump numbers its tables anew */
     }
     dr_json_put(&hold, "name", json_string(row->name));

@@ -387,6 +387,7 @@ struct dr_rollback_wish {
     const char *fit_json;  /* replaces the options of its rollback (dr_fit_check), unless NULL */
     const char *store_url; /* replaces its URL, unless NULL; the caller has checked it */
     const char *dest_url;  /* the same for the "dest" of its job */
+    const char *identity;  /* with store_url: the same for the words of its database */
     const char *by, *reason;
 };
 /* Asks for a rollback, or for another round of one that has ended or is blocked. One that is under

@@ -13,31 +13,87 @@
 
 enum { SHOWN_BYTES = 160 };
 
-static struct dr_url_part words_of(const char *text)
+enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_address_plan *out,
+                                  struct dr_err *err)
 {
-    return (struct dr_url_part){.at = text, .len = strlen(text)};
+    struct dr_undo_facts facts;
+    struct dr_op op = {0};
+    enum dr_code rc = dr_queue_undo_facts(q, op_id, &facts, err);
+    json_decref(facts.fit);
+    if (rc == DR_OK && strstr(facts.store.database, DR_IDENTITY_SERVER) != NULL) {
+        rc = dr_queue_op(q, op_id, &op, err);
+    }
+    *out = (struct dr_address_plan){op_id, op.created_at, facts.store};
+    return rc;
 }
 
-bool dr_address_shares_word(const char *a, const char *b)
+static enum dr_code compare(const struct dr_address_plan *plan,
+                            const struct dr_store_identity *found, struct dr_err *err)
 {
-    for (struct dr_url_part x = words_of(a); x.at != NULL;) {
-        const struct dr_url_part word = dr_url_next(&x, ' ');
-        for (struct dr_url_part y = words_of(b); word.len > 0 && y.at != NULL;) {
-            if (dr_url_part_equals(dr_url_next(&y, ' '), word)) {
-                return true;
-            }
-        }
+    if (!dr_identity_is_other(plan->identity.database, plan->at, found->database)) {
+        return DR_OK;
     }
-    return false;
+    return dr_fail(
+        err, DR_REFUSED,
+        "the address of operation %" PRId64
+        " leads to another database now; correct that and retry. If this is the copy that replaces "
+        "the first one, run the job again, or roll back with --url and --same-database",
+        plan->op_id);
+}
+
+enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_store *store,
+                                struct dr_err *err)
+{
+    struct dr_store_identity found = {0};
+    const enum dr_code rc = store == NULL || plan->identity.database[0] == '\0'
+                                ? DR_OK
+                                : dr_store_identify(store, NULL, &found, err);
+    return rc == DR_OK ? compare(plan, &found, err) : rc;
+}
+
+enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db, struct dr_err *err)
+{
+    struct dr_store_identity found = {0};
+    const enum dr_code rc = dr_identity_read_sql(db, &(bool){false}, &found, err);
+    return rc == DR_OK ? compare(plan, &found, err) : rc;
+}
+
+enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
+                                 const struct dr_cleanup *c, struct dr_err *err)
+{
+    struct dr_address_plan plan;
+    struct dr_session s = {0};
+    enum dr_code rc = dr_address_read_plan(q, c->op_id, &plan, err);
+    if (rc != DR_OK || (rc = dr_session_open(context, dr_runner_find(c->store_url, c->command),
+                                             c->store_url, &s, err)) != DR_OK) {
+        return rc;
+    }
+    rc = dr_address_confirm(&plan, s.store, err);
+    if (rc == DR_OK) {
+        rc = dr_session_command(&s, c->node, c->command, err);
+    }
+    dr_session_close(&s);
+    return rc;
+}
+
+/* Legal holds and erasures may still know the operation by its earlier words. */
+static void join_words(const char *found, const char *planned, char out[DR_STORE_IDENTITY_BYTES])
+{
+    const bool is_new = found[0] != '\0' && !dr_identity_shares_word(planned, found);
+    if (snprintf(out, DR_STORE_IDENTITY_BYTES, "%s%s%s", is_new ? found : "", is_new ? " " : "",
+                 planned) >= DR_STORE_IDENTITY_BYTES) {
+        dr_copy_text(out, DR_STORE_IDENTITY_BYTES, found);
+    }
 }
 
 enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_identity *planned,
-                              const char *url, bool is_trusted, struct dr_err *err)
+                              const char *url, bool is_trusted,
+                              char words_out[DR_STORE_IDENTITY_BYTES], struct dr_err *err)
 {
     char shown[SHOWN_BYTES];
     char own[SHOWN_BYTES];
     struct dr_store *store = NULL;
-    struct dr_store_identity found;
+    struct dr_store_identity found = {0};
     (void)dr_url_redact(op->store_url, own, sizeof own);
     if (strlen(url) >= DR_URL_BYTES) {
         return dr_fail(err, DR_INPUT, "url: is longer than %d bytes", DR_URL_BYTES - 1);
@@ -50,8 +106,11 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
         rc = dr_store_identify(store, NULL, &found, err);
     }
     dr_store_close(store);
-    if (rc != DR_OK || is_trusted || dr_url_is_same_place(op->store_url, url) ||
-        dr_address_shares_word(planned->database, found.database)) {
+    join_words(is_trusted ? found.database : "", planned->database, words_out);
+    if (rc != DR_OK || is_trusted ||
+        (dr_url_is_same_place(op->store_url, url) &&
+         !dr_identity_is_other(planned->database, op->created_at, found.database)) ||
+        dr_identity_shares_word(planned->database, found.database)) {
         return rc;
     }
     return dr_fail(err, DR_REFUSED,
@@ -94,7 +153,7 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
     }
     dr_store_close(store);
     dr_free(today);
-    if (rc != DR_OK || !has_moved || dr_address_shares_word(planned->database, found.database)) {
+    if (rc != DR_OK || !has_moved || dr_identity_shares_word(planned->database, found.database)) {
         return rc;
     }
     (void)dr_named_name_of(url, name);
@@ -123,7 +182,7 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
     dr_copy_text(url_out, DR_URL_BYTES, is_open ? url : "");
     dr_text_wipe(url);
     if (is_open && (dr_store_identify(out->store, NULL, &found, &ignored) != DR_OK ||
-                    !dr_address_shares_word(planned->database, found.database))) {
+                    !dr_identity_shares_word(planned->database, found.database))) {
         dr_session_close(out);
         return false;
     }
@@ -150,7 +209,8 @@ static bool open_other(const struct dr_context *context, const struct dr_lease *
         return false;
     }
     const char *own = resolved != NULL ? resolved : l->store_url;
-    for (struct dr_url_part hosts = words_of(planned->hosts); !is_open && hosts.at != NULL;) {
+    for (struct dr_url_part hosts = {planned->hosts, strlen(planned->hosts)};
+         !is_open && hosts.at != NULL;) {
         is_open = open_member(context, l, own, planned, dr_url_next(&hosts, ' '), out, url);
     }
     if (is_open && url_out != NULL && resolved == NULL) {

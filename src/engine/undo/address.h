@@ -5,14 +5,32 @@
 
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
+#include "store/identity.h"
 
-/* Whether two lists of words, separated by spaces, have one in common. Pure. */
-bool dr_address_shares_word(const char *a, const char *b);
+/* The database of an operation's plan. */
+struct dr_address_plan {
+    int64_t op_id;
+    dr_wall_ms at;
+    struct dr_store_identity identity;
+};
+DR_MUST enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id,
+                                          struct dr_address_plan *out, struct dr_err *err);
+/* DR_REFUSED if the store, which may be NULL, shows that it is another database. */
+DR_MUST enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_store *store,
+                                        struct dr_err *err);
+/* The same as a check for dr_sqldb_set_gate. */
+DR_MUST enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db,
+                                            struct dr_err *err);
+/* Runs a clean-up in a session of its own, after that check. */
+DR_MUST enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
+                                         const struct dr_cleanup *c, struct dr_err *err);
 
-/* Connects to `url`. DR_REFUSED unless it leads to the database of the plan, or `is_trusted`. */
+/* Connects to `url`. DR_REFUSED unless it leads to the database of the plan, or `is_trusted`.
+ * `words_out` gets the words by which the operation knows its database from then on. */
 DR_MUST enum dr_code dr_address_check(const struct dr_op *op,
                                       const struct dr_store_identity *planned, const char *url,
-                                      bool is_trusted, struct dr_err *err);
+                                      bool is_trusted, char words_out[DR_STORE_IDENTITY_BYTES],
+                                      struct dr_err *err);
 /* DR_REFUSED if `url` is the record of a name that now leads to another database than at the plan.
  * Connects only if the address has changed. */
 DR_MUST enum dr_code dr_address_check_name(const char *url, const struct dr_store_identity *planned,

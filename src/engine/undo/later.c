@@ -107,7 +107,7 @@ static bool may_be_same_today(const struct look *k, const char *planned)
     const char *engine = dr_url_engine(k->other.store_url);
     const char *node = engine != NULL && strcmp(engine, "mysql") == 0 ? k->lease->node : NULL;
     if (dr_store_identify(k->env->session.store, node, &own, &ignored) != DR_OK ||
-        own.database[0] == '\0' || dr_address_shares_word(own.database, planned)) {
+        own.database[0] == '\0' || dr_identity_shares_word(own.database, planned)) {
         return true;
     }
     enum dr_code rc = dr_store_open(k->other.store_url, &store, &ignored);
@@ -118,7 +118,7 @@ static bool may_be_same_today(const struct look *k, const char *planned)
     if (rc != DR_OK) {
         return rc != DR_NOT_FOUND;
     }
-    return other.database[0] == '\0' || dr_address_shares_word(own.database, other.database) ||
+    return other.database[0] == '\0' || dr_identity_shares_word(own.database, other.database) ||
            (node != NULL && strcmp(own.history, other.history) == 0);
 }
 
@@ -139,7 +139,7 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
         rc = dr_queue_undo_facts(k->env->queue, k->other.id, &other, err);
     }
     if (rc == DR_OK) {
-        *may_out = dr_address_shares_word(own.store.database, other.store.database) ||
+        *may_out = dr_identity_shares_word(own.store.database, other.store.database) ||
                    may_be_same_today(k, other.store.database);
         (void)json_object_set_new(k->later->is_same_store, id, json_boolean(*may_out));
     }

@@ -124,6 +124,11 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     l->has_new_url = l->has_new_url || r->choice != NULL;
     if (p->env.session.store == NULL) {
         rc = dr_address_open(r->queue, r->context, l, &p->env.session, err);
+        if (rc == DR_OK && !r->has_new_url && r->choice == NULL) { /* those were checked */
+            struct dr_address_plan plan;
+            rc = dr_address_read_plan(r->queue, r->op.id, &plan, err);
+            rc = rc != DR_OK ? rc : dr_address_confirm(&plan, p->env.session.store, err);
+        }
     }
     p->env.archive = dr_custody_step_place(r->queue, l);
     p->undo.step_id = l->step_id;

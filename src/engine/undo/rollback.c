@@ -120,7 +120,7 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
     }
     *place_out = DR_AT_STORE;
     enum dr_code rc =
-        dr_address_check(&r->op, planned, request->url, request->is_same_database, err);
+        dr_address_check(&r->op, planned, request->url, request->is_same_database, r->words, err);
     if (rc == DR_OK) {
         dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
         r->has_new_url = true;
@@ -281,6 +281,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     const struct dr_rollback_wish wish = {.to_step = r->to_step,
                                           .fit_json = fit,
                                           .store_url = r->has_new_url ? r->op.store_url : NULL,
+                                          .identity = r->words,
                                           .dest_url =
                                               json_string_value(json_object_get(r->job, "dest")),
                                           .by = by,

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "engine/custody/custody.h"
 #include "engine/operation/logins.h"
+#include "engine/undo/address.h"
 #include "engine/worker/worker_private.h"
 #include "store/connection/sqldb_spare.h"
 
@@ -122,8 +123,7 @@ static bool run_cleanups(struct pool *p)
         c == NULL ? DR_NOMEM
                   : dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count && dr_member_may_work(p, term); i++) {
-        enum dr_code did =
-            dr_session_run_once(p->config->context, c[i].store_url, c[i].node, c[i].command, &err);
+        enum dr_code did = dr_address_clean_up(p->config->queue, p->config->context, &c[i], &err);
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
                "op=%lld step=%lld node=%s result=%s", (long long)c[i].op_id,
                (long long)c[i].step_id, c[i].node, did == DR_OK ? "done" : err.msg);

@@ -26,6 +26,7 @@ enum {
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
+    CONFIRM_EVERY_MS = 1000,
     TURN_MS = 2000,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
@@ -73,6 +74,18 @@ static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
     w->store_count++;
     *out = s;
     return DR_OK;
+}
+
+/* Some clients reconnect unnoticed, and a pooler may change its server. */
+static enum dr_code confirm_store(struct worker_store *s, struct dr_err *err)
+{
+    const dr_mono_ms now = dr_mono_now();
+    if (s->confirmed_at != 0 && now - s->confirmed_at < CONFIRM_EVERY_MS) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_address_confirm(&s->plan, s->session.store, err);
+    s->confirmed_at = rc == DR_OK ? now : 0;
+    return rc;
 }
 
 /* After a failure that may lie in the connection, the next try makes a new one. */
@@ -371,6 +384,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
+    if (rc == DR_OK) {
+        rc = confirm_store(s, err);
+    }
     struct dr_budget budget = make_budget(w, &o);
     if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
         rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
@@ -449,20 +465,16 @@ static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
     return DR_STOPPED;
 }
 
-static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
-                             struct dr_err *err)
+static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr_lease *l,
+                             struct dr_undo *undo, struct dr_err *err)
 {
-    struct worker_store *s = NULL;
     struct dr_step_run *run = NULL;
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o;
     bool is_done = false;
-    enum dr_code rc = open_store(w, l, &s, err);
-    if (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT) {
-        return leave_to_others(w, l, err);
-    }
+    enum dr_code rc = ask_brakes(w, s, l, &o, err);
     if (rc == DR_OK) {
-        rc = ask_brakes(w, s, l, &o, err);
+        rc = confirm_store(s, err);
     }
     if (rc == DR_OK) {
         rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
@@ -514,6 +526,29 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     return rc;
 }
 
+static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
+                                 struct dr_err *err)
+{
+    struct worker_store *s = NULL;
+    enum dr_code rc = open_store(w, l, &s, err);
+    if (s == NULL) {
+        return rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT
+                   ? leave_to_others(w, l, err)
+                   : rc;
+    }
+    if (s->plan.op_id != l->op_id || l->is_undo) { /* a rollback may have named a new database */
+        s->confirmed_at = s->plan.op_id == l->op_id ? s->confirmed_at : 0;
+        rc = dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err);
+    }
+    if (rc == DR_OK) {
+        const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
+        dr_sqldb_set_gate(&gate);
+        rc = run_step(w, s, l, undo, err);
+        dr_sqldb_set_gate(NULL);
+    }
+    return rc;
+}
+
 static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     struct dr_queue *q = w->pool->config->queue;
@@ -535,7 +570,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
             w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
         dr_sqldb_set_fence(is_fenced ? &fence : NULL);
         dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
-        rc = run_step(w, l, &undo, err);
+        rc = run_in_store(w, l, &undo, err);
         dr_sqldb_spare_use(false);
         dr_sqldb_set_fence(NULL);
     }

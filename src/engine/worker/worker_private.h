@@ -10,6 +10,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
+#include "engine/undo/address.h"
 #include "engine/worker/worker.h"
 
 enum {
@@ -254,6 +255,8 @@ struct worker {
     char *request;
     unsigned store_count;
     struct worker_store {
+        struct dr_address_plan plan; /* of the operation that it served last */
+        dr_mono_ms confirmed_at;     /* as that database; 0: never */
         char *url;
         struct dr_session session;
         struct dr_layout *layout;

@@ -30,11 +30,12 @@ static bool has_same_engine(const char *a, const char *b)
 
 /* ---- the database ---- */
 
-/* MariaDB's id changes with every start, so there the address must do. */
+/* Without Galera's UUID, MariaDB's id changes with every start, so the address may have to do. */
 static enum dr_code judge_stranger(const struct restore_selection *s, const char *planned,
-                                   struct restore_target *t, struct dr_err *err)
+                                   bool is_other, struct restore_target *t, struct dr_err *err)
 {
-    if (strncmp(planned, "mariadb:", strlen("mariadb:")) == 0 && strchr(planned, ' ') == NULL) {
+    if (strncmp(planned, "mariadb:", strlen("mariadb:")) == 0 && !is_other &&
+        strchr(planned, '-') == NULL) {
         t->warning = "the server has been restarted or replaced since the purge, and only its "
                      "address shows that this is the same database";
         return DR_OK;
@@ -57,13 +58,15 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
         rc = dr_store_identify(t->store, NULL, &found, err);
     }
     const char *planned = facts.store.database;
-    if (rc != DR_OK || job->is_same_database || dr_address_shares_word(planned, found.database)) {
+    if (rc != DR_OK || job->is_same_database || dr_identity_shares_word(planned, found.database)) {
         return rc;
     }
     t->is_other = job->has_url && !dr_url_is_same_place(s->source.store_url, r->store_url);
     return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
                ? DR_OK
-               : judge_stranger(s, planned, t, err);
+               : judge_stranger(s, planned,
+                                dr_identity_is_other(planned, s->source.created_at, found.database),
+                                t, err);
 }
 
 static enum dr_code check_engines(const struct dr_request *r, const struct restore_selection *s,

@@ -10,6 +10,7 @@
 #include "base/build.h"
 #include "base/named.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "store/connection/sqldb_catalog.h"
 #include "store/connection/sqldb_enclose.h"
 #include "store/connection/sqldb_fence.h"
@@ -117,6 +118,29 @@ static void undo_transaction(struct dr_sqldb *db)
     }
 }
 
+static _Thread_local const struct dr_sqldb_gate *thread_gate;
+
+void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate)
+{
+    thread_gate = gate;
+}
+
+static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
+{
+    const struct dr_sqldb_gate *gate = thread_gate;
+    if (gate == NULL || db->info.dialect == DR_SQL_SQLITE ||
+        !dr_url_is_same_place(gate->url, db->url)) {
+        return DR_OK;
+    }
+    thread_gate = NULL; /* the check itself may connect again */
+    const enum dr_code rc = gate->check(gate->arg, db, err);
+    thread_gate = gate;
+    if (rc != DR_OK) {
+        disconnect(db);
+    }
+    return rc;
+}
+
 static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 {
     disconnect(db);
@@ -140,7 +164,7 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     db->info = info;
     db->info.database = db->database;
     db->info.schema = db->schema;
-    return DR_OK;
+    return pass_gate(db, err);
 }
 
 static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks that come right before each COMMIT. */
+/* Checks that come right before each COMMIT, and after connecting. */
 #ifndef DR_STORE_CONNECTION_SQLDB_FENCE_H
 #define DR_STORE_CONNECTION_SQLDB_FENCE_H
 
@@ -18,6 +18,15 @@ struct dr_sqldb_fence {
 void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence);
 
 struct dr_sqldb;
+/* Checks each new connection of the calling thread to the server and database of `url`, before its
+ * first statement. Until it is called with NULL; keeps the pointer. */
+struct dr_sqldb_gate {
+    const char *url;
+    enum dr_code (*check)(const void *arg, struct dr_sqldb *db, struct dr_err *err);
+    const void *arg;
+};
+void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate);
+
 /* Called before a transaction begins, and again before it commits. A failure rolls it back. */
 typedef enum dr_code (*dr_sqldb_watch_fn)(struct dr_sqldb *db, json_t *state, bool is_end,
                                           struct dr_err *err);

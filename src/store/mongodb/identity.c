@@ -66,6 +66,9 @@ static enum dr_code add_collections(struct mongodb_store *s, const char *databas
     for (int n = 0; has_list && n < COLLECTIONS_PER_DATABASE && mongodb_next_document(&it, &listed);
          n++) {
         add_id(words, "mongodb-collection:", &listed, "info.uuid");
+        if (strcmp(database, "admin") == 0 && !bson_empty(filter)) { /* it is never dropped */
+            add_id(words, "mongodb-server:", &listed, "info.uuid");
+        }
     }
     bson_destroy(&reply);
     bson_destroy(filter);

@@ -502,8 +502,6 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
 /* Sets *out to dr_collection.drop_refusal, or leaves it alone. */
 enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_store_table *t,
                                          struct dr_arena *a, const char **out, struct dr_err *err);
-enum dr_code sql_store_identify(void *impl, const char *node, struct dr_store_identity *out,
-                                struct dr_err *err);
 enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,
                                struct dr_err *err);
 

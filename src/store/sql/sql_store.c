@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "store/identity.h"
 #include "store/sql/shard_private.h"
 #include "store/sql/sql_private.h"
 
@@ -145,6 +146,14 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
     return sql_store_epoch_now(impl, collection, epoch_out, err);
 }
 
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    const enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
+    return rc == DR_OK ? dr_identity_read_sql(s->db, &s->is_identity_reduced, out, err) : rc;
+}
+
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
 {
     const struct sql_store *s = impl;
@@ -160,9 +169,9 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
         .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
         .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \
         .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
-        .survey_spec = sql_store_survey_spec, .shard = (shard_ops),                                \
-        .identify = sql_store_identify, .measure = measure, .check_undo = sql_store_check_undo,    \
-        .legal = &sql_store_legal_ops, .partition = &sql_store_partition_ops,                      \
+        .survey_spec = sql_store_survey_spec, .shard = (shard_ops), .identify = identify,          \
+        .measure = measure, .check_undo = sql_store_check_undo, .legal = &sql_store_legal_ops,     \
+        .partition = &sql_store_partition_ops,                                                     \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -229,6 +229,10 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
     for (size_t i = 0; rc == DR_OK && i < sizeof set / sizeof set[0]; i++) {
         rc = dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url);
     }
+    if (rc == DR_OK && w->identity != NULL) {
+        rc = dr_q_run(&q->w, err, "UPDATE texts SET store_identity=?2 WHERE op_id=?1", "is", op_id,
+                      w->identity);
+    }
     if (rc == DR_OK && strncmp(w->store_url, "sqlite:", strlen("sqlite:")) == 0) {
         rc = dr_q_note_home(q, op_id, err);
     }

@@ -6,19 +6,19 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "store/sql/sql_private.h"
+#include "store/identity.h"
 
 enum { UUID_BYTES = 36, WORD_BYTES = 96 };
 
 /* The columns of each statement. */
-enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, COLUMN_COUNT };
+enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT };
 
 /* A crash of one backend restarts PostgreSQL under the same postmaster, and resets the statistics.
  * A promotion ends the recovery. */
 #define POSTGRES(system_id)                                                                        \
     "SELECT " system_id ", NULL::text, d.oid::text, concat_ws(' ', d.oid, "                        \
     "extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_is_in_recovery(), "  \
-    "(SELECT extract(epoch FROM stats_reset) FROM pg_catalog.pg_stat_archiver)) "                  \
+    "(SELECT extract(epoch FROM stats_reset) FROM pg_catalog.pg_stat_archiver)), NULL::text "      \
     "FROM pg_catalog.pg_database d WHERE d.datname = pg_catalog.current_database()"
 
 /* The uptime is counted up to the start of the statement, so the difference never varies. */
@@ -26,17 +26,25 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, COLUMN_COUNT };
     "(SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) FROM " status                       \
     " WHERE VARIABLE_NAME = 'Uptime')"
 #define SERVER(started) "CONCAT_WS(' ', @@hostname, @@port, @@datadir, @@server_id, " started ")"
+/* See DR_IDENTITY_SERVER. */
+#define FACTS(installation, started, may_be_standby)                                               \
+    "CONCAT_WS(':', HEX(CRC32(" installation                                                       \
+    ")), HEX(CRC32(@@hostname)), HEX(@@server_id), HEX(" started "), HEX(" may_be_standby "))"
 #define MYSQL(started)                                                                             \
     "SELECT CONCAT(@@server_uuid, ',', @@global.gtid_executed), NULL, DATABASE(), "                \
-    "CONCAT_WS(' ', @@server_uuid, @@global.read_only, " SERVER(started) ")"
+    "CONCAT_WS(' ', @@server_uuid, @@global.read_only, " SERVER(started) "), " FACTS(              \
+        "@@server_uuid", "0", "@@gtid_mode <> 'ON'")
 
 /* Outside Galera, MariaDB has no lasting id, and containers share host names, paths and ports. The
  * end of a UUID() is drawn at random when the server starts, which also shows a restart within one
  * second. */
 #define MARIADB(started)                                                                           \
     "SELECT (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "   \
-    "'wsrep_cluster_state_uuid'), run, DATABASE(), CONCAT(run, ' ', @@global.read_only) "          \
-    "FROM (SELECT CONCAT(" SERVER(started) ", RIGHT(CAST(UUID() AS CHAR), 17)) AS run) facts"
+    "'wsrep_cluster_state_uuid'), run, DATABASE(), CONCAT(run, ' ', @@global.read_only), " FACTS(  \
+        "CONCAT(@@datadir, @@server_id)", started,                                                 \
+        "@@gtid_slave_pos <> ''") " "                                                              \
+                                  "FROM (SELECT CONCAT(" SERVER(                                   \
+                                      started) ", RIGHT(CAST(UUID() AS CHAR), 17)) AS run) facts"
 
 struct engine {
     const char *name;
@@ -97,6 +105,17 @@ static void add_lasting_words(const struct reading *r, const struct dr_value *id
     }
 }
 
+static void add_server_word(const struct reading *r, const struct dr_value *v)
+{
+    char *words = r->out->database;
+    const size_t used = strlen(words);
+    if (v[SERVER_FACTS].len > 0 && used + WORD_BYTES < sizeof r->out->database) {
+        (void)snprintf(words + used, WORD_BYTES, " " DR_IDENTITY_SERVER "%" PRIx64 ":%.*s",
+                       dr_fnv1a(DR_FNV_START, words, strcspn(words, " ")), (int)v[SERVER_FACTS].len,
+                       (const char *)v[SERVER_FACTS].data);
+    }
+}
+
 static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t count,
                                   struct dr_err *err)
 {
@@ -110,34 +129,32 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
         (void)snprintf(running, sizeof running, "%016" PRIx64, hash_of(&v[RUNNING_ID]));
         add_word(r, running, strlen(running), &v[DATABASE_ID]);
     }
+    add_server_word(r, v);
     (void)snprintf(r->out->history, sizeof r->out->history, "%016" PRIx64, hash_of(&v[HISTORY]));
     return DR_OK;
 }
 
-enum dr_code sql_store_identify(void *impl, const char *node, struct dr_store_identity *out,
-                                struct dr_err *err)
+enum dr_code dr_identity_read_sql(struct dr_sqldb *db, bool *is_reduced,
+                                  struct dr_store_identity *out, struct dr_err *err)
 {
-    struct sql_store *s = impl;
-    struct reading r = {.engine = s->is_pg            ? &postgres
-                                  : s->info->is_mysql ? &mysql
-                                                      : &mariadb,
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
+    struct reading r = {.engine = info->dialect == DR_SQL_POSTGRES ? &postgres
+                                  : info->is_mysql                 ? &mysql
+                                                                   : &mariadb,
                         .out = out};
-    enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (!s->is_identity_reduced) {
-        rc = dr_sqldb_query(s->db, r.engine->sql, NULL, 0, take_identity, &r, err);
-        s->is_identity_reduced =
+    enum dr_code rc = DR_OK;
+    if (!*is_reduced) {
+        rc = dr_sqldb_query(db, r.engine->sql, NULL, 0, take_identity, &r, err);
+        *is_reduced =
             rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED || rc == DR_INPUT;
         /* A login that fails on a new connection is also DR_DENIED. */
-        s->is_identity_reduced = s->is_identity_reduced && dr_sqldb_is_alive(s->db);
+        *is_reduced = *is_reduced && dr_sqldb_is_alive(db);
     }
-    if (!s->is_identity_reduced) {
+    if (!*is_reduced) {
         return rc;
     }
     dr_err_clear(err);
     return r.engine->reduced_sql == NULL
                ? DR_OK
-               : dr_sqldb_query(s->db, r.engine->reduced_sql, NULL, 0, take_identity, &r, err);
+               : dr_sqldb_query(db, r.engine->reduced_sql, NULL, 0, take_identity, &r, err);
 }
