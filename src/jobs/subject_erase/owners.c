@@ -19,6 +19,7 @@ struct edge {
     uint32_t count;
     const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
     const struct dr_subject_lookup *lookup; /* or NULL */
+    const struct dr_sql_foreign_key *key;   /* of a link */
     int rank;
     bool is_mention; /* named like an owner; it only counts against a lookup */
     json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
@@ -68,6 +69,7 @@ static void add_link(struct judge *j, size_t n)
     const struct subject_link *l = j->search->link[n];
     struct edge e = {
         .holder = l->table, .parent = l->parent->table, .count = l->key->columns.count};
+    e.key = l->key;
     e.is_mention = l->is_mention;
     bool is_edge = !l->is_repeated && (l->child == NULL || !l->child->is_mention);
     for (size_t i = 0; is_edge && i < n; i++) {
@@ -197,6 +199,42 @@ static void measure_depths(struct judge *j)
                     j->depth[i] = depth_of(j, e->parent) + 1;
                     has_changed = true;
                 }
+            }
+        }
+    }
+}
+
+static int distance_of(const struct judge *j, const struct edge *e)
+{
+    return depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+}
+
+static struct subject_weight weigh_lookup(const struct judge *j, const struct dr_subject_lookup *l)
+{
+    for (size_t k = 0; k < j->edge_count; k++) {
+        if (j->edge[k].lookup == l && j->edge[k].rank != SUBJECT_RANK_VALUE) {
+            return (struct subject_weight){distance_of(j, &j->edge[k]), true};
+        }
+    }
+    const struct dr_sql_table *t =
+        l->source != NULL ? j->search->site[l->source->index]->table : NULL;
+    const int depth = t != NULL ? depth_of(j, t) : l->source != NULL;
+    return (struct subject_weight){depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE, false};
+}
+
+static void store_weights(const struct judge *j)
+{
+    const struct subject_search *s = j->search;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
+            s->site[i]->values[k].weight = weigh_lookup(j, &s->map->place[i]->lookup[k]);
+        }
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        struct subject_link *l = s->link[i];
+        for (size_t k = 0; k < j->edge_count; k++) {
+            if (j->edge[k].key == l->key && j->edge[k].is_mention == l->is_mention) {
+                l->weight = (struct subject_weight){distance_of(j, &j->edge[k]), true};
             }
         }
     }
@@ -334,7 +372,7 @@ static bool is_plainly_own(const struct edge *e, const json_t *row)
 
 static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, struct verdict *v)
 {
-    const int distance = depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+    const int distance = distance_of(j, e);
     if (is_plainly_own(e, row)) {
         v->own = distance < v->own ? distance : v->own;
         return;
@@ -463,22 +501,14 @@ static bool must_withhold(const struct subject_search *s, const struct subject_s
 }
 
 /* How near the lookups that are not edges bring an item to the people. */
-static int distance_by_lookups(const struct judge *j, const struct subject_site *site)
+static int distance_by_lookups(const struct subject_site *site)
 {
-    int depth = FAR;
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        const struct dr_subject_place *source = site->place->lookup[i].source;
-        const struct dr_sql_table *t =
-            source != NULL ? j->search->site[source->index]->table : NULL;
-        const int own = t != NULL ? depth_of(j, t) : source != NULL;
-        bool is_edge = false;
-        for (size_t k = 0; k < j->edge_count; k++) {
-            is_edge = is_edge || (j->edge[k].lookup == &site->place->lookup[i] &&
-                                  j->edge[k].rank != SUBJECT_RANK_VALUE);
-        }
-        depth = own < depth && !is_edge ? own : depth;
+    int distance = FAR * SUBJECT_RANKS + SUBJECT_RANK_VALUE;
+    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+        const struct subject_weight w = site->values[i].weight;
+        distance = w.distance < distance && !w.is_owner ? w.distance : distance;
     }
-    return depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE;
+    return distance;
 }
 
 /* A row that a link has added to the people's own site is another person. */
@@ -487,7 +517,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
     struct subject_search *s = j->search;
     const bool is_people = site->is_person || (site->root == site && site->table != NULL &&
                                                depth_of(j, site->table) == 0);
-    const int by_lookups = distance_by_lookups(j, site);
+    const int by_lookups = distance_by_lookups(site);
     j->takes_mentions = site->root == site;
     struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
     j->takes_mentions = false;
@@ -641,6 +671,7 @@ static void judge_all(struct judge *j)
         }
     }
     measure_depths(j);
+    store_weights(j);
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         if (!s->site[i]->is_mention) {
             judge_site(j, s->site[i]);

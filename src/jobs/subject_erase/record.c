@@ -5,14 +5,13 @@
 
 #include "jobs/subject_erase/kind_private.h"
 
-enum { FAR = 100000, PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
+enum { PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
 
 struct recorder {
     struct subject_search *search;
     json_t *identifiers;    /* by name: the values as keys */
     json_t *shared;         /* the same, of values that others have too */
     json_t *gives, *shares; /* for each site */
-    int *depth;             /* of each site: the references between it and the people */
     json_t *places;
     json_t *names, *paths; /* of the references in the match at hand */
     struct dr_str name, text;
@@ -199,98 +198,14 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     return subject_ok(r->search) ? place : NULL;
 }
 
-/* ---- other owners: the facts by which engine/erasure judges as owners.c does ---- */
-
-static bool lower_depth(int *depth, int parent)
+/* A link that leads to no site counts only against a lookup. */
+static bool names_owner(const struct subject_search *s, const struct subject_link *l)
 {
-    const bool is_nearer = parent + 1 < *depth;
-    *depth = is_nearer ? parent + 1 : *depth;
-    return is_nearer;
-}
-
-static void measure_depths(struct recorder *r)
-{
-    const struct subject_search *s = r->search;
-    for (size_t i = 0; i < s->site_count; i++) {
-        const struct subject_site *site = s->site[i];
-        r->depth[i] =
-            site->is_person || (site->table != NULL && subject_is_anchor(s, site->table)) ? 0 : FAR;
-    }
-    for (bool has_changed = true; has_changed;) {
-        has_changed = false;
-        for (size_t i = 0; i < s->map->place_count; i++) {
-            for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
-                const struct dr_subject_place *source = s->map->place[i]->lookup[k].source;
-                has_changed |=
-                    lower_depth(&r->depth[i], source != NULL ? r->depth[source->index] : 0);
-            }
-        }
-        for (size_t i = 0; i < s->link_count; i++) {
-            const struct subject_link *l = s->link[i];
-            has_changed |= l->child != NULL &&
-                           lower_depth(&r->depth[l->child->index], r->depth[l->parent->index]);
-        }
-    }
-}
-
-/* The SQL table whose primary key gives the lookup its values, or NULL. */
-static const struct dr_sql_table *parent_of(const struct subject_search *s,
-                                            const struct dr_subject_lookup *l)
-{
-    const struct dr_subject_term *identity = subject_identity_term(l);
-    for (size_t i = 0; identity != NULL && i < s->map->place_count; i++) {
-        const struct subject_site *site = s->site[i];
-        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
-            const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
-            if (t != NULL && strcmp(t->piece[0].text, identity->piece[0].text) == 0 &&
-                subject_compares_key(site, &site->place->lookup[k])) {
-                return site->table;
-            }
-        }
-    }
-    const struct dr_sql_table *t = l->source != NULL ? s->site[l->source->index]->table : NULL;
-    uint32_t count = 0;
-    for (uint32_t i = 0; t != NULL && i < l->term_count; i++) {
-        for (uint32_t k = 0; k < t->key.count && l->term[i].piece_count == 1; k++) {
-            count += dr_sql_table_column(t, l->term[i].piece[0].text) == &t->column[t->key.at[k]];
-        }
-    }
-    return count > 0 && count == t->key.count ? t : NULL;
-}
-
-static void weigh_lookup(struct recorder *r, const struct subject_site *site,
-                         const struct dr_subject_lookup *l, json_t *place)
-{
-    struct subject_search *s = r->search;
-    const char *field[DR_SUBJECT_TERMS_MAX];
-    struct dr_sql_foreign_key key = {.child_column = field};
-    const struct dr_sql_table named = {.listed_name = site->place->table};
-    const struct subject_reference reference = {
-        .parent = parent_of(s, l), .table = &named, .key = &key};
-    for (uint32_t i = 0; i < l->term_count && !l->term[i].is_constant; i++) {
-        field[key.columns.count++] = l->term[i].field;
-    }
-    const int depth = l->source != NULL ? r->depth[l->source->index] : 0;
-    const int rank =
-        reference.parent != NULL ? subject_role_rank(s, &reference) : SUBJECT_RANK_VALUE;
-    subject_put(s, place, "distance", json_integer(depth * SUBJECT_RANKS + rank));
-    if (reference.parent != NULL || subject_identity_term(l) != NULL) {
-        subject_put(s, place, "owner",
-                    reference.parent != NULL ? json_true() : json_string(l->term[0].piece[0].text));
-    }
-}
-
-/* A mention that is named like an owner counts too, but only against a lookup. */
-static bool names_owner(const struct recorder *r, const struct subject_link *l, int rank)
-{
-    const struct subject_search *s = r->search;
     bool has_lookups = false;
     for (size_t i = 0; i < s->map->place_count; i++) {
         has_lookups |= s->site[i]->table == l->table && s->site[i]->root == s->site[i];
     }
-    return l->child != NULL ? !l->child->is_mention
-                            : has_lookups && (!l->is_mention || (rank == SUBJECT_RANK_NAMED &&
-                                                                 r->depth[l->parent->index] == 0));
+    return l->weight.is_owner && (l->child != NULL || has_lookups);
 }
 
 /* ---- places ---- */
@@ -379,10 +294,16 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         put_text(r, match, column_of(r, site, t->field));
     }
     json_t *place = add_place(r, site, source != NULL ? source->rows : r->search->people, match);
-    subject_put(r->search, place, "person",
-                json_boolean(r->depth[site->index] == 0 && !site->is_mention));
-    if (r->depth[site->index] > 0 && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
-        weigh_lookup(r, site, l, place);
+    const struct subject_weight weight = site->values[l - site->place->lookup].weight;
+    const bool is_people =
+        site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
+    subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
+    if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
+        subject_put(r->search, place, "distance", json_integer(weight.distance));
+        if (weight.is_owner || subject_identity_term(l) != NULL) {
+            subject_put(r->search, place, "owner",
+                        weight.is_owner ? json_true() : json_string(l->term[0].piece[0].text));
+        }
     }
     if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
@@ -392,10 +313,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
 static void add_link(struct recorder *r, const struct subject_link *l)
 {
     struct subject_search *s = r->search;
-    const int rank = subject_role_rank(
-        s,
-        &(struct subject_reference){.parent = l->parent->table, .table = l->table, .key = l->key});
-    const bool is_owner = names_owner(r, l, rank);
+    const bool is_owner = names_owner(s, l);
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     const bool has_effect = l->child != NULL || (l->is_mention && is_deleted);
     if (l->is_repeated || !(has_effect || is_owner)) {
@@ -415,8 +333,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         subject_put(s, place, "action", json_string("keep"));
     }
     if (is_owner) {
-        subject_put(s, place, "distance",
-                    json_integer(r->depth[l->parent->index] * SUBJECT_RANKS + rank));
+        subject_put(s, place, "distance", json_integer(l->weight.distance));
         subject_put(s, place, "owner", json_true());
         subject_put(s, place, "needs_parent",
                     json_boolean(l->is_declared && !l->is_mention && is_deleted));
@@ -466,16 +383,12 @@ json_t *subject_record(struct subject_search *s)
                          .shared = json_object(),
                          .gives = json_array(),
                          .shares = json_array(),
-                         .depth = dr_calloc(s->site_count, sizeof(int)),
                          .places = json_array(),
                          .names = json_array(),
                          .paths = json_array()};
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
         subject_push(s, r.shares, json_object());
-    }
-    if (subject_have(s, r.depth != NULL)) {
-        measure_depths(&r);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
@@ -496,7 +409,6 @@ json_t *subject_record(struct subject_search *s)
     json_decref(r.shared);
     json_decref(r.gives);
     json_decref(r.shares);
-    dr_free(r.depth);
     json_decref(r.places);
     json_decref(r.names);
     json_decref(r.paths);

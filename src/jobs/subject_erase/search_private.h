@@ -9,6 +9,12 @@
 #include "engine/subject/subject.h"
 #include "store/sql_table.h"
 
+/* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
+struct subject_weight {
+    int distance;
+    bool is_owner; /* another value there names another owner */
+};
+
 /* What a lookup looks for. A tuple has a text for each term. */
 struct subject_values {
     json_t *tuples;
@@ -16,6 +22,7 @@ struct subject_values {
     json_t *starts; /* the same by a key, a prefix, or the plain text around a pattern's value */
     bool has_wild_start; /* that text may stand anywhere in a key */
     size_t read;         /* tuples that an SQL table has been asked for */
+    struct subject_weight weight;
 };
 
 typedef void (*subject_take)(void *arg, json_t *row, const char *id, size_t bytes);
@@ -94,6 +101,7 @@ struct subject_link {
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
+    struct subject_weight weight;
 };
 
 struct subject_table {
