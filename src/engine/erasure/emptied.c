@@ -23,7 +23,7 @@ static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more
 }
 
 /* The row is at a place that deletes, and at none of those with a value that is not the person's.
- */
+ * An id that may have been given out again is not enough. */
 static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item item,
                               bool *is_theirs_out, struct dr_err *err)
 {
@@ -40,7 +40,7 @@ static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item
             is_shared = true;
         }
     }
-    *is_theirs_out = is_theirs && !is_shared;
+    *is_theirs_out = is_theirs && !is_shared && !item.is_late;
     return erasure_item_fini(&item, err);
 }
 

@@ -18,6 +18,10 @@
  *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
  *
  * - shared: values that somebody else has too. Archives never make them identifiers.
+ * - reused: like `shared`, for unique values of archived items that another's live item has now.
+ * - bound: like `shared`, but by the name of a place: the identities in the people's live items.
+ *   They do not claim an item of that place with another key.
+ * - key: the column of the primary key, if that has only one.
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
  * - table: a table or collection, with or without its schema; none for keys and objects.

@@ -10,7 +10,7 @@
 
 enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
 
-#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `former` and `shared` */
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `others` */
 
 /* One erasure, or all that have the same key and places. */
 struct erasure_marks {
@@ -18,8 +18,12 @@ struct erasure_marks {
     struct dr_erasure_draft stored; /* the first of them */
     json_t *places;
     json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
-    json_t *former;   /* the same, with the time until which a value was somebody else's */
-    json_t *shared;   /* the same without times: values that somebody else has too */
+    json_t *others;   /* owns the next five, which have the form of `sets` */
+    json_t *former;   /* until when a key was that of somebody else's item */
+    json_t *seen;     /* of a traced value: when the people's last item with it was archived */
+    json_t *reused;   /* values that were given out again after that */
+    json_t *shared;   /* values that somebody else has too */
+    json_t *bound;    /* by the name of a place: identities whose item there has a known key */
     json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
     dr_wall_ms until; /* the latest of those times */
     uint64_t added;   /* hashes that tracing has found */
@@ -40,6 +44,10 @@ DR_MUST enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasur
 static inline bool erasure_sets_have(const json_t *sets, const char *name, const char *hash)
 {
     return json_object_get(json_object_get(sets, name), hash) != NULL;
+}
+static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name, const char *hash)
+{
+    return json_integer_value(json_object_get(json_object_get(sets, name), hash)); /* or 0 */
 }
 DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
@@ -76,6 +84,7 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
      * of them is on record. Only the first is no fit. */
     bool is_successor, is_unconfirmed;
+    bool is_late; /* it has matched a traced value, but was archived after the source of that */
     bool is_short;
 };
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);

@@ -88,7 +88,7 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
 /* ---- storing ---- */
 
 /* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL when memory is short. */
-static char *sets_text(const json_t *sets, json_t *former, json_t *shared)
+static char *sets_text(const json_t *sets, json_t *others)
 {
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *until = NULL;
@@ -103,9 +103,11 @@ static char *sets_text(const json_t *sets, json_t *former, json_t *shared)
         }
         dr_json_put(&packed, name, all.is_short ? NULL : json_string(dr_str_text(&all)));
     }
-    if (json_object_size(former) + json_object_size(shared) > 0) {
-        dr_json_put(&packed, ERASURE_OTHERS,
-                    json_pack("{s:O*, s:O}", "former", former, "shared", shared));
+    json_object_foreach(others, name, set)
+    {
+        if (json_object_size(set) > 0) {
+            dr_json_put(&packed, ERASURE_OTHERS, json_incref(others));
+        }
     }
     char *text = packed == NULL ? NULL : dr_json_text(packed);
     dr_str_fini(&all);
@@ -116,7 +118,7 @@ static char *sets_text(const json_t *sets, json_t *former, json_t *shared)
 enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m, bool is_traced,
                                  struct dr_err *err)
 {
-    char *text = sets_text(m->sets, m->former, m->shared);
+    char *text = sets_text(m->sets, m->others);
     const enum dr_code rc = text == NULL
                                 ? dr_fail_nomem(err)
                                 : dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes,
@@ -146,11 +148,17 @@ static bool hash_values(const json_t *identifiers, const char *key, json_t *sets
 
 static char *hash_identifiers(const json_t *erasure, const char *key)
 {
-    json_t *sets = json_object(), *shared = json_object();
-    const bool is_fine = hash_values(json_object_get(erasure, "identifiers"), key, sets) &&
-                         hash_values(json_object_get(erasure, "shared"), key, shared);
-    char *text = is_fine ? sets_text(sets, NULL, shared) : NULL;
-    json_decref(shared);
+    const char *name = NULL;
+    json_t *sets = json_object(), *part = NULL;
+    json_t *others = json_pack("{s:{}, s:{}, s:{}}", "shared", "reused", "bound");
+    bool is_fine =
+        others != NULL && hash_values(json_object_get(erasure, "identifiers"), key, sets);
+    json_object_foreach(others, name, part)
+    {
+        is_fine = is_fine && hash_values(json_object_get(erasure, name), key, part);
+    }
+    char *text = is_fine ? sets_text(sets, others) : NULL;
+    json_decref(others);
     json_decref(sets);
     return text;
 }
@@ -219,8 +227,11 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
     json_t *packed = NULL;
     const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
     const json_t *others = json_object_get(packed, ERASURE_OTHERS);
-    bool is_fine = erasure_sets_merge(m->former, json_object_get(others, "former")) &&
-                   erasure_sets_merge(m->shared, json_object_get(others, "shared"));
+    bool is_fine = m->others != NULL;
+    json_object_foreach(m->others, name, all)
+    {
+        is_fine = is_fine && erasure_sets_merge(all, json_object_get(others, name));
+    }
     json_object_foreach(packed, name, all)
     {
         for (size_t at = 0; is_fine && at + DIGITS <= json_string_length(all); at += DIGITS) {
@@ -238,6 +249,7 @@ enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
     const char *name = NULL;
     json_t *set = NULL;
     (void)json_object_clear(m->sets);
+    (void)json_object_clear(m->seen);
     const enum dr_code rc = unpack_hashes(m, err);
     json_object_foreach(m->shared, name, set)
     {
@@ -250,18 +262,25 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
 {
     struct erasure_marks *m = dr_malloc(sizeof *m);
     if (m != NULL) {
+        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen", "reused",
+                                   "shared", "bound");
         *m = (struct erasure_marks){.sets = json_object(),
-                                    .former = json_object(),
-                                    .shared = json_object(),
+                                    .others = others,
+                                    .former = json_object_get(others, "former"),
+                                    .seen = json_object_get(others, "seen"),
+                                    .reused = json_object_get(others, "reused"),
+                                    .shared = json_object_get(others, "shared"),
+                                    .bound = json_object_get(others, "bound"),
                                     .until = until};
     }
     return m;
 }
 
-/* The former owner of one person's id may be a person of the other erasure. */
+/* Another owner of one person's id may be a person of the other erasure. */
 static bool can_merge(const struct erasure_marks *a, const struct erasure_marks *b)
 {
     return json_object_size(a->former) + json_object_size(b->former) == 0 &&
+           json_object_size(a->reused) + json_object_size(b->reused) == 0 &&
            strcmp(a->stored.key, b->stored.key) == 0 &&
            strcmp(a->stored.places, b->stored.places) == 0;
 }
@@ -289,7 +308,9 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
     }
     if (rc == DR_OK) {
         same->until = m->until > same->until ? m->until : same->until;
-        rc = erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared)
+        rc = erasure_sets_merge(same->sets, m->sets) &&
+                     erasure_sets_merge(same->shared, m->shared) &&
+                     erasure_sets_merge(same->bound, m->bound)
                  ? DR_OK
                  : dr_fail_nomem(err);
     }
@@ -318,8 +339,7 @@ void erasure_marks_destroy(struct erasure_marks *list)
         dr_erasure_draft_fini(&m->stored);
         json_decref(m->places);
         json_decref(m->sets);
-        json_decref(m->former);
-        json_decref(m->shared);
+        json_decref(m->others);
         json_decref(m->nearby);
         dr_free(m);
     }

@@ -267,6 +267,16 @@ struct attempt {
     bool is_part; /* of a combination, so it may be a shared value such as a tenant */
 };
 
+/* A key is the person's only while their item held it. A live item has no time. */
+static bool was_held(const struct attempt *a, const char *name, const char *hash)
+{
+    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(a->marks->seen, name, hash);
+    const bool is_late = seen != 0 && seen < at;
+    a->item->is_late |= is_late;
+    return at == 0 || (erasure_sets_time(a->marks->former, name, hash) < at &&
+                       !(is_late && erasure_sets_have(a->marks->reused, name, hash)));
+}
+
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -276,12 +286,10 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     }
     const json_t *until =
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
-    const json_t *former = json_object_get(json_object_get(a->marks->former, name), hash);
     if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {
         return true;
     }
-    return until != NULL && json_integer_value(until) >= a->item->at &&
-           (former == NULL || a->item->at == 0 || json_integer_value(former) < a->item->at);
+    return until != NULL && json_integer_value(until) >= a->item->at && was_held(a, name, hash);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
@@ -408,6 +416,30 @@ static bool agrees(struct attempt *a, const json_t *place)
     return !has_record;
 }
 
+static bool take_member(void *arg, const char *value, size_t bytes)
+{
+    const struct attempt *a = arg;
+    return is_member(a, a->template, value, bytes);
+}
+
+/* Two people may have one address. Once the person's own item is known, its key decides. */
+static bool has_other_key(struct attempt a, const json_t *place)
+{
+    char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
+    const char *key = member(place, "key");
+    const json_t *bound = json_object_get(a.marks->bound, member(place, "name"));
+    const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
+    if (bound == NULL || key == NULL || a.item->at == 0) {
+        return false;
+    }
+    (void)snprintf(name, sizeof name, "%s.%s", member(place, "name"), key);
+    (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
+                       hash);
+    a.template = name;
+    return json_object_get(bound, hash) != NULL && json_object_get(a.marks->sets, name) != NULL &&
+           !erasure_item_values(a.item, key, take_member, &a);
+}
+
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place)
 {
@@ -430,7 +462,8 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
         }
     }
     a.is_part = false;
-    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) && agrees(&a, place);
+    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) &&
+           !has_other_key(a, place) && agrees(&a, place);
 }
 
 /* An empty text, 0 and -1 stand for nobody. */

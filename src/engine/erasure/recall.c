@@ -121,6 +121,21 @@ static bool has_values(const struct erasure_marks *m, json_t *values)
     return true;
 }
 
+/* An older record, or one of another map, may not have collected the keys of this table. */
+static bool collects(const struct erasure_marks *m, json_t *key)
+{
+    const char *column = NULL;
+    json_t *name = NULL;
+    bool does = false;
+    for (size_t i = 0; i < json_array_size(m->places); i++) {
+        json_object_foreach(json_object_get(json_array_get(m->places, i), "gives"), column, name)
+        {
+            does |= json_object_get(key, json_string_value(name)) != NULL;
+        }
+    }
+    return does;
+}
+
 static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
 {
     const char *name = NULL;
@@ -162,7 +177,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
             continue;
         }
         if (item->is_successor || item->is_unconfirmed ||
-            (place->starts_at_identity && key != NULL && !has_values(m, key))) {
+            (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
             note_values(r, r->taken, item->fitting);
             continue;
         }

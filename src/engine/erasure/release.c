@@ -79,6 +79,7 @@ enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
         goto out;
     }
     (void)json_object_clear(back->sets);
+    (void)json_object_clear(back->bound);
     back->stored.record.op_id = 0; /* so that the other people of the list count as owners */
     rc = find_people(record, restored, back, err);
     if (rc != DR_OK || back->added == 0) {

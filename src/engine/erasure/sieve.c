@@ -19,6 +19,7 @@ struct sieve {
     const struct dr_op *op; /* while it is loaded; or NULL */
     struct erasure_origin origin;
     struct erasure_marks *list;
+    struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
     bool needs_trace;
     json_t *mentions; /* in an undo: for dr_restore.mentions, by their place or document */
     bool is_aimed;    /* the rows go to another table */
@@ -48,6 +49,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     struct sieve *s = arg;
     const bool is_own =
         s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
+    s->own = is_own ? *e : s->own;
     if (is_own || !erasure_is_in_force(e) || (e->done_at != 0 && e->done_at < s->origin.at)) {
         return DR_OK;
     }
@@ -55,11 +57,42 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     return erasure_marks_add(s->queue, e, true, &s->list, err);
 }
 
+/* A finished erasure has judged its items while they were live, so no other claims its people.
+ * After a stop or a rollback, a later erasure is more likely a second attempt. */
+static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
+{
+    struct erasure_marks *own = NULL;
+    struct dr_op op;
+    const char *name = NULL;
+    json_t *set = NULL;
+    enum dr_code rc = dr_queue_op(s->queue, s->own.op_id, &op, err);
+    if (rc != DR_OK || op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
+        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
+        return rc;
+    }
+    rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
+    if (rc == DR_OK && !erasure_sets_merge(own->sets, own->shared)) {
+        rc = dr_fail_nomem(err);
+    }
+    for (struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
+        json_object_foreach(own->sets, name, set)
+        {
+            erasure_sets_remove(m->sets, name, set);
+        }
+        rc = erasure_sets_merge(m->shared, own->sets) ? DR_OK : dr_fail_nomem(err);
+    }
+    erasure_marks_destroy(own);
+    return rc;
+}
+
 static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
 {
     erasure_marks_destroy(s->list);
     s->list = NULL;
-    const enum dr_code rc = dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err);
+    enum dr_code rc = dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err);
+    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
+        rc = spare_own_people(s, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

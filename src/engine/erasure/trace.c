@@ -12,13 +12,9 @@
 enum { REST_FACTOR = 10 };
 
 enum pass {
-    PASS_FORMER, /* finds former owners of the people's keys */
     PASS_OWN,    /* finds the people's further identifiers */
-    PASS_SHARED, /* finds those of them that archived items of others have too */
+    PASS_OTHERS, /* finds those of them that archived items of others have too */
 };
-/* The member that a place needs to take part in a pass. */
-static const char *const pass_member[] = {
-    [PASS_FORMER] = "agrees", [PASS_OWN] = "gives", [PASS_SHARED] = "shares"};
 
 struct tracing {
     struct dr_queue *queue;
@@ -70,28 +66,59 @@ struct gift {
     json_t *plain;
     enum pass pass;
     dr_wall_ms at; /* when the row was archived */
-    const char *name;
+    const char *name, *place;
     json_t *values; /* the row's, by their identifiers */
     bool is_short;
 };
 
+static void add_to(struct gift *g, json_t *sets, const char *name, const char *value, size_t bytes,
+                   dr_wall_ms at)
+{
+    g->is_short |= !erasure_sets_add(sets, name, g->marks->stored.key, value, bytes, at);
+}
+
+/* Somebody else's item had this key, before the person's item or after it. */
+static bool take_key(void *arg, const char *value, size_t bytes)
+{
+    struct gift *g = arg;
+    struct erasure_marks *m = g->marks;
+    char hash[DR_KEYED_HASH_BYTES];
+    const dr_wall_ms seen =
+        erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
+    json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
+    if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
+        erasure_sets_time(sets, g->name, hash) < g->at) {
+        add_to(g, sets, g->name, value, bytes, g->at);
+        m->added++;
+    }
+    return false;
+}
+
 static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
 {
     struct erasure_marks *m = g->marks;
-    json_t *sets = g->pass == PASS_OWN ? m->sets : g->pass == PASS_FORMER ? m->former : m->shared;
-    const size_t before = json_object_size(json_object_get(sets, name));
     char hash[DR_KEYED_HASH_BYTES];
-    (void)erasure_hash(m->stored.key, value, bytes, hash);
-    if ((g->pass == PASS_OWN && erasure_sets_have(m->shared, name, hash)) ||
-        (g->pass == PASS_SHARED && !erasure_sets_have(m->sets, name, hash))) {
-        return;
-    }
-    g->is_short |= !erasure_sets_add(sets, name, m->stored.key, value, bytes,
-                                     g->pass == PASS_OWN ? m->until : g->at);
-    if (json_object_size(json_object_get(sets, name)) == before) {
+    const bool is_known =
+        erasure_sets_have(m->sets, name, erasure_hash(m->stored.key, value, bytes, hash));
+    const dr_wall_ms seen = erasure_sets_time(m->seen, name, hash);
+    const bool is_news =
+        g->pass == PASS_OTHERS ? is_known : !is_known || (seen != 0 && seen < g->at);
+    if (!is_news || bytes == 0 || bytes > ERASURE_VALUE_BYTES_MAX ||
+        erasure_sets_have(m->shared, name, hash)) {
         return;
     }
     m->added++;
+    add_to(g, g->pass == PASS_OWN ? m->seen : m->shared, name, value, bytes, g->at);
+    if (is_known) {
+        return;
+    }
+    add_to(g, m->sets, name, value, bytes, m->until);
+    if (g->place != NULL && strchr(name, '.') == NULL) {
+        add_to(g, m->bound, g->place, value, bytes, 0);
+    }
+    if (erasure_sets_have(m->reused, name, hash)) { /* live items may be the next owner's */
+        return;
+    }
     if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
         (void)json_object_set_new(g->plain, name, json_array());
     }
@@ -103,6 +130,9 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
 static bool take_gift(void *arg, const char *value, size_t bytes)
 {
     struct gift *g = arg;
+    if (g->pass == PASS_OTHERS && strchr(g->name, '.') == NULL) { /* identities stay on record */
+        (void)take_key(g, value, bytes);
+    }
     add_value(g, g->name, value, bytes);
     g->is_short |= json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
     return false;
@@ -123,16 +153,23 @@ static void add_combinations(struct gift *g)
 }
 
 static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct erasure_item *item,
-                       json_t *gives)
+                       const json_t *place)
 {
+    json_t *gives = json_object_get(place, "gives");
+    const char *key = json_string_value(json_object_get(place, "key"));
     struct gift g = {.marks = m,
-                     .plain = t->pass == PASS_OWN ? t->plain : NULL,
+                     .plain = t->plain,
+                     .name = json_string_value(json_object_get(gives, key)),
+                     .place = json_string_value(json_object_get(place, "name")),
                      .pass = t->pass,
                      .at = item->at,
                      .values = json_object()};
     const char *path = NULL;
     json_t *name = NULL;
-    json_object_foreach(gives, path, name)
+    if (t->pass == PASS_OTHERS && g.name != NULL) {
+        (void)erasure_item_values(item, key, take_key, &g);
+    }
+    json_object_foreach(t->pass == PASS_OWN ? gives : json_object_get(place, "shares"), path, name)
     {
         g.name = json_string_value(name);
         if (g.name != NULL) {
@@ -144,11 +181,9 @@ static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct 
     json_decref(g.values);
 }
 
-static bool takes_part(const struct tracing *t, const json_t *place,
-                       const struct dr_archived_table *table)
+static bool has_gifts(const json_t *place)
 {
-    return json_object_size(json_object_get(place, pass_member[t->pass])) > 0 &&
-           erasure_place_has_table(place, table);
+    return json_object_size(json_object_get(place, "gives")) > 0;
 }
 
 static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
@@ -170,18 +205,16 @@ static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure
                        struct erasure_item *item)
 {
     const uint64_t before = m->added;
-    bool is_stranger = t->pass == PASS_SHARED && !is_own_part(op, m);
+    bool is_stranger = t->pass == PASS_OTHERS && !is_own_part(op, m);
     for (size_t i = 0; is_stranger && i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
         is_stranger = erasure_place_does(place, "clear") || !is_theirs(op, m, item, place);
     }
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
-        if (takes_part(t, place, item->row->table) &&
-            (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)) ||
-             (t->pass == PASS_FORMER && !erasure_item_fits(item, m, place) &&
-              item->is_successor))) {
-            take_gifts(t, m, item, json_object_get(place, is_stranger ? "shares" : "gives"));
+        if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
+            (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
+            take_gifts(t, m, item, place);
         }
     }
     t->has_added |= m->added > before;
@@ -191,7 +224,8 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
 {
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            if (takes_part(t, json_array_get(m->nearby, i), table)) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (has_gifts(place) && erasure_place_has_table(place, table)) {
                 return true;
             }
         }
@@ -259,8 +293,7 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
     bool is_needed = false;
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->places); i++) {
-            is_needed |= json_object_size(
-                             json_object_get(json_array_get(m->places, i), pass_member[pass])) > 0;
+            is_needed |= has_gifts(json_array_get(m->places, i));
         }
     }
     t->pass = pass;
@@ -295,12 +328,12 @@ enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, st
     return follow_own(&(struct tracing){.queue = q, .list = m}, err);
 }
 
-/* A value that turns out to be shared may have led to further ones, so tracing starts again. */
+/* A value that turns out to be another's may have led to further ones, so tracing starts again. */
 static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 {
-    enum dr_code rc = run_pass(t, PASS_FORMER, err);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = follow_own(t, err)) == DR_OK &&
-           (rc = run_pass(t, PASS_SHARED, err)) == DR_OK && t->has_added) {
+           (rc = run_pass(t, PASS_OTHERS, err)) == DR_OK && t->has_added) {
         (void)json_object_clear(t->plain);
         for (struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
             rc = erasure_marks_reset(m, err);

@@ -47,6 +47,19 @@ static bool is_shareable(const json_t *places, const char *name)
     return is_so;
 }
 
+/* The search only checks the recalled values that a lookup takes. Foreign keys need that too. */
+static void check_parent_keys(struct subject_search *s)
+{
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        struct subject_site parent = *l->parent;
+        parent.name = subject_record_name(s, l->parent);
+        if (l->key->columns.count == 1 && (parent.is_read || parent.action == DR_SUBJECT_DELETE)) {
+            (void)subject_recalled_values(s, &parent, l->key->parent_column[0]);
+        }
+    }
+}
+
 /* Notes the recalled values that the search has not used, and returns whether there are any. A
  * unique value is not shared: it was the person's before it was given out again. */
 static bool note_shared(struct subject_search *s, struct subject_archives *a, json_t *record)
@@ -54,6 +67,7 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
     const char *name;
     json_t *usable;
     bool is_any = false;
+    check_parent_keys(s);
     json_object_foreach(s->usable, name, usable)
     {
         const json_t *all = json_object_get(a->recalled, name);
@@ -64,9 +78,10 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
                 subject_push(s, taken, json_incref(json_array_get(all, i)));
             }
         }
-        if (json_array_size(taken) > 0 && is_shareable(json_object_get(record, "places"), name)) {
-            add_shared(s, json_object_get(record, "shared"), name, taken);
-            add_shared(s, a->shared, name, taken);
+        if (json_array_size(taken) > 0) {
+            const bool is_shared = is_shareable(json_object_get(record, "places"), name);
+            add_shared(s, json_object_get(record, is_shared ? "shared" : "reused"), name, taken);
+            add_shared(s, is_shared ? a->shared : a->reused, name, taken);
             is_any = true;
         }
         json_decref(taken);
@@ -85,6 +100,9 @@ json_t *subject_archives_record(struct subject_search *s, struct subject_archive
     {
         add_shared(s, json_object_get(record, "shared"), name, values);
     }
+    if (a->reused != NULL) {
+        subject_put(s, record, "reused", json_incref(a->reused));
+    }
     return record;
 }
 
@@ -97,6 +115,7 @@ void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct s
     }
     json_t *record = subject_archives_record(s, a);
     a->shared = json_object();
+    a->reused = json_object();
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
     for (bool is_first = true; subject_ok(s) && (is_first || note_shared(s, a, record));
          is_first = false) {
@@ -121,6 +140,7 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
 {
     s->recalled = NULL;
     json_decref(a->shared);
+    json_decref(a->reused);
     json_decref(a->recalled);
     json_decref(a->databases);
 }

@@ -45,6 +45,7 @@ struct subject_erasure {
 struct subject_archives {
     json_t *databases; /* their ids, by URL */
     json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
+    json_t *reused;    /* the same, of unique values that were given out again */
     json_t *recalled;  /* for subject_search.recalled */
 };
 /* Repeats a search that has succeeded and kept its connections, if archives know more. */

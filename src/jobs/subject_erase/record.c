@@ -11,21 +11,28 @@ struct recorder {
     struct subject_search *search;
     json_t *identifiers;    /* by name: the values as keys */
     json_t *shared;         /* the same, of values that others have too */
+    json_t *bound;          /* the same by the name of a site, of the identities in its items */
     json_t *gives, *shares; /* for each site */
     json_t *places;
     json_t *names, *paths; /* of the references in the match at hand */
     struct dr_str name, text;
 };
 
+const char *subject_record_name(struct subject_search *s, const struct subject_site *site)
+{
+    const char *name = site->is_listed
+                           ? site->name
+                           : dr_arena_printf(s->arena, "%s/%zu", site->root->name, site->index);
+    return subject_have(s, name != NULL) ? name : "";
+}
+
 /* Sets r->name to the name of the identifier at a site's path, or of an identity. */
 static const char *name_identifier(struct recorder *r, const struct subject_site *site,
                                    const char *path)
 {
     dr_str_clear(&r->name);
-    if (site != NULL && !site->is_listed) {
-        dr_str_addf(&r->name, "%s/%zu.", site->root->name, site->index);
-    } else if (site != NULL) {
-        dr_str_addf(&r->name, "%s.", site->name);
+    if (site != NULL) {
+        dr_str_addf(&r->name, "%s.", subject_record_name(r->search, site));
     }
     dr_str_add(&r->name, path);
     (void)subject_have(r->search, !r->name.is_short);
@@ -171,6 +178,10 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
         dr_json_put(&place, "table",
                     database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
     }
+    if (site->table != NULL ? site->table->key.count == 1 : p->kind == DR_SUBJECT_MONGODB) {
+        const struct dr_sql_table *t = site->table;
+        dr_json_put(&place, "key", json_string(t != NULL ? t->column[t->key.at[0]].name : "_id"));
+    }
     if (site->table != NULL && site->table->dialect == DR_SQL_SQLITE) {
         json_t *columns = json_array();
         for (uint32_t i = 0; i < site->table->column_count; i++) {
@@ -221,9 +232,10 @@ static bool may_be_shared(const struct subject_search *s, const struct subject_s
 }
 
 /* The search has taken every identity of a person's item, unless somebody else has it too. */
-static void note_shared_identities(struct recorder *r, const struct subject_site *site,
-                                   const struct dr_subject_term *t)
+static void note_identities(struct recorder *r, const struct subject_site *site,
+                            const struct dr_subject_lookup *l)
 {
+    const struct dr_subject_term *t = subject_identity_term(l);
     const char *name = t->piece[0].text;
     json_t *texts = json_array();
     subject_extract(r->search, site->rows, t->field, texts);
@@ -231,6 +243,8 @@ static void note_shared_identities(struct recorder *r, const struct subject_site
         const char *text = json_string_value(json_array_get(texts, i));
         if (json_object_get(json_object_get(r->identifiers, name), text) == NULL) {
             subject_put(r->search, set_of(r, r->shared, name), text, json_true());
+        } else if (!subject_compares_key(site, l)) {
+            subject_put(r->search, set_of(r, r->bound, site->name), text, json_true());
         }
     }
     json_decref(texts);
@@ -254,7 +268,12 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
             dr_json_put(&others, t->field, json_string(t->piece[0].text));
         }
     }
-    note_shared_identities(r, site, own);
+    note_identities(r, site, l);
+    if (json_object_size(all) > 1 && subject_compares_key(site, l)) { /* even if no place uses it */
+        subject_put(r->search, json_array_get(r->gives, site->index), own->field,
+                    json_string(name_identifier(r, site, own->field)));
+        add_values(r, site->rows, own->field, own->type);
+    }
     if (is_weak) {
         subject_put(r->search, json_array_get(r->shares, site->index), own->field,
                     json_string(own->piece[0].text));
@@ -381,6 +400,7 @@ json_t *subject_record(struct subject_search *s)
     struct recorder r = {.search = s,
                          .identifiers = json_object(),
                          .shared = json_object(),
+                         .bound = json_object(),
                          .gives = json_array(),
                          .shares = json_array(),
                          .places = json_array(),
@@ -399,14 +419,16 @@ json_t *subject_record(struct subject_search *s)
         add_link(&r, s->link[i]);
     }
     drop_shared(&r);
-    json_t *record = !subject_ok(s) ? NULL
-                                    : json_pack("{s:I, s:o, s:o, s:O}", "people",
-                                                (json_int_t)json_array_size(s->people),
-                                                "identifiers", lists_json(r.identifiers), "shared",
-                                                lists_json(r.shared), "places", r.places);
+    json_t *record = !subject_ok(s)
+                         ? NULL
+                         : json_pack("{s:I, s:o, s:o, s:o, s:{}, s:O}", "people",
+                                     (json_int_t)json_array_size(s->people), "identifiers",
+                                     lists_json(r.identifiers), "shared", lists_json(r.shared),
+                                     "bound", lists_json(r.bound), "reused", "places", r.places);
     (void)subject_have(s, record != NULL);
     json_decref(r.identifiers);
     json_decref(r.shared);
+    json_decref(r.bound);
     json_decref(r.gives);
     json_decref(r.shares);
     json_decref(r.places);

@@ -330,6 +330,8 @@ const char *subject_shown_name(struct subject_search *s, const struct subject_si
 
 /* ---- record.c ---- */
 
+/* What the names of the site's identifiers begin with. */
+const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
 /* For dr_request.erasure. NULL after a failure. */
 json_t *subject_record(struct subject_search *s);
 
