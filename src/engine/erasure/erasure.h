@@ -65,13 +65,15 @@ DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
 DR_MUST enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err);
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
- */
-DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t **out,
-                                          bool *has_unread_out, struct dr_err *err);
+ * `leads` gets the values that have led to them, as keys. */
+DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
+                                          json_t **out, bool *has_unread_out, struct dr_err *err);
 /* Takes people off the record whose own items are back. `restored` selects those items in the
- * archive of `part`, which is a child of the erasure. May be repeated. */
+ * archive of `part`, which is a child of the erasure. Those that the operation `restore_id` has
+ * listed as conflicts do not count. May be repeated. */
 DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
-                                        struct dr_rows *restored, struct dr_err *err);
+                                        int64_t restore_id, struct dr_rows *restored,
+                                        struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
  * that person which is open or done. */
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,

@@ -98,6 +98,7 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
 /* After a fit of a document: appends the exact paths of the values that the place clears. */
@@ -124,6 +125,14 @@ enum erasure_owner {                 /* of several matches, the last of these co
 /* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
 enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct erasure_marks *list,
                                       const struct erasure_marks *m, const json_t *place);
+
+/* ---- sieve.c ---- */
+
+struct erasure_listing { /* items for a message; release `first` */
+    uint64_t count;
+    struct dr_str first;
+};
+void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key);
 
 /* ---- trace.c ---- */
 

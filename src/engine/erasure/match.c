@@ -63,7 +63,7 @@ static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 }
 
 /* Also of Extended JSON. 42.0 is 42. */
-static bool take_scalar(const json_t *value, erasure_take take, void *arg)
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg)
 {
     static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
                                            "$numberDecimal"};
@@ -112,7 +112,7 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
         }
     }
     if (value == NULL || json_is_array(value) || path[0] == '\0') {
-        return value != NULL && take_scalar(value, take, arg);
+        return value != NULL && erasure_json_value(value, take, arg);
     }
     if (json_object_get(value, path) != NULL) { /* a name may have dots */
         return take_path(json_object_get(value, path), "", take, arg);
@@ -514,7 +514,7 @@ static void locate(struct attempt *a, const json_t *value, const char *path, jso
         const char *rest = split_path(path, name);
         dr_str_addf(way, ".%s", name);
         locate(a, json_object_get(value, name), rest, paths);
-    } else if (path[0] == '\0' && bytes > 0 && take_scalar(value, take_attempt, a)) {
+    } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
         a->item->is_short |=
             json_array_append_new(paths, json_stringn(way->data + 1, bytes - 1)) != 0;
     }

@@ -11,8 +11,9 @@ struct dr_recall {
     struct dr_queue *queue;
     dr_wall_ms since;
     struct erasure_marks *list;
-    uint64_t erasures, spared;
-    json_t *found; /* by their text: {IDENTIFIER: VALUE} */
+    uint64_t erasures;
+    struct erasure_listing spared; /* items of new people */
+    json_t *found;                 /* by their text: {IDENTIFIER: VALUE} */
     /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
     json_t *taken;     /* by new people */
     json_t *confirmed; /* by an item of the erased person */
@@ -49,6 +50,7 @@ void dr_recall_destroy(struct dr_recall *r)
 {
     if (r != NULL) {
         erasure_marks_destroy(r->list);
+        dr_str_fini(&r->spared.first);
         json_decref(r->found);
         json_decref(r->taken);
         json_decref(r->confirmed);
@@ -168,7 +170,8 @@ static void note_found(struct dr_recall *r, json_t *fitting)
 
 /* Returns whether the item is an erased person's. */
 static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
-                      const struct erasure_marks *m, struct erasure_item *item, json_t *key)
+                      const struct erasure_marks *m, struct erasure_item *item, json_t *key,
+                      bool *is_spared_out)
 {
     bool is_theirs = false;
     for (size_t i = 0; i < json_array_size(place->places); i++) {
@@ -179,6 +182,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         if (item->is_successor || item->is_unconfirmed ||
             (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
             note_values(r, r->taken, item->fitting);
+            *is_spared_out = true;
             continue;
         }
         is_theirs = true;
@@ -198,15 +202,21 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     struct erasure_item item = {.row = row};
     json_t *key = read_key(place, &item);
     bool is_theirs = false;
-    bool is_new = false;
+    bool is_new = false, is_spared = false;
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
-        is_theirs = judge_fit(r, place, m, &item, key) || is_theirs;
+        is_theirs = judge_fit(r, place, m, &item, key, &is_spared) || is_theirs;
         is_new = is_new || (key != NULL && has_values(m, key) &&
                             (was_deleted || (erasure_place_does(first, "keep") &&
                                              erasure_item_names_other(&item, m, first))));
     }
     if (is_theirs || is_new) {
         note_values(r, is_theirs ? r->confirmed : r->taken, key);
+    }
+    if (!is_theirs && (is_new || is_spared)) {
+        const json_t *value =
+            json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
+        erasure_listing_add(&r->spared, json_string_value(json_object_get(first, "name")),
+                            json_string_value(value));
     }
     json_decref(key);
     item.is_short |= r->is_short;
@@ -230,7 +240,6 @@ static void forget_value(struct dr_recall *r, const char *name, const char *valu
             (void)json_object_del(r->found, id);
         }
     }
-    r->spared++;
 }
 
 void dr_recall_end_place(struct dr_recall *r)
@@ -260,6 +269,7 @@ json_t *dr_recall_result(const struct dr_recall *r)
     {
         dr_json_push(&found, json_incref(fitting));
     }
-    return json_pack("{s:I, s:I, s:o}", "erasures", (json_int_t)r->erasures, "spared",
-                     (json_int_t)r->spared, "found", found);
+    return json_pack("{s:I, s:I, s:s, s:o}", "erasures", (json_int_t)r->erasures, "spared",
+                     (json_int_t)r->spared.count, "first_spared", dr_str_text(&r->spared.first),
+                     "found", found);
 }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Takes a restored person off the record of an erasure. Their identifiers become shared values, so
  * that a combination with one of them, such as a tenant, still names the others. Any thread. */
+#include <string.h>
+
+#include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
+#include "engine/undo/conflicts.h"
 
 enum { TRIES_MAX = 8 };
 
@@ -24,9 +28,42 @@ static bool holds_people(const struct erasure_marks *m, const json_t *place)
                       json_object_get(json_array_get(m->places, 0), "name"));
 }
 
+static void take_conflict(void *list, const json_t *line)
+{
+    dr_json_push(list, json_incref((json_t *)line));
+}
+
+static bool append_value(void *text, const char *value, size_t bytes)
+{
+    dr_str_addf(text, "%.*s\n", (int)bytes, value);
+    return true;
+}
+
+/* Whether a line of the conflicts names the item. One without a key stands for many items. */
+static bool is_named(struct erasure_item *item, const json_t *line)
+{
+    struct dr_str own = {0}, listed = {0};
+    const char *column = NULL;
+    json_t *value = NULL;
+    if (!erasure_place_has_table(line, item->row->table)) {
+        return false;
+    }
+    json_object_foreach(json_object_get(line, "key"), column, value)
+    {
+        (void)erasure_item_values(item, column, append_value, &own);
+        (void)erasure_json_value(value, append_value, &listed);
+    }
+    const bool is_so = strcmp(dr_str_text(&own), dr_str_text(&listed)) == 0;
+    item->is_short |= own.is_short || listed.is_short;
+    dr_str_fini(&own);
+    dr_str_fini(&listed);
+    return is_so;
+}
+
 /* Gives `back` the identities of the record's people among the rows. */
 static enum dr_code find_people(const struct erasure_marks *record, struct dr_rows *rows,
-                                struct erasure_marks *back, struct dr_err *err)
+                                const json_t *conflicts, struct erasure_marks *back,
+                                struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = DR_OK;
@@ -34,7 +71,11 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
         struct erasure_item item = {.row = row};
         for (size_t i = 0; i < json_array_size(record->nearby); i++) {
             const json_t *place = json_array_get(record->nearby, i);
-            if (holds_people(record, place) && erasure_item_fits(&item, record, place)) {
+            bool is_back = holds_people(record, place) && erasure_item_fits(&item, record, place);
+            for (size_t k = 0; is_back && k < json_array_size(conflicts); k++) {
+                is_back = !is_named(&item, json_array_get(conflicts, k));
+            }
+            if (is_back) {
                 erasure_trace_fit(back, &item);
             }
         }
@@ -66,22 +107,25 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, jso
     return rc;
 }
 
-enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
+enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,
                                 struct dr_rows *restored, struct dr_err *err)
 {
     struct erasure_marks *record = NULL, *back = NULL;
+    json_t *conflicts = json_array();
     struct dr_erasure e;
     bool is_nearby = false, is_done = false;
     enum dr_code rc = dr_queue_erasure(q, part->parent_id, &e, err);
     if (rc != DR_OK || (rc = erasure_marks_add(q, &e, false, &record, err)) != DR_OK ||
         (rc = erasure_marks_add(q, &e, false, &back, err)) != DR_OK ||
+        (rc = dr_conflicts_each(q, restore_id, take_conflict, &conflicts, err)) != DR_OK ||
         (rc = erasure_marks_aim_at(record, q, part, &is_nearby, err)) != DR_OK) {
         goto out;
     }
     (void)json_object_clear(back->sets);
     (void)json_object_clear(back->bound);
     back->stored.record.op_id = 0; /* so that the other people of the list count as owners */
-    rc = find_people(record, restored, back, err);
+    rc = conflicts == NULL ? dr_fail_nomem(err)
+                           : find_people(record, restored, conflicts, back, err);
     if (rc != DR_OK || back->added == 0) {
         goto out;
     }
@@ -91,6 +135,7 @@ enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
                            : dr_fail(err, DR_BUSY, "the record of the erasure keeps changing");
     }
 out:
+    json_decref(conflicts);
     erasure_marks_destroy(back);
     erasure_marks_destroy(record);
     return rc;

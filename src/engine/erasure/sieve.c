@@ -24,10 +24,10 @@ struct sieve {
     json_t *mentions; /* in an undo: for dr_restore.mentions, by their place or document */
     bool is_aimed;    /* the rows go to another table */
     bool is_copy;     /* or to another database */
-    uint64_t shared;  /* items that the undo leaves in the archive, although others own them too */
-    struct dr_str listed;           /* the first of them */
-    struct dr_archive_item cleared; /* the last document that has lost a mention */
-    struct dr_str bson, json;       /* its two forms */
+    struct erasure_listing shared; /* items that the undo leaves, although others own them too */
+    struct erasure_listing mentioning; /* items that it puts back without a mention */
+    struct dr_archive_item cleared;    /* the last document that has lost a mention */
+    struct dr_str bson, json;          /* its two forms */
 };
 
 static void destroy(void *arg)
@@ -36,7 +36,8 @@ static void destroy(void *arg)
     if (s != NULL) {
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
-        dr_str_fini(&s->listed);
+        dr_str_fini(&s->shared.first);
+        dr_str_fini(&s->mentioning.first);
         dr_str_fini(&s->bson);
         dr_str_fini(&s->json);
         dr_free(s);
@@ -221,8 +222,30 @@ static void clear_document(struct sieve *s, struct erasure_item *item, json_t *p
         (struct dr_value){.type = DR_V_TEXT, .data = s->json.data, .len = s->json.len};
 }
 
-static void clear_mentions(struct sieve *s, struct erasure_item *item)
+/* A message outlasts the erasure, so it has no key that could be a name or an address. */
+void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key)
 {
+    const bool is_plain =
+        key != NULL && key[0] != '\0' && key[strspn(key, "0123456789abcdef-[], ")] == '\0';
+    if (l->first.len < LISTED_BYTES_MAX) {
+        dr_str_addf(&l->first, "%s%s %s", l->count > 0 ? "; " : "", table,
+                    is_plain ? key : "(key not shown)");
+    }
+    l->count++;
+}
+
+static void list_row(struct erasure_listing *l, const struct dr_archived_row *row)
+{
+    struct dr_str key = {0};
+    dr_rows_add_key(row, &key);
+    erasure_listing_add(l, row->table->shown, key.data);
+    dr_str_fini(&key);
+}
+
+/* Returns whether there were any. */
+static bool clear_mentions(struct sieve *s, struct erasure_item *item)
+{
+    bool has_any = false;
     const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
     json_t *paths = is_document ? json_array() : NULL;
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
@@ -230,6 +253,7 @@ static void clear_mentions(struct sieve *s, struct erasure_item *item)
             const json_t *place = json_array_get(m->nearby, i);
             const bool fits =
                 erasure_place_does(place, "clear") && erasure_item_fits(item, m, place);
+            has_any |= fits;
             if (fits && is_document) {
                 erasure_item_locate(item, m, place, paths);
             } else if (fits) {
@@ -241,6 +265,7 @@ static void clear_mentions(struct sieve *s, struct erasure_item *item)
         clear_document(s, item, paths);
     }
     json_decref(paths);
+    return has_any;
 }
 
 /* Mentions are cleared afterwards, because a row may be the person's by the same column. */
@@ -259,8 +284,8 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
             }
         }
     }
-    if (*out != ERASURE_THEIRS) {
-        clear_mentions(s, &item);
+    if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
+        list_row(&s->mentioning, row);
     }
     return erasure_item_fini(&item, err);
 }
@@ -304,29 +329,41 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
 
 /* ---- undoing ---- */
 
-/* A note outlasts the erasure, so it has no key that could be a name or an address. */
-static void list_shared(struct sieve *s, const struct dr_archived_row *row)
-{
-    struct dr_str key = {0};
-    dr_rows_add_key(row, &key);
-    const bool is_plain = key.len > 0 && strspn(key.data, "0123456789abcdef-[], ") == key.len;
-    if (s->listed.len < LISTED_BYTES_MAX) {
-        dr_str_addf(&s->listed, "%s%s %s", s->shared > 0 ? "; " : "", row->table->shown,
-                    is_plain ? key.data : "(key not shown)");
-    }
-    s->shared++;
-    dr_str_fini(&key);
-}
-
-static enum dr_code note_shared(const struct sieve *s, int64_t op_id, struct dr_err *err)
+static enum dr_code report(const struct dr_step_env *env, int64_t op_id,
+                           const struct erasure_listing *l, const char *what, const char *advice,
+                           struct dr_err *err)
 {
     char note[DR_REASON_BYTES];
-    (void)snprintf(note, sizeof note,
-                   "items that stay in the archive, because they belong to both an erased person "
-                   "and somebody else: %" PRIu64
-                   ", such as %s. Copy them with drover archive restore --into",
-                   s->shared, dr_str_text(&s->listed));
-    return dr_queue_note(s->queue, op_id, DR_NOTE_PLAIN, note, err);
+    if (l->count == 0) {
+        return DR_OK;
+    }
+    (void)snprintf(note, sizeof note, "%s: %" PRIu64 ", such as %s. %s", what, l->count,
+                   dr_str_text(&l->first), advice);
+    if (env->undo->restore.mode == DR_RESTORE_COMPARE) { /* shown before the confirmation */
+        (void)json_array_append_new(env->undo->restore.differences,
+                                    json_pack("{s:s, s:s}", "kind", "erasure", "warning", note));
+    }
+    return env->undo->restore.mode == DR_RESTORE_WRITE
+               ? dr_queue_note(env->queue, op_id, DR_NOTE_PLAIN, note, err)
+               : DR_OK;
+}
+
+/* The user knows an erasure by its own number, and not by those of its parts. */
+static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *env,
+                               struct dr_err *err)
+{
+    const int64_t op_id =
+        env->undo->choice == NULL && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
+    const enum dr_code rc = report(env, op_id, &s->shared,
+                                   "items that stay in the archive, because they belong to both an "
+                                   "erased person and somebody else",
+                                   "Copy them with drover archive restore --into", err);
+    return rc != DR_OK
+               ? rc
+               : report(env, op_id, &s->mentioning,
+                        "archived items that can only come back without their reference to an "
+                        "erased person",
+                        "To keep it, that erasure must be rolled back first", err);
 }
 
 static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
@@ -345,7 +382,7 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
         rc = at->part <= 1 ? judge(s, row, &owner, err) : DR_OK;
         const bool is_listed = owner == ERASURE_SHARED && !s->is_copy;
         if (is_listed) {
-            list_shared(s, row);
+            list_row(&s->shared, row);
         }
         if (rc == DR_OK && (owner == ERASURE_THEIRS || is_listed) &&
             !dr_choice_add_item(out, at->step_id, at->frame, at->item)) {
@@ -355,8 +392,8 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     return rc;
 }
 
-enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struct dr_lease *l,
-                                      struct dr_choice *out, struct dr_err *err)
+static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
+                              struct dr_choice *out, struct dr_err *err)
 {
     const struct dr_archive_object known = {
         .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
@@ -364,9 +401,7 @@ enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struc
     struct sieve *s = NULL;
     struct dr_op op;
     bool is_any = false;
-    enum dr_code rc = env->queue == NULL || env->undo->restore.mode == DR_RESTORE_COMPARE
-                          ? DR_OK
-                          : dr_queue_has_erasures(env->queue, &is_any, err);
+    enum dr_code rc = env->queue == NULL ? DR_OK : dr_queue_has_erasures(env->queue, &is_any, err);
     if (rc != DR_OK || !is_any) {
         return rc;
     }
@@ -384,14 +419,29 @@ enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struc
         s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
         s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
         rc = s->mentions == NULL ? dr_fail_nomem(err) : list_rejected(s, rows, out, err);
-        if (rc == DR_OK && s->shared > 0 && env->undo->restore.mode == DR_RESTORE_WRITE) {
-            rc = note_shared(s, env->undo->op_id, err);
+        if (rc == DR_OK) {
+            rc = report_all(s, env, err);
         }
     }
     json_decref(env->undo->restore.mentions);
     env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);
     dr_rows_close(rows);
     destroy(s);
+    return rc;
+}
+
+enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struct dr_lease *l,
+                                      struct dr_choice *out, struct dr_err *err)
+{
+    return env->undo->restore.mode == DR_RESTORE_COMPARE ? DR_OK : sift_step(env, l, out, err);
+}
+
+enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_lease *l,
+                             struct dr_err *err)
+{
+    struct dr_choice left_out = {0};
+    const enum dr_code rc = l->mark.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
+    dr_choice_fini(&left_out);
     return rc;
 }
 

@@ -21,6 +21,7 @@ struct tracing {
     struct erasure_marks *list;
     uint64_t work; /* a hash of the erasures in the list */
     json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    json_t *leads; /* and as keys, the values by which a person's item was found */
     enum pass pass;
     bool has_added;
     bool has_unread; /* so it is tried again the next time */
@@ -201,6 +202,16 @@ static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
                               : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS;
 }
 
+static void note_lead(json_t *leads, struct erasure_item *item, const struct erasure_marks *m,
+                      const json_t *place)
+{
+    if (leads != NULL && erasure_item_fits(item, m, place)) {
+        const json_t *value = json_object_iter_value(json_object_iter(item->fitting));
+        item->is_short |=
+            json_object_set_nocheck(leads, json_string_value(value), json_true()) != 0;
+    }
+}
+
 static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
                        struct erasure_item *item)
 {
@@ -215,6 +226,7 @@ static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             take_gifts(t, m, item, place);
+            note_lead(is_stranger ? NULL : t->leads, item, m, place);
         }
     }
     t->has_added |= m->added > before;
@@ -353,10 +365,10 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t **out,
-                                  bool *has_unread_out, struct dr_err *err)
+enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
+                                  json_t **out, bool *has_unread_out, struct dr_err *err)
 {
-    struct tracing t = {.queue = q, .plain = *out = json_object()};
+    struct tracing t = {.queue = q, .leads = leads, .plain = *out = json_object()};
     enum dr_code rc =
         *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
     if (rc == DR_OK) {

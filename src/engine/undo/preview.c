@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/sieve.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/walk.h"
 #include "engine/step/step.h"
@@ -139,6 +140,10 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
         }
     }
     dr_step_end(run);
+    if (rc == DR_OK && p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL &&
+        r->op.parent_id != 0) {
+        rc = dr_erasure_warn(&p->env, l, err); /* a purge's archive may be too big for that */
+    }
     p->sum.done += l->mark.done;
     p->sum.undone += l->mark.undone;
     p->sum.conflicts += l->mark.conflicts;

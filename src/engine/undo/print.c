@@ -77,7 +77,11 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *d = json_array_get(list, i);
         bool is_settled = json_is_true(json_object_get(d, "settled"));
-        if (with_settled || !is_settled) {
+        if (json_object_get(d, "warning") != NULL) {
+            dr_str_add(out, "warning: ");
+            dr_print_cell(out, text_of(d, "warning"), 0, false);
+            dr_str_addc(out, '\n');
+        } else if (with_settled || !is_settled) {
             dr_str_clear(&line);
             describe(d, is_settled, &line);
             dr_str_add(out, "changed:   ");

@@ -62,8 +62,9 @@ DR_MUST enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r
 DR_MUST enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
                                     struct restore_selection *s, struct dr_err *err);
 /* For a source that is a part of an erasure: the selected people are no longer erased. */
-DR_MUST enum dr_code restore_release_people(struct dr_queue *q, const struct dr_request *r,
-                                            struct restore_selection *s, struct dr_err *err);
+DR_MUST enum dr_code restore_release_people(struct dr_queue *q, int64_t op_id,
+                                            const struct dr_request *r, struct restore_selection *s,
+                                            struct dr_err *err);
 void restore_selection_fini(struct restore_selection *s);
 /* Whether a step's collection, or a key of choice.counts, names the table. */
 bool restore_is_named(const struct dr_archived_table *t, const char *collection);

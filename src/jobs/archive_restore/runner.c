@@ -157,7 +157,7 @@ static enum dr_code amend_erasure(struct restorer *x, json_t *entry, bool is_don
     }
     rc = dr_certificate_amend(q, erasure, entry, is_copy, err);
     return rc == DR_OK && is_done && !is_copy && x->lease->mark.done > 0
-               ? restore_release_people(q, x->request, &x->selection, err)
+               ? restore_release_people(q, x->op_id, x->request, &x->selection, err)
                : rc;
 }
 

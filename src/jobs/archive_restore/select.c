@@ -99,11 +99,11 @@ static enum dr_code start_query(const struct dr_request *r, struct restore_selec
     return dr_rows_select(s->rows, &query, err);
 }
 
-enum dr_code restore_release_people(struct dr_queue *q, const struct dr_request *r,
+enum dr_code restore_release_people(struct dr_queue *q, int64_t op_id, const struct dr_request *r,
                                     struct restore_selection *s, struct dr_err *err)
 {
     const enum dr_code rc = start_query(r, s, err);
-    return rc == DR_OK ? dr_erasure_release(q, &s->source, s->rows, err) : rc;
+    return rc == DR_OK ? dr_erasure_release(q, &s->source, op_id, s->rows, err) : rc;
 }
 
 static bool has_condition(const struct dr_request *r)

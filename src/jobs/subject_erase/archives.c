@@ -106,6 +106,31 @@ json_t *subject_archives_record(struct subject_search *s, struct subject_archive
     return record;
 }
 
+static uint64_t count_items(const struct subject_search *s)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        count += s->site[i]->count;
+    }
+    return count;
+}
+
+/* Somebody who was erased before is in that erasure's archives, which does not count. */
+static void mark_found(struct subject_search *s, const json_t *leads)
+{
+    const size_t count = json_array_size(s->people);
+    const char *name;
+    json_t *value;
+    for (size_t i = 0; i < count; i++) {
+        const bool is_new = s->is_on_record == NULL || !s->is_on_record[i];
+        json_object_foreach(json_array_get(s->people, i), name, value)
+        {
+            s->is_found[i] |=
+                count == 1 || (is_new && json_object_get(leads, json_string_value(value)) != NULL);
+        }
+    }
+}
+
 void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct subject_archives *a)
 {
     bool has_archives = false, has_unread = false;
@@ -114,18 +139,24 @@ void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct s
         return;
     }
     json_t *record = subject_archives_record(s, a);
+    json_t *leads = json_object();
+    const uint64_t live_items = count_items(s);
     a->shared = json_object();
     a->reused = json_object();
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
     for (bool is_first = true; subject_ok(s) && (is_first || note_shared(s, a, record));
          is_first = false) {
         json_decref(a->recalled);
-        s->rc = dr_erasure_recollect(q, record, &a->recalled, &has_unread, &s->err);
+        s->rc = dr_erasure_recollect(q, record, leads, &a->recalled, &has_unread, &s->err);
         s->recalled = a->recalled;
         if (subject_ok(s) && (!is_first || json_object_size(s->recalled) > 0)) {
             subject_search_repeat(s);
         }
     }
+    if (count_items(s) > live_items) {
+        mark_found(s, leads);
+    }
+    json_decref(leads);
     if (has_unread) {
         s->site[0]->is_partial = true;
         subject_push(

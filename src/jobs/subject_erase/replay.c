@@ -251,10 +251,12 @@ static void walk_all(struct walk *w, struct dr_request *r)
                     json_integer((json_int_t)json_array_size(s->people)));
     }
     if (subject_ok(s) && spared > 0) {
-        s->rc = dr_request_warn(r, &s->err,
-                                "%" JSON_INTEGER_FORMAT " identifiers of erased people now belong "
-                                "to new rows, which stay",
-                                spared);
+        s->rc = dr_request_warn(
+            r, &s->err,
+            "items that have an identifier of an erased person, but stay because they seem to be "
+            "somebody else's: %" JSON_INTEGER_FORMAT
+            ", such as %s. Check them, and use drover subject erase if it is the same person",
+            spared, json_string_value(json_object_get(result, "first_spared")));
     }
     json_decref(result);
     json_decref(record);
