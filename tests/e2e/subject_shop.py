@@ -169,6 +169,25 @@ def older_archives_give_documents_back_without_the_mention(shop):
 
 
 @case
+def documents_of_people_with_the_same_id_or_address_come_back(shop):
+    def purge(collection, *keys):
+        shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", collection, "--filter",
+                 json.dumps({"_id": {"$in": keys}}), "--whole-collection", "--yes")
+    write_map(shop, """
+      members: {store: docs, database: shop, find: [{_id: id}, {email: email}]}
+      visits: {store: docs, database: shop, find: {member: members._id}}""", "[id, email]")
+    shop.documents.insert("shop", "members", [{"_id": n, "email": f"{name}@x"} for n, name in enumerate("abb", 1)])
+    purge("members", 1, 2)
+    shop.documents.insert("shop", "members", [{"_id": 1, "email": "new@x"}])
+    shop.documents.insert("shop", "visits", [{"_id": n, "member": n} for n in (1, 2, 3)])
+    purge("visits", 1, 2, 3)
+    shop.run("subject", "erase", "email=a@x", "email=b@x", "--yes")
+    for operation, collection in ("1", "members"), ("2", "visits"):
+        shop.run("rollback", operation, "--yes")
+        assert sorted(one["_id"] for one in shop.documents.find("shop", collection)) == [1, 2]
+
+
+@case
 def odd_values_select_nothing_else(shop):
     write_map(shop, """
       users: {store: shop, find: [{id: id}, {email: id}], action: keep, reason: test}

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cases of test_erasure_identity.sh: an id or an address that two people have had."""
+import json
+import shutil
+import sys
+
+from erasure_final import Shop, ids, open_site, part_with
+from sql_cases import case, cases, run_cases
+from sql_site import KILLED
+
+cases.clear()  # those of erasure_final
+
+PEOPLE = """
+    CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
+    INSERT INTO users VALUES (1, 'bob@x'), (2, 'cy@x'), (3, 'ann@x');"""
+ORDERS = """
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users);
+    CREATE TABLE items (id INTEGER PRIMARY KEY, order_id INT NOT NULL REFERENCES orders);
+    CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT);
+    INSERT INTO orders SELECT id, id FROM users;"""
+FAMILY = "UPDATE users SET email = 'family@x' WHERE id > 1;"
+DAN = "INSERT INTO users VALUES (3, 'dan@x'); INSERT INTO orders VALUES (8, 3); INSERT INTO notes VALUES (8, 3);"
+
+
+def open_shop(site, sql=ORDERS, identities=("email", "id")):
+    shop = Shop(site, sql=PEOPLE + sql)
+    places = {"users": {"store": shop.db.url, "find": [{name: name} for name in identities]}}
+    if "notes" in sql:
+        places["notes"] = {"store": shop.db.url, "find": {"user_id": "users.id"}}
+    shop.map.write_text(json.dumps({"identities": identities, "places": places}))
+    return shop
+
+
+def erase(shop, *people):
+    return shop.json("subject", "erase", "--map", shop.map, *people, "--yes")["id"]
+
+
+def erase_finally(shop, *people):
+    shop.json("subject", "finalize", erase(shop, *people), "--yes")
+
+
+def purge(shop, table, key):
+    return shop.purge(table, f"id = {key}", "--with-children")
+
+
+def roll_back(shop, *operations):
+    return [shop.json("rollback", op, "--yes")["items"]["left_out"] for op in operations]
+
+
+@case("sqlite")
+def the_next_owner_of_an_id_keeps_his_items(site):
+    for is_dan_purged in False, True:
+        shop = open_shop(site)
+        hers = shop.purge("orders", "id > 0")
+        purge(shop, "users", 3)
+        shop.db.sql(DAN)
+        his = [purge(shop, "orders", 8)] + ([purge(shop, "users", 3)] if is_dan_purged else [])
+        erase_finally(shop, "email=ann@x", "email=cy@x")
+        roll_back(shop, *reversed(his), hers)
+        assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 3], [1, 8], [8]]
+
+
+@case("sqlite")
+def the_former_owner_of_an_archived_id_keeps_her_items(site):
+    shop = open_shop(site)
+    hers = purge(shop, "users", 3)
+    shop.db.sql(DAN)
+    his = purge(shop, "users", 3)
+    erase(shop, "email=dan@x")
+    assert roll_back(shop, his, hers) == [2, 0]
+
+
+@case("sqlite")
+def the_id_of_an_order_may_be_given_out_again(site):
+    shop = open_shop(site)
+    purge(shop, "orders", 3)
+    shop.db.sql("INSERT INTO orders VALUES (3, 1); INSERT INTO items VALUES (1, 3);")
+    bobs = purge(shop, "items", 1)
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, bobs) == [0]
+
+
+@case("sqlite")
+def what_outlasts_a_purged_person_is_hers_but_does_not_expire_early(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3), (2, 3);")
+    purge(shop, "users", 3)
+    notes = purge(shop, "notes", 1)
+    for people, missing in (["email=ann@x"], []), (["email=nobody@x", "email=ann@x"], [1]):
+        assert shop.json("subject", "find", "--map", shop.map, *people)["not_found"] == missing
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, notes) == [1] and not ids(shop, "notes")
+
+
+@case("sqlite")
+def an_address_does_not_claim_an_account_with_another_key(site):
+    for who, is_purged, left_out in (("id=3", False, 0), ("id=3", True, 0), ("email=family@x", False, 0),
+                                     ("email=family@x", True, 2)):
+        shop = open_shop(site, ORDERS + FAMILY)
+        other = purge(shop, "users", 2)
+        if is_purged:
+            purge(shop, "users", 3)
+        erase(shop, who)
+        assert roll_back(shop, other) == [left_out], (who, is_purged)
+
+
+@case("sqlite")
+def an_erasure_does_not_withhold_the_person_of_another(site):
+    for who, sql in ("id=3", ""), ("email=family@x", "UPDATE users SET email = 'new@x' WHERE id = 3;"):
+        shop = open_shop(site, ORDERS + FAMILY)
+        first = erase(shop, "id=2")
+        shop.db.sql(sql)
+        erase_finally(shop, who)
+        assert roll_back(shop, first) == [0] and 2 in ids(shop, "orders")
+    shop = open_shop(site, identities=["id"])
+    first = erase(shop, "id=3")
+    shop.db.sql(DAN)
+    erase_finally(shop, "id=3")
+    assert roll_back(shop, first) == [0] and ids(shop, "orders") == [1, 2, 3]
+
+
+@case("sqlite")
+def an_earlier_attempt_does_not_bring_the_person_back(site):
+    for is_stopped in False, True:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3);")
+        if is_stopped:
+            shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", fault="child.stored@2=kill",
+                           code=KILLED)
+            shop.json("stop", 1)
+        else:
+            roll_back(shop, erase(shop, "id=3"))
+        erase(shop, "id=3")
+        shop.json("rollback", 1, "--yes", "--undo-later")
+        assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], []), is_stopped
+
+
+@case("sqlite")
+def a_replay_spares_and_names_a_row_with_another_key_or_address(site):
+    shop = open_shop(site, "")
+    backup = shutil.copy(shop.db.folder, shop.vault.folder / "backup.db")
+    erase(shop, "email=bob@x", "email=cy@x", "email=ann@x")
+    shutil.copy(backup, shop.db.folder)
+    shop.db.sql("UPDATE users SET id = 7 WHERE id = 2; UPDATE users SET email = 'old@x' WHERE id = 3;")
+    run = shop.vault.run("subject", "replay", "--map", shop.map, "--yes")
+    assert ids(shop, "users") == [3, 7] and "users 3; users 7" in run.stdout + run.stderr
+
+
+@case("sqlite")
+def a_rollback_names_the_rows_that_lose_a_reference(site):
+    shop = open_shop(site, "ALTER TABLE users ADD boss INT REFERENCES users; UPDATE users SET boss = 1 WHERE id = 3;")
+    ann = erase(shop, "id=3")
+    erase(shop, "id=1")
+    assert "users 3" in shop.vault.run("rollback", ann, "--yes").stderr
+    assert "users 3" in shop.vault.run("report", ann).stdout
+
+
+@case("sqlite")
+def a_person_whose_row_conflicts_in_a_restore_stays_erased(site):
+    for sql in "", ORDERS:
+        shop = open_shop(site, sql)
+        erase(shop, "id=2", "id=3")
+        shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
+        shop.json("archive", "restore", part_with(shop, "users", 2), "--table", "users", "--key", 2, "--key", 3,
+                  "--yes")
+        assert (shop.states("email=cy@x"), shop.states("email=ann@x")) == ([], ["done"])
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
