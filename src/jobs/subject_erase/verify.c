@@ -5,7 +5,7 @@
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND},
  *           "databases": {NAME: {TABLE: MAPPED}}}
- * MAPPED: {"exists", "key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
+ * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
  *          "conditions": {COLUMN OF A "when": null},
  *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
@@ -656,9 +656,8 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
 {
     enum dr_code rc = DR_OK;
     v->current = t;
-    if (v->db == NULL &&
-        is_set(t->table, "is_missing")) { /* the first write creates a collection */
-        return is_set(t->mapped, "exists") ? DR_NOT_FOUND : DR_OK;
+    if (v->db == NULL && is_set(t->table, "is_missing")) {
+        return DR_NOT_FOUND;
     }
     if (t->is_large && !t->has_addresses) {
         drop_free_probes(v, t);

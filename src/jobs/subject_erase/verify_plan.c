@@ -196,9 +196,6 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              table);
     add_kept(p, t, site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
-    if (site->count > 0) {
-        subject_put(s, table, "exists", json_true());
-    }
     if (site->is_person && key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, key_of(site))));
