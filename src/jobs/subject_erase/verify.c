@@ -468,7 +468,10 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     json_t *any = json_array();
     for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
         const json_t *probe = json_array_get(v->current->probes, i);
-        dr_json_push(&any, json_pack("{s:o}", text_in(probe, "column"), candidates_json(v, probe)));
+        const char *path = text_in(probe, "column"); /* a filter cannot name every field */
+        dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != NULL
+                               ? json_pack("{s:{s:b}}", "_id", "$exists", true)
+                               : json_pack("{s:o}", path, candidates_json(v, probe)));
     }
     json_t *job = json_pack(
         "{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind", "mongodb.purge", "store",
