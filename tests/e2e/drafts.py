@@ -3,6 +3,7 @@
 import contextlib
 import json
 import pathlib
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -189,6 +190,24 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
         site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
 
 
+@case("sqlite")
+def one_edit_makes_an_owner_and_a_second_address_is_not_overlooked(site):
+    with contextlib.closing(sqlite3.connect(f"{site.home}/allauth.db")) as db:
+        db.executescript("""CREATE TABLE people (id int PRIMARY KEY, email text);
+            CREATE TABLE account_emailaddress (id int PRIMARY KEY, user_id int NOT NULL REFERENCES people, email text);
+            CREATE TABLE reviews (id int PRIMARY KEY, user_id int REFERENCES people, email text);
+            INSERT INTO people VALUES (1, 'ann@home'); INSERT INTO account_emailaddress VALUES (1, 1, 'ann@work');
+            INSERT INTO reviews VALUES (1, 1, ''), (2, NULL, 'ann@work');""")
+        values = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:allauth.db")
+        children = values["places"]["people"]["children"]
+        assert "review" in children["account_emailaddress"]
+        children["reviews"] = {"owners": children["reviews"]["mentions"]}
+        answer = drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), "email=ann@home",
+                        "--yes", "--quiet", "--json")
+        assert db.execute("SELECT id FROM reviews").fetchall() == [(2,)]
+        assert [row["table"] for row in json.loads(answer)["verdict"]["still_found"]] == ["main.reviews"]
+
+
 @case("postgres")
 def schemas_and_partitions_are_tables_of_their_own_name(site):
     site.sql("CREATE SCHEMA crm; CREATE TABLE crm.calls (at timestamptz, phone text) PARTITION BY RANGE (at);"
@@ -245,6 +264,10 @@ def on_mongodb(folder, servers):
         "users": [{"_id": "user_id"}, {"contact.eMail": {"from": "email", "ignore_case": True}}],
         "carts": [{"userId": "users._id"}]}
     assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads"), ("review", "users")}
+    client.insert("app", "notes", [{"_id": 1, "": "unnamed", "text": "call Ann@example.org"}])
+    answer = drover(folder, "subject", "erase", "--map", "map.yaml", "user_id=1", "--yes", "--quiet", "--json")
+    assert [(row["table"], row["column"]) for row in json.loads(answer)["verdict"]["still_found"]] == [
+        ("app.notes", "text")], answer
 
 
 def main():

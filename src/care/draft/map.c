@@ -175,6 +175,13 @@ static void add_place_name(struct drafter *d, const char *indent, const json_t *
     dr_str_add(&d->places, ":\n");
 }
 
+/* A mention is written once, so that one edit makes it an owner. */
+static bool needs_role(const struct drafter *d, const json_t *link)
+{
+    return is_marked(draft_parent(d->outline, link), "is_placed") &&
+           !(is_marked(link, "is_mention") && is_marked(link, "is_written"));
+}
+
 /* The roles of the keys to tables that have the person's rows, the action, and what is in doubt. */
 static void add_decisions(struct drafter *d, const char *indent, json_t *table, bool is_root,
                           bool is_deleted, struct dr_str *review)
@@ -184,17 +191,17 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
     for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
         json_t *link = json_array_get(links_of(table), i);
         const char *doubt = doubt_about_role(d, table, link);
-        if (!is_marked(draft_parent(d->outline, link), "is_placed")) {
+        if (!needs_role(d, link)) {
             continue;
         }
         dr_json_push(&roles[is_marked(link, "is_mention")], json_string(draft_link_column(link)));
         is_guess = is_guess || !(is_marked(link, "is_mention") || is_marked(link, "is_cascade"));
         is_direct = is_direct ||
                     (!is_marked(link, "is_mention") && draft_parent(d->outline, link) == d->people);
-        if (doubt != NULL && !is_marked(link, "is_reviewed")) {
+        if (doubt != NULL && !is_marked(link, "is_written")) {
             add_doubt(d, review, table, draft_link_column(link), doubt);
-            set_mark(review, link, "is_reviewed", true);
         }
+        set_mark(review, link, "is_written", true);
     }
     if (is_deleted && is_direct && json_array_size(roles[0]) > 1 && !only_joins(table)) {
         dr_str_addf(review,
@@ -235,6 +242,13 @@ static void add_child(struct drafter *d, const json_t *root, json_t *child, bool
         draft_add_key(&d->places, indent, "table", name_of(child));
     }
     add_decisions(d, indent, child, false, is_deleted, &review);
+    const char *email = name_of(own_email(child));
+    if (is_deleted && root == d->people && email != NULL &&
+        dr_guess_is_further_address(name_of(child), email)) {
+        add_doubt(d, &review, child, email,
+                  "may hold further addresses of the person, which do not lead to the account; if "
+                  "they are confirmed, find the other places from this column too");
+    }
     add_review(&d->places, indent, &review);
 }
 
@@ -248,6 +262,7 @@ static void add_children(struct drafter *d, json_t *tables)
         for (size_t k = 0; k < json_array_size(children); k++) {
             json_t *child = draft_child(d->outline, json_array_get(children, k));
             d->places.is_short |=
+                needs_role(d, json_object_get(json_array_get(children, k), "link")) &&
                 !draft_is_among(tables, child) && json_array_append(tables, child) != 0;
         }
         dr_str_add(&d->places, i == 1 ? "    children:\n" : "");
@@ -355,6 +370,9 @@ static void review_tables(struct drafter *d, const json_t *tables)
         }
         d->review.is_short |= columns == NULL;
         json_decref(columns);
+    }
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
         for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
             const json_t *column = json_array_get(columns_of(table), k);
             const struct draft_doubt *doubt = draft_doubt_about(table, column);

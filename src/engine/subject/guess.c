@@ -58,6 +58,15 @@ bool dr_guess_is_about_value(const char *name)
                                      "contract count enabled verified confirmed at id");
 }
 
+bool dr_guess_is_further_address(const char *table, const char *name)
+{
+    return strcasecmp(name, "email") == 0 &&
+           (strcasecmp(table, "emails") == 0 ||
+            dr_outline_has_word(
+                table,
+                "emailaddress email_address email_addresses useremail user_email user_emails"));
+}
+
 bool dr_guess_has_class(const json_t *column, const char *classes)
 {
     return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);

@@ -21,6 +21,8 @@ bool dr_guess_is_id_of(const char *name, const char *table);
 bool dr_guess_is_mention(const char *name);
 /* Whether `name` is like "email_verified", which holds no address. */
 bool dr_guess_is_about_value(const char *name);
+/* Such as "user_emails.email", where a person may have several. */
+bool dr_guess_is_further_address(const char *table, const char *name);
 
 bool dr_guess_has_class(const json_t *column, const char *classes);
 bool dr_guess_is_email(const json_t *column);

@@ -4,6 +4,7 @@
 
 #include "base/json_write.h"
 #include "base/unicode.h"
+#include "engine/subject/guess.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "store/outline.h"
 
@@ -86,6 +87,13 @@ static void add_kinds(struct planner *p)
         json_object_foreach(site->is_person ? site->wanted : NULL, path, ignored)
         {
             (void)add_kind(p, site, path);
+        }
+        for (uint32_t k = 0;
+             site->table != NULL && !site->is_mention && k < site->table->column_count; k++) {
+            if (dr_guess_is_further_address(site->table->listed_name,
+                                            site->table->column[k].name)) {
+                (void)add_kind(p, site, site->table->column[k].name);
+            }
         }
         json_t *ids = site->is_person && site->action == DR_SUBJECT_DELETE && key_of(site) != NULL
                           ? add_kind(p, site, key_of(site))
