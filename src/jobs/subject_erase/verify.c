@@ -5,7 +5,7 @@
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND},
  *           "databases": {NAME: {TABLE: MAPPED}}}
- * MAPPED: {"exists", "key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
+ * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
  *          "conditions": {COLUMN OF A "when": null},
  *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
@@ -468,7 +468,10 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     json_t *any = json_array();
     for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
         const json_t *probe = json_array_get(v->current->probes, i);
-        dr_json_push(&any, json_pack("{s:o}", text_in(probe, "column"), candidates_json(v, probe)));
+        const char *path = text_in(probe, "column"); /* a filter cannot name every field */
+        dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != NULL
+                               ? json_pack("{s:{s:b}}", "_id", "$exists", true)
+                               : json_pack("{s:o}", path, candidates_json(v, probe)));
     }
     json_t *job = json_pack(
         "{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind", "mongodb.purge", "store",
@@ -656,9 +659,8 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
 {
     enum dr_code rc = DR_OK;
     v->current = t;
-    if (v->db == NULL &&
-        is_set(t->table, "is_missing")) { /* the first write creates a collection */
-        return is_set(t->mapped, "exists") ? DR_NOT_FOUND : DR_OK;
+    if (v->db == NULL && is_set(t->table, "is_missing")) {
+        return DR_NOT_FOUND;
     }
     if (t->is_large && !t->has_addresses) {
         drop_free_probes(v, t);
