@@ -26,79 +26,12 @@ enum {
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
-    CONFIRM_EVERY_MS = 1000,
     TURN_MS = 2000,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000,
     CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
 };
-
-/* --- stores: a handle per URL and thread ---------------------------------------------------------
- */
-
-static void close_store(struct worker_store *s)
-{
-    dr_layout_destroy(s->layout);
-    dr_session_close(&s->session);
-    dr_free(s->url);
-    *s = (struct worker_store){0};
-}
-
-static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
-                               struct worker_store **out, struct dr_err *err)
-{
-    const char *url = l->store_url;
-    const struct dr_runner *runner = dr_runner_find(url, l->query);
-    for (unsigned i = 0; i < w->store_count; i++) {
-        if (strcmp(w->store[i].url, url) == 0 && w->store[i].session.runner == runner) {
-            *out = &w->store[i];
-            return DR_OK;
-        }
-    }
-    if (w->store_count == WORKER_STORES_MAX) { /* the oldest makes room */
-        close_store(&w->store[0]);
-        memmove(&w->store[0], &w->store[1], (WORKER_STORES_MAX - 1) * sizeof w->store[0]);
-        w->store_count--;
-    }
-    struct worker_store *s = &w->store[w->store_count];
-    *s = (struct worker_store){.url = dr_strdup(url)};
-    enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
-    if (rc == DR_OK) {
-        rc = dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
-    }
-    if (rc != DR_OK) {
-        close_store(s);
-        return rc;
-    }
-    w->store_count++;
-    *out = s;
-    return DR_OK;
-}
-
-/* Some clients reconnect unnoticed, and a pooler may change its server. */
-static enum dr_code confirm_store(struct worker_store *s, struct dr_err *err)
-{
-    const dr_mono_ms now = dr_mono_now();
-    if (s->confirmed_at != 0 && now - s->confirmed_at < CONFIRM_EVERY_MS) {
-        return DR_OK;
-    }
-    const enum dr_code rc = dr_address_confirm(&s->plan, s->session.store, err);
-    s->confirmed_at = rc == DR_OK ? now : 0;
-    return rc;
-}
-
-/* After a failure that may lie in the connection, the next try makes a new one. */
-static void forget_store(struct worker *w, const char *url)
-{
-    for (unsigned i = w->store_count; i-- > 0;) {
-        if (strcmp(w->store[i].url, url) == 0) {
-            close_store(&w->store[i]);
-            memmove(&w->store[i], &w->store[i + 1], (w->store_count - i - 1) * sizeof w->store[0]);
-            w->store_count--;
-        }
-    }
-}
 
 /* --- holding -------------------------------------------------------------------------------------
  */
@@ -385,7 +318,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_control *c = w->pool->control;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
     if (rc == DR_OK) {
-        rc = confirm_store(s, err);
+        rc = dr_worker_confirm_store(s, err);
     }
     struct dr_budget budget = make_budget(w, &o);
     if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
@@ -474,7 +407,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
     bool is_done = false;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
     if (rc == DR_OK) {
-        rc = confirm_store(s, err);
+        rc = dr_worker_confirm_store(s, err);
     }
     if (rc == DR_OK) {
         rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
@@ -530,7 +463,7 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
                                  struct dr_err *err)
 {
     struct worker_store *s = NULL;
-    enum dr_code rc = open_store(w, l, &s, err);
+    enum dr_code rc = dr_worker_open_store(w, l, &s, err);
     if (s == NULL) {
         return rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT
                    ? leave_to_others(w, l, err)
@@ -685,7 +618,7 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     f.duration_ms = duration_ms;
     dr_pool_count_end(&w->pool->metrics, f.outcome);
     if (code != DR_OK && code != DR_STOPPED && code != DR_BRAKED) {
-        forget_store(w, l->store_url);
+        dr_worker_forget_store(w, l->store_url);
     }
     if (code == DR_LOST) {
         dr_log(w->pool->config->log, DR_LOG_WARN, "lease lost", "op=%lld step=%lld",
@@ -827,7 +760,7 @@ void *dr_worker_main(void *arg)
 void dr_worker_fini(struct worker *w)
 {
     while (w->store_count > 0) {
-        close_store(&w->store[--w->store_count]);
+        dr_worker_close_store(&w->store[--w->store_count]);
     }
     dr_free(w->request);
     w->request = NULL;

@@ -323,6 +323,15 @@ bool dr_pool_is_over(void *arg); /* arg: struct pool */
  * pool. Shared state is waited for. */
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
 
+/* --- stores.c --- */
+
+DR_MUST enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
+                                          struct worker_store **out, struct dr_err *err);
+/* Checks from time to time that it is still the database of s->plan. */
+DR_MUST enum dr_code dr_worker_confirm_store(struct worker_store *s, struct dr_err *err);
+void dr_worker_forget_store(struct worker *w, const char *url);
+void dr_worker_close_store(struct worker_store *s);
+
 /* --- shared state: the daemon's lease (member.c) and its operations (claims.c) --- */
 
 DR_MUST enum dr_code dr_member_start(struct pool *p, struct dr_err *err);
