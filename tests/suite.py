@@ -71,7 +71,7 @@ ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", 
               "test_queue_trouble", "test_shard_ops", "test_fleet"}
 # No C program tests most of the code behind these, so `make test` runs them under ASan.
 # `make soak` runs every script so.
-UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_final|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
+UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
                         "policies)")
 # Each of these, and the tests of `make test` that run the same code.
 ONLY_IN_SOAK = {

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of subject_sql.py: keys and identifiers that seem to lead to the person, and lead to somebody else."""
+import json
+
 from sql_site import KILLED, REFUSED
 from sql_cases import case
 
@@ -79,3 +81,22 @@ def a_found_identity_is_not_used_if_an_excluded_row_has_it(s):
       texts: {store: db, find: {phone: phone}}""", "[id, phone]")
     assert s.counts("id=1") == {"callers": 1}
     assert s.counts("id=3") == {"callers": 1, "texts": 1}
+
+
+@case("sqlite", "postgres")
+def other_spellings_and_kinds_of_ids_are_not_other_people(s):
+    s.sql("""CREATE TABLE hits (id int PRIMARY KEY, user_id text, anonymous_id text);
+        CREATE TABLE scores (id int PRIMARY KEY, player numeric(8, 1)); INSERT INTO scores VALUES (1, 7), (2, 8);
+        INSERT INTO hits VALUES (1, '7', 'cookie'), (2, NULL, '7'), (3, '8', '7');""")
+    s.write_map("""
+      hits: {store: db, find: [{user_id: user_id}, {anonymous_id: user_id}]}
+      scores: {store: db, find: {player: user_id}}""", "[user_id]")
+    s.erase_and_undo(["user_id=7"], {"hits": "3", "scores": "2"})
+
+
+@case("sqlite")
+def a_mask_is_not_taken_for_the_persons_address(s):
+    s.sql("CREATE TABLE donors (id int PRIMARY KEY, email text); INSERT INTO donors VALUES (1, 'a@d');")
+    s.write_map("\n  donors: {store: db, find: [{id: id}, {email: email}], mask: {email: random}}")
+    for _ in range(2):
+        assert json.loads(s.subject("erase", "id=1", "--yes", "--json", "--quiet"))["verdict"]["verified"]

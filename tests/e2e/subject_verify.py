@@ -63,10 +63,11 @@ def a_table_that_cannot_be_read_in_full_is_not_taken_for_empty(s):
         CREATE TABLE guarded.hidden (email text); CREATE TABLE guarded.closed (email text);
         INSERT INTO guarded.users VALUES (1, 'ann@x'); INSERT INTO guarded.hidden VALUES ('ann@x');
         ALTER TABLE guarded.hidden ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
-        REVOKE ALL ON guarded.closed FROM CURRENT_USER;""")
+        CREATE TABLE guarded.versions (name text); REVOKE ALL ON guarded.closed, guarded.versions FROM CURRENT_USER;""")
     s.write_map("\n  users: {store: db, database: guarded, find: {email: email}}")
     facts = s.erase_and_undo(["email=ann@x"], {"guarded.users": ""})
     assert [row["table"] for row in facts["not_searched"]] == ["guarded.closed", "guarded.hidden"]
+    assert [row["table"] for row in facts["partly_searched"]] == ["guarded.versions"]
     assert not facts["verified"]
 
 
@@ -96,6 +97,7 @@ def an_address_is_found_in_any_text(s):
     s.sql("DROP TABLE admin_log; DROP TABLE big_mails; DROP TABLE big_plain; DROP TABLE digits;")
     assert found(facts) == {("admin_log", "object_repr"): 1, ("admin_log", "bemerkung"): 1, ("admin_log", "cc"): 1,
                             ("big_mails", "line"): 1}, facts
+    assert [row["table"].split(".")[1] for row in facts["partly_searched"]] == ["big_plain"]
     assert (facts["verified"], facts["not_searched"]) == (False, [])
 
 

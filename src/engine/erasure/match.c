@@ -6,6 +6,7 @@
 #include "archive/cell.h"
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
+#include "engine/subject/guess.h"
 
 enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
@@ -466,15 +467,13 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
            !has_other_key(a, place) && agrees(&a, place);
 }
 
-/* An empty text, 0 and -1 stand for nobody. */
 static bool take_stranger(void *arg, const char *value, size_t bytes)
 {
     struct attempt a = *(const struct attempt *)arg;
     while (a.marks != NULL && !take_attempt(&a, value, bytes)) {
         a.marks = a.marks->next;
     }
-    return a.marks == NULL && bytes > 0 && strncmp(value, "0", bytes) != 0 &&
-           strncmp(value, "-1", bytes) != 0;
+    return a.marks == NULL && !dr_guess_is_placeholder(value, bytes);
 }
 
 bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,

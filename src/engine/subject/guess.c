@@ -128,3 +128,12 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
     }
     return NULL;
 }
+
+bool dr_guess_is_placeholder(const char *text, size_t bytes)
+{
+    size_t at = 0;
+    while (at < bytes && (text[at] == '0' || text[at] == '-')) {
+        at++;
+    }
+    return at == bytes || (bytes == 2 && memcmp(text, "-1", 2) == 0);
+}

@@ -34,5 +34,7 @@ bool dr_guess_refers_to(const json_t *column, const char *table);
 json_t *dr_guess_link(const json_t *table, const json_t *column);
 /* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */
 const char *dr_guess_type_column(const json_t *table, const json_t *column);
+/* Such as 0, -1 or the nil UUID, which stand for nobody in particular. */
+bool dr_guess_is_placeholder(const char *text, size_t bytes);
 
 #endif

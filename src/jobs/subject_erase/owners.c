@@ -136,6 +136,11 @@ static bool takes_ids(const struct subject_search *s, const struct subject_site 
         l->term[0].ignores_case || (l->term_count > 1 && !l->term[1].is_constant)) {
         return false;
     }
+    const struct dr_sql_column *c =
+        site->table != NULL ? dr_sql_table_column(site->table, l->term[0].field) : NULL;
+    if (c != NULL && (c->logical == DR_LOGICAL_DECIMAL || c->logical == DR_LOGICAL_FLOAT)) {
+        return false; /* 7.0 is not somebody else's id */
+    }
     if (l->source != NULL) {
         return s->site[l->source->index]->is_person && strcmp(name, "_id") == 0;
     }
@@ -156,8 +161,7 @@ static void add_ids(struct judge *j, const struct subject_site *site, uint32_t i
                        .count = 1,
                        .from = {l->term[0].field},
                        .lookup = l,
-                       .rank = dr_guess_is_mention(l->term[0].field) ? SUBJECT_RANK_WEAK
-                                                                     : SUBJECT_RANK_PLAIN,
+                       .rank = subject_field_rank(l->term[0].field),
                        .owners = json_object()};
     for (size_t n = 0; n < json_array_size(tuples); n++) {
         subject_put(j->search, e->owners,

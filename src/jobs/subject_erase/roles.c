@@ -126,6 +126,16 @@ static bool names_owner(const char *column, const char *people)
             dr_outline_has_word(column, "author owner sender recipient receiver " DR_GUESS_PEOPLE));
 }
 
+/* user_id says more than anonymous_id. */
+int subject_field_rank(const char *name)
+{
+    return dr_guess_is_mention(name) ||
+                   dr_outline_has_word(name,
+                                       "anonymous device session visitor cookie external legacy")
+               ? SUBJECT_RANK_WEAK
+               : SUBJECT_RANK_PLAIN;
+}
+
 /* order_items belong to their order, not to their product. */
 int subject_role_rank(const struct subject_search *s, const struct subject_reference *r)
 {

@@ -110,8 +110,8 @@ struct certifier {
     struct dr_queue *queue;
     const struct dr_lease *lease;
     const json_t *sites;
-    json_t *places;             /* a row for each site */
-    json_t *found, *unsearched; /* by the independent search */
+    json_t *places;                      /* a row for each site */
+    json_t *found, *unsearched, *partly; /* by the independent search */
     json_int_t cleared, remaining, undecided;
     uint64_t older_archives;
     dr_wall_ms older_until;
@@ -206,6 +206,7 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
         rc = dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
     } else if (rc == DR_OK &&
                (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
+                json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
                 json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0)) {
         rc = dr_fail_nomem(err);
     }
@@ -328,8 +329,8 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "lead to two people. Nothing was erased for those lines.";
     }
     if (!is_all_kept) {
-        return "NOT VERIFIED. A search afterwards still found the person's values. Add those "
-               "columns to the map, and erase again.";
+        return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
+               "items are somebody else's, add their columns to the map and erase again.";
     }
     if (json_array_size(c->unsearched) > 0) {
         return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
@@ -358,6 +359,10 @@ static const char *result_of(const json_t *facts)
 {
     if (number_in(facts, "held") > 0) {
         return "Verified, except for items under a legal hold. Erase again when it is released.";
+    }
+    if (json_array_size(json_object_get(facts, "partly_searched")) > 0) {
+        return "Verified in the map's places and in all likely columns, except what is listed as "
+               "kept. The free text of some tables was only partly searched.";
     }
     return number_in(facts, "deleted") + number_in(facts, "masked") + number_in(facts, "kept") == 0
                ? "Verified. Two searches found nothing to erase in any place of the map."
@@ -407,6 +412,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
     dr_json_put(&facts, "still_found", json_incref(c->found));
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
+    dr_json_put(&facts, "partly_searched", json_incref(c->partly));
     dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", json_incref(c->places));
     dr_json_put(&facts, "reasons", reasons);
@@ -481,10 +487,12 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               .places = json_array(),
                               .found = json_array(),
                               .unsearched = json_array(),
+                              .partly = json_array(),
                               .err = err};
         rc = certify(&c, command);
         json_decref(c.places);
         json_decref(c.found);
+        json_decref(c.partly);
         json_decref(c.unsearched);
     }
     json_decref(command);

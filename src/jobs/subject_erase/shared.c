@@ -3,13 +3,14 @@
  * shared address, that of all guests, or the name of a default avatar. */
 #include <string.h>
 
+#include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { STRANGERS_MAX = 10000 };
 
 bool subject_is_placeholder(const char *text)
 {
-    return strcmp(text, "-1") == 0 || text[strspn(text, "0-")] == '\0';
+    return dr_guess_is_placeholder(text, strlen(text));
 }
 
 static bool has_item(const struct subject_site *site, const char *id, size_t bytes)

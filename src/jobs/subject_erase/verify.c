@@ -682,6 +682,16 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
     return rc == DR_OK && t->may_hide_rows ? DR_REFUSED : rc;
 }
 
+/* A login need not read tables that nothing connects with people. */
+static bool is_unlikely(const struct target *t)
+{
+    bool is_so = t->mapped == NULL;
+    for (size_t i = 0; i < json_array_size(t->probes); i++) {
+        is_so = is_so && is_set(json_array_get(t->probes, i), "is_free");
+    }
+    return is_so;
+}
+
 /* If the common sample fails, each table gets its own, to see which one is at fault. */
 static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
 {
@@ -694,7 +704,13 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
         const struct target *t = &v->target[i];
         if (rc == DR_OK) {
             rc = is_sampled ? DR_OK : sample_rows(v, i, i + 1, err);
-            rc = note_failure(v, t->table, rc == DR_OK ? search_target(v, t, err) : rc, err);
+            rc = rc == DR_OK ? search_target(v, t, err) : rc;
+            if (rc == DR_DENIED && is_unlikely(t)) {
+                drop_free_probes(v, t);
+                dr_err_clear(err);
+                rc = DR_OK;
+            }
+            rc = note_failure(v, t->table, rc, err);
         }
         json_decref(t->probes);
         json_decref(t->conditions);
