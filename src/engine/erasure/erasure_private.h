@@ -10,7 +10,7 @@
 
 enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
 
-#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `former` and `shared` */
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `others` */
 
 /* One erasure, or all that have the same key and places. */
 struct erasure_marks {
@@ -18,8 +18,12 @@ struct erasure_marks {
     struct dr_erasure_draft stored; /* the first of them */
     json_t *places;
     json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
-    json_t *former;   /* the same, with the time until which a value was somebody else's */
-    json_t *shared;   /* the same without times: values that somebody else has too */
+    json_t *others;   /* owns the next five, which have the form of `sets` */
+    json_t *former;   /* until when a key was that of somebody else's item */
+    json_t *seen;     /* of a traced value: when the people's last item with it was archived */
+    json_t *reused;   /* values that were given out again after that */
+    json_t *shared;   /* values that somebody else has too */
+    json_t *bound;    /* by the name of a place: identities whose item there has a known key */
     json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
     dr_wall_ms until; /* the latest of those times */
     uint64_t added;   /* hashes that tracing has found */
@@ -40,6 +44,10 @@ DR_MUST enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasur
 static inline bool erasure_sets_have(const json_t *sets, const char *name, const char *hash)
 {
     return json_object_get(json_object_get(sets, name), hash) != NULL;
+}
+static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name, const char *hash)
+{
+    return json_integer_value(json_object_get(json_object_get(sets, name), hash)); /* or 0 */
 }
 DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
@@ -76,6 +84,7 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
      * of them is on record. Only the first is no fit. */
     bool is_successor, is_unconfirmed;
+    bool is_late; /* it has matched a traced value, but was archived after the source of that */
     bool is_short;
 };
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
@@ -89,6 +98,7 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
 /* After a fit of a document: appends the exact paths of the values that the place clears. */
@@ -115,6 +125,14 @@ enum erasure_owner {                 /* of several matches, the last of these co
 /* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
 enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct erasure_marks *list,
                                       const struct erasure_marks *m, const json_t *place);
+
+/* ---- sieve.c ---- */
+
+struct erasure_listing { /* items for a message; release `first` */
+    uint64_t count;
+    struct dr_str first;
+};
+void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key);
 
 /* ---- trace.c ---- */
 

@@ -6,6 +6,7 @@
 #include "archive/cell.h"
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
+#include "engine/subject/guess.h"
 
 enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
@@ -63,7 +64,7 @@ static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 }
 
 /* Also of Extended JSON. 42.0 is 42. */
-static bool take_scalar(const json_t *value, erasure_take take, void *arg)
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg)
 {
     static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
                                            "$numberDecimal"};
@@ -112,7 +113,7 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
         }
     }
     if (value == NULL || json_is_array(value) || path[0] == '\0') {
-        return value != NULL && take_scalar(value, take, arg);
+        return value != NULL && erasure_json_value(value, take, arg);
     }
     if (json_object_get(value, path) != NULL) { /* a name may have dots */
         return take_path(json_object_get(value, path), "", take, arg);
@@ -267,6 +268,16 @@ struct attempt {
     bool is_part; /* of a combination, so it may be a shared value such as a tenant */
 };
 
+/* A key is the person's only while their item held it. A live item has no time. */
+static bool was_held(const struct attempt *a, const char *name, const char *hash)
+{
+    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(a->marks->seen, name, hash);
+    const bool is_late = seen != 0 && seen < at;
+    a->item->is_late |= is_late;
+    return at == 0 || (erasure_sets_time(a->marks->former, name, hash) < at &&
+                       !(is_late && erasure_sets_have(a->marks->reused, name, hash)));
+}
+
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -276,12 +287,10 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     }
     const json_t *until =
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
-    const json_t *former = json_object_get(json_object_get(a->marks->former, name), hash);
     if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {
         return true;
     }
-    return until != NULL && json_integer_value(until) >= a->item->at &&
-           (former == NULL || a->item->at == 0 || json_integer_value(former) < a->item->at);
+    return until != NULL && json_integer_value(until) >= a->item->at && was_held(a, name, hash);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
@@ -408,6 +417,30 @@ static bool agrees(struct attempt *a, const json_t *place)
     return !has_record;
 }
 
+static bool take_member(void *arg, const char *value, size_t bytes)
+{
+    const struct attempt *a = arg;
+    return is_member(a, a->template, value, bytes);
+}
+
+/* Two people may have one address. Once the person's own item is known, its key decides. */
+static bool has_other_key(struct attempt a, const json_t *place)
+{
+    char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
+    const char *key = member(place, "key");
+    const json_t *bound = json_object_get(a.marks->bound, member(place, "name"));
+    const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
+    if (bound == NULL || key == NULL || a.item->at == 0) {
+        return false;
+    }
+    (void)snprintf(name, sizeof name, "%s.%s", member(place, "name"), key);
+    (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
+                       hash);
+    a.template = name;
+    return json_object_get(bound, hash) != NULL && json_object_get(a.marks->sets, name) != NULL &&
+           !erasure_item_values(a.item, key, take_member, &a);
+}
+
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place)
 {
@@ -430,18 +463,17 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
         }
     }
     a.is_part = false;
-    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) && agrees(&a, place);
+    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) &&
+           !has_other_key(a, place) && agrees(&a, place);
 }
 
-/* An empty text, 0 and -1 stand for nobody. */
 static bool take_stranger(void *arg, const char *value, size_t bytes)
 {
     struct attempt a = *(const struct attempt *)arg;
     while (a.marks != NULL && !take_attempt(&a, value, bytes)) {
         a.marks = a.marks->next;
     }
-    return a.marks == NULL && bytes > 0 && strncmp(value, "0", bytes) != 0 &&
-           strncmp(value, "-1", bytes) != 0;
+    return a.marks == NULL && !dr_guess_is_placeholder(value, bytes);
 }
 
 bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
@@ -481,7 +513,7 @@ static void locate(struct attempt *a, const json_t *value, const char *path, jso
         const char *rest = split_path(path, name);
         dr_str_addf(way, ".%s", name);
         locate(a, json_object_get(value, name), rest, paths);
-    } else if (path[0] == '\0' && bytes > 0 && take_scalar(value, take_attempt, a)) {
+    } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
         a->item->is_short |=
             json_array_append_new(paths, json_stringn(way->data + 1, bytes - 1)) != 0;
     }

@@ -58,6 +58,15 @@ bool dr_guess_is_about_value(const char *name)
                                      "contract count enabled verified confirmed at id");
 }
 
+bool dr_guess_is_further_address(const char *table, const char *name)
+{
+    return strcasecmp(name, "email") == 0 &&
+           (strcasecmp(table, "emails") == 0 ||
+            dr_outline_has_word(
+                table,
+                "emailaddress email_address email_addresses useremail user_email user_emails"));
+}
+
 bool dr_guess_has_class(const json_t *column, const char *classes)
 {
     return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
@@ -118,4 +127,13 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
         }
     }
     return NULL;
+}
+
+bool dr_guess_is_placeholder(const char *text, size_t bytes)
+{
+    size_t at = 0;
+    while (at < bytes && (text[at] == '0' || text[at] == '-')) {
+        at++;
+    }
+    return at == bytes || (bytes == 2 && memcmp(text, "-1", 2) == 0);
 }

@@ -21,6 +21,8 @@ bool dr_guess_is_id_of(const char *name, const char *table);
 bool dr_guess_is_mention(const char *name);
 /* Whether `name` is like "email_verified", which holds no address. */
 bool dr_guess_is_about_value(const char *name);
+/* Such as "user_emails.email", where a person may have several. */
+bool dr_guess_is_further_address(const char *table, const char *name);
 
 bool dr_guess_has_class(const json_t *column, const char *classes);
 bool dr_guess_is_email(const json_t *column);
@@ -32,5 +34,7 @@ bool dr_guess_refers_to(const json_t *column, const char *table);
 json_t *dr_guess_link(const json_t *table, const json_t *column);
 /* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */
 const char *dr_guess_type_column(const json_t *table, const json_t *column);
+/* Such as 0, -1 or the nil UUID, which stand for nobody in particular. */
+bool dr_guess_is_placeholder(const char *text, size_t bytes);
 
 #endif

@@ -33,60 +33,6 @@ enum {
     CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
 };
 
-/* --- stores: a handle per URL and thread ---------------------------------------------------------
- */
-
-static void close_store(struct worker_store *s)
-{
-    dr_layout_destroy(s->layout);
-    dr_session_close(&s->session);
-    dr_free(s->url);
-    *s = (struct worker_store){0};
-}
-
-static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
-                               struct worker_store **out, struct dr_err *err)
-{
-    const char *url = l->store_url;
-    const struct dr_runner *runner = dr_runner_find(url, l->query);
-    for (unsigned i = 0; i < w->store_count; i++) {
-        if (strcmp(w->store[i].url, url) == 0 && w->store[i].session.runner == runner) {
-            *out = &w->store[i];
-            return DR_OK;
-        }
-    }
-    if (w->store_count == WORKER_STORES_MAX) { /* the oldest makes room */
-        close_store(&w->store[0]);
-        memmove(&w->store[0], &w->store[1], (WORKER_STORES_MAX - 1) * sizeof w->store[0]);
-        w->store_count--;
-    }
-    struct worker_store *s = &w->store[w->store_count];
-    *s = (struct worker_store){.url = dr_strdup(url)};
-    enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
-    if (rc == DR_OK) {
-        rc = dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
-    }
-    if (rc != DR_OK) {
-        close_store(s);
-        return rc;
-    }
-    w->store_count++;
-    *out = s;
-    return DR_OK;
-}
-
-/* After a failure that may lie in the connection, the next try makes a new one. */
-static void forget_store(struct worker *w, const char *url)
-{
-    for (unsigned i = w->store_count; i-- > 0;) {
-        if (strcmp(w->store[i].url, url) == 0) {
-            close_store(&w->store[i]);
-            memmove(&w->store[i], &w->store[i + 1], (w->store_count - i - 1) * sizeof w->store[0]);
-            w->store_count--;
-        }
-    }
-}
-
 /* --- holding -------------------------------------------------------------------------------------
  */
 
@@ -371,6 +317,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
+    if (rc == DR_OK) {
+        rc = dr_worker_confirm_store(s, err);
+    }
     struct dr_budget budget = make_budget(w, &o);
     if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
         rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
@@ -449,20 +398,16 @@ static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
     return DR_STOPPED;
 }
 
-static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
-                             struct dr_err *err)
+static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr_lease *l,
+                             struct dr_undo *undo, struct dr_err *err)
 {
-    struct worker_store *s = NULL;
     struct dr_step_run *run = NULL;
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o;
     bool is_done = false;
-    enum dr_code rc = open_store(w, l, &s, err);
-    if (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT) {
-        return leave_to_others(w, l, err);
-    }
+    enum dr_code rc = ask_brakes(w, s, l, &o, err);
     if (rc == DR_OK) {
-        rc = ask_brakes(w, s, l, &o, err);
+        rc = dr_worker_confirm_store(s, err);
     }
     if (rc == DR_OK) {
         rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
@@ -514,6 +459,29 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     return rc;
 }
 
+static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
+                                 struct dr_err *err)
+{
+    struct worker_store *s = NULL;
+    enum dr_code rc = dr_worker_open_store(w, l, &s, err);
+    if (s == NULL) {
+        return rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT
+                   ? leave_to_others(w, l, err)
+                   : rc;
+    }
+    if (s->plan.op_id != l->op_id || l->is_undo) { /* a rollback may have named a new database */
+        s->confirmed_at = s->plan.op_id == l->op_id ? s->confirmed_at : 0;
+        rc = dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err);
+    }
+    if (rc == DR_OK) {
+        const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
+        dr_sqldb_set_gate(&gate);
+        rc = run_step(w, s, l, undo, err);
+        dr_sqldb_set_gate(NULL);
+    }
+    return rc;
+}
+
 static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     struct dr_queue *q = w->pool->config->queue;
@@ -535,7 +503,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
             w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
         dr_sqldb_set_fence(is_fenced ? &fence : NULL);
         dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
-        rc = run_step(w, l, &undo, err);
+        rc = run_in_store(w, l, &undo, err);
         dr_sqldb_spare_use(false);
         dr_sqldb_set_fence(NULL);
     }
@@ -650,7 +618,7 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     f.duration_ms = duration_ms;
     dr_pool_count_end(&w->pool->metrics, f.outcome);
     if (code != DR_OK && code != DR_STOPPED && code != DR_BRAKED) {
-        forget_store(w, l->store_url);
+        dr_worker_forget_store(w, l->store_url);
     }
     if (code == DR_LOST) {
         dr_log(w->pool->config->log, DR_LOG_WARN, "lease lost", "op=%lld step=%lld",
@@ -792,7 +760,7 @@ void *dr_worker_main(void *arg)
 void dr_worker_fini(struct worker *w)
 {
     while (w->store_count > 0) {
-        close_store(&w->store[--w->store_count]);
+        dr_worker_close_store(&w->store[--w->store_count]);
     }
     dr_free(w->request);
     w->request = NULL;

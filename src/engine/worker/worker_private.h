@@ -10,6 +10,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
+#include "engine/undo/address.h"
 #include "engine/worker/worker.h"
 
 enum {
@@ -254,6 +255,8 @@ struct worker {
     char *request;
     unsigned store_count;
     struct worker_store {
+        struct dr_address_plan plan; /* of the operation that it served last */
+        dr_mono_ms confirmed_at;     /* as that database; 0: never */
         char *url;
         struct dr_session session;
         struct dr_layout *layout;
@@ -319,6 +322,15 @@ bool dr_pool_is_over(void *arg); /* arg: struct pool */
 /* Gets the result of every queue call. A permanent or lasting failure of a data folder ends the
  * pool. Shared state is waited for. */
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
+
+/* --- stores.c --- */
+
+DR_MUST enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
+                                          struct worker_store **out, struct dr_err *err);
+/* Checks from time to time that it is still the database of s->plan. */
+DR_MUST enum dr_code dr_worker_confirm_store(struct worker_store *s, struct dr_err *err);
+void dr_worker_forget_store(struct worker *w, const char *url);
+void dr_worker_close_store(struct worker_store *s);
 
 /* --- shared state: the daemon's lease (member.c) and its operations (claims.c) --- */
 

@@ -5,28 +5,34 @@
 
 #include "jobs/subject_erase/kind_private.h"
 
-enum { FAR = 100000, PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
+enum { PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
 
 struct recorder {
     struct subject_search *search;
     json_t *identifiers;    /* by name: the values as keys */
     json_t *shared;         /* the same, of values that others have too */
+    json_t *bound;          /* the same by the name of a site, of the identities in its items */
     json_t *gives, *shares; /* for each site */
-    int *depth;             /* of each site: the references between it and the people */
     json_t *places;
     json_t *names, *paths; /* of the references in the match at hand */
     struct dr_str name, text;
 };
+
+const char *subject_record_name(struct subject_search *s, const struct subject_site *site)
+{
+    const char *name = site->is_listed
+                           ? site->name
+                           : dr_arena_printf(s->arena, "%s/%zu", site->root->name, site->index);
+    return subject_have(s, name != NULL) ? name : "";
+}
 
 /* Sets r->name to the name of the identifier at a site's path, or of an identity. */
 static const char *name_identifier(struct recorder *r, const struct subject_site *site,
                                    const char *path)
 {
     dr_str_clear(&r->name);
-    if (site != NULL && !site->is_listed) {
-        dr_str_addf(&r->name, "%s/%zu.", site->root->name, site->index);
-    } else if (site != NULL) {
-        dr_str_addf(&r->name, "%s.", site->name);
+    if (site != NULL) {
+        dr_str_addf(&r->name, "%s.", subject_record_name(r->search, site));
     }
     dr_str_add(&r->name, path);
     (void)subject_have(r->search, !r->name.is_short);
@@ -172,6 +178,10 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
         dr_json_put(&place, "table",
                     database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
     }
+    if (site->table != NULL ? site->table->key.count == 1 : p->kind == DR_SUBJECT_MONGODB) {
+        const struct dr_sql_table *t = site->table;
+        dr_json_put(&place, "key", json_string(t != NULL ? t->column[t->key.at[0]].name : "_id"));
+    }
     if (site->table != NULL && site->table->dialect == DR_SQL_SQLITE) {
         json_t *columns = json_array();
         for (uint32_t i = 0; i < site->table->column_count; i++) {
@@ -199,98 +209,14 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     return subject_ok(r->search) ? place : NULL;
 }
 
-/* ---- other owners: the facts by which engine/erasure judges as owners.c does ---- */
-
-static bool lower_depth(int *depth, int parent)
+/* A link that leads to no site counts only against a lookup. */
+static bool names_owner(const struct subject_search *s, const struct subject_link *l)
 {
-    const bool is_nearer = parent + 1 < *depth;
-    *depth = is_nearer ? parent + 1 : *depth;
-    return is_nearer;
-}
-
-static void measure_depths(struct recorder *r)
-{
-    const struct subject_search *s = r->search;
-    for (size_t i = 0; i < s->site_count; i++) {
-        const struct subject_site *site = s->site[i];
-        r->depth[i] =
-            site->is_person || (site->table != NULL && subject_is_anchor(s, site->table)) ? 0 : FAR;
-    }
-    for (bool has_changed = true; has_changed;) {
-        has_changed = false;
-        for (size_t i = 0; i < s->map->place_count; i++) {
-            for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
-                const struct dr_subject_place *source = s->map->place[i]->lookup[k].source;
-                has_changed |=
-                    lower_depth(&r->depth[i], source != NULL ? r->depth[source->index] : 0);
-            }
-        }
-        for (size_t i = 0; i < s->link_count; i++) {
-            const struct subject_link *l = s->link[i];
-            has_changed |= l->child != NULL &&
-                           lower_depth(&r->depth[l->child->index], r->depth[l->parent->index]);
-        }
-    }
-}
-
-/* The SQL table whose primary key gives the lookup its values, or NULL. */
-static const struct dr_sql_table *parent_of(const struct subject_search *s,
-                                            const struct dr_subject_lookup *l)
-{
-    const struct dr_subject_term *identity = subject_identity_term(l);
-    for (size_t i = 0; identity != NULL && i < s->map->place_count; i++) {
-        const struct subject_site *site = s->site[i];
-        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
-            const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
-            if (t != NULL && strcmp(t->piece[0].text, identity->piece[0].text) == 0 &&
-                subject_compares_key(site, &site->place->lookup[k])) {
-                return site->table;
-            }
-        }
-    }
-    const struct dr_sql_table *t = l->source != NULL ? s->site[l->source->index]->table : NULL;
-    uint32_t count = 0;
-    for (uint32_t i = 0; t != NULL && i < l->term_count; i++) {
-        for (uint32_t k = 0; k < t->key.count && l->term[i].piece_count == 1; k++) {
-            count += dr_sql_table_column(t, l->term[i].piece[0].text) == &t->column[t->key.at[k]];
-        }
-    }
-    return count > 0 && count == t->key.count ? t : NULL;
-}
-
-static void weigh_lookup(struct recorder *r, const struct subject_site *site,
-                         const struct dr_subject_lookup *l, json_t *place)
-{
-    struct subject_search *s = r->search;
-    const char *field[DR_SUBJECT_TERMS_MAX];
-    struct dr_sql_foreign_key key = {.child_column = field};
-    const struct dr_sql_table named = {.listed_name = site->place->table};
-    const struct subject_reference reference = {
-        .parent = parent_of(s, l), .table = &named, .key = &key};
-    for (uint32_t i = 0; i < l->term_count && !l->term[i].is_constant; i++) {
-        field[key.columns.count++] = l->term[i].field;
-    }
-    const int depth = l->source != NULL ? r->depth[l->source->index] : 0;
-    const int rank =
-        reference.parent != NULL ? subject_role_rank(s, &reference) : SUBJECT_RANK_VALUE;
-    subject_put(s, place, "distance", json_integer(depth * SUBJECT_RANKS + rank));
-    if (reference.parent != NULL || subject_identity_term(l) != NULL) {
-        subject_put(s, place, "owner",
-                    reference.parent != NULL ? json_true() : json_string(l->term[0].piece[0].text));
-    }
-}
-
-/* A mention that is named like an owner counts too, but only against a lookup. */
-static bool names_owner(const struct recorder *r, const struct subject_link *l, int rank)
-{
-    const struct subject_search *s = r->search;
     bool has_lookups = false;
     for (size_t i = 0; i < s->map->place_count; i++) {
         has_lookups |= s->site[i]->table == l->table && s->site[i]->root == s->site[i];
     }
-    return l->child != NULL ? !l->child->is_mention
-                            : has_lookups && (!l->is_mention || (rank == SUBJECT_RANK_NAMED &&
-                                                                 r->depth[l->parent->index] == 0));
+    return l->weight.is_owner && (l->child != NULL || has_lookups);
 }
 
 /* ---- places ---- */
@@ -306,9 +232,10 @@ static bool may_be_shared(const struct subject_search *s, const struct subject_s
 }
 
 /* The search has taken every identity of a person's item, unless somebody else has it too. */
-static void note_shared_identities(struct recorder *r, const struct subject_site *site,
-                                   const struct dr_subject_term *t)
+static void note_identities(struct recorder *r, const struct subject_site *site,
+                            const struct dr_subject_lookup *l)
 {
+    const struct dr_subject_term *t = subject_identity_term(l);
     const char *name = t->piece[0].text;
     json_t *texts = json_array();
     subject_extract(r->search, site->rows, t->field, texts);
@@ -316,6 +243,8 @@ static void note_shared_identities(struct recorder *r, const struct subject_site
         const char *text = json_string_value(json_array_get(texts, i));
         if (json_object_get(json_object_get(r->identifiers, name), text) == NULL) {
             subject_put(r->search, set_of(r, r->shared, name), text, json_true());
+        } else if (!subject_compares_key(site, l)) {
+            subject_put(r->search, set_of(r, r->bound, site->name), text, json_true());
         }
     }
     json_decref(texts);
@@ -339,7 +268,12 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
             dr_json_put(&others, t->field, json_string(t->piece[0].text));
         }
     }
-    note_shared_identities(r, site, own);
+    note_identities(r, site, l);
+    if (json_object_size(all) > 1 && subject_compares_key(site, l)) { /* even if no place uses it */
+        subject_put(r->search, json_array_get(r->gives, site->index), own->field,
+                    json_string(name_identifier(r, site, own->field)));
+        add_values(r, site->rows, own->field, own->type);
+    }
     if (is_weak) {
         subject_put(r->search, json_array_get(r->shares, site->index), own->field,
                     json_string(own->piece[0].text));
@@ -379,10 +313,16 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         put_text(r, match, column_of(r, site, t->field));
     }
     json_t *place = add_place(r, site, source != NULL ? source->rows : r->search->people, match);
-    subject_put(r->search, place, "person",
-                json_boolean(r->depth[site->index] == 0 && !site->is_mention));
-    if (r->depth[site->index] > 0 && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
-        weigh_lookup(r, site, l, place);
+    const struct subject_weight weight = site->values[l - site->place->lookup].weight;
+    const bool is_people =
+        site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
+    subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
+    if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
+        subject_put(r->search, place, "distance", json_integer(weight.distance));
+        if (weight.is_owner || subject_identity_term(l) != NULL) {
+            subject_put(r->search, place, "owner",
+                        weight.is_owner ? json_true() : json_string(l->term[0].piece[0].text));
+        }
     }
     if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
@@ -392,10 +332,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
 static void add_link(struct recorder *r, const struct subject_link *l)
 {
     struct subject_search *s = r->search;
-    const int rank = subject_role_rank(
-        s,
-        &(struct subject_reference){.parent = l->parent->table, .table = l->table, .key = l->key});
-    const bool is_owner = names_owner(r, l, rank);
+    const bool is_owner = names_owner(s, l);
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     const bool has_effect = l->child != NULL || (l->is_mention && is_deleted);
     if (l->is_repeated || !(has_effect || is_owner)) {
@@ -415,8 +352,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         subject_put(s, place, "action", json_string("keep"));
     }
     if (is_owner) {
-        subject_put(s, place, "distance",
-                    json_integer(r->depth[l->parent->index] * SUBJECT_RANKS + rank));
+        subject_put(s, place, "distance", json_integer(l->weight.distance));
         subject_put(s, place, "owner", json_true());
         subject_put(s, place, "needs_parent",
                     json_boolean(l->is_declared && !l->is_mention && is_deleted));
@@ -464,18 +400,15 @@ json_t *subject_record(struct subject_search *s)
     struct recorder r = {.search = s,
                          .identifiers = json_object(),
                          .shared = json_object(),
+                         .bound = json_object(),
                          .gives = json_array(),
                          .shares = json_array(),
-                         .depth = dr_calloc(s->site_count, sizeof(int)),
                          .places = json_array(),
                          .names = json_array(),
                          .paths = json_array()};
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
         subject_push(s, r.shares, json_object());
-    }
-    if (subject_have(s, r.depth != NULL)) {
-        measure_depths(&r);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
@@ -486,17 +419,18 @@ json_t *subject_record(struct subject_search *s)
         add_link(&r, s->link[i]);
     }
     drop_shared(&r);
-    json_t *record = !subject_ok(s) ? NULL
-                                    : json_pack("{s:I, s:o, s:o, s:O}", "people",
-                                                (json_int_t)json_array_size(s->people),
-                                                "identifiers", lists_json(r.identifiers), "shared",
-                                                lists_json(r.shared), "places", r.places);
+    json_t *record = !subject_ok(s)
+                         ? NULL
+                         : json_pack("{s:I, s:o, s:o, s:o, s:{}, s:O}", "people",
+                                     (json_int_t)json_array_size(s->people), "identifiers",
+                                     lists_json(r.identifiers), "shared", lists_json(r.shared),
+                                     "bound", lists_json(r.bound), "reused", "places", r.places);
     (void)subject_have(s, record != NULL);
     json_decref(r.identifiers);
     json_decref(r.shared);
+    json_decref(r.bound);
     json_decref(r.gives);
     json_decref(r.shares);
-    dr_free(r.depth);
     json_decref(r.places);
     json_decref(r.names);
     json_decref(r.paths);

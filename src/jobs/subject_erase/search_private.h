@@ -9,6 +9,12 @@
 #include "engine/subject/subject.h"
 #include "store/sql_table.h"
 
+/* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
+struct subject_weight {
+    int distance;
+    bool is_owner; /* another value there names another owner */
+};
+
 /* What a lookup looks for. A tuple has a text for each term. */
 struct subject_values {
     json_t *tuples;
@@ -16,6 +22,7 @@ struct subject_values {
     json_t *starts; /* the same by a key, a prefix, or the plain text around a pattern's value */
     bool has_wild_start; /* that text may stand anywhere in a key */
     size_t read;         /* tuples that an SQL table has been asked for */
+    struct subject_weight weight;
 };
 
 typedef void (*subject_take)(void *arg, json_t *row, const char *id, size_t bytes);
@@ -92,8 +99,10 @@ struct subject_link {
     bool is_declared;
     enum subject_rule rule;
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
+    bool is_unclear;  /* a mention only as long as it has no rows; then the map must decide */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
+    struct subject_weight weight;
 };
 
 struct subject_table {
@@ -267,7 +276,7 @@ enum subject_role subject_role_given(const struct subject_search *s,
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);
 /* Whether it is a nullable key, not to the people, that only the map could make an owner. */
-bool subject_role_is_aside(const struct subject_search *s, const struct subject_reference *r);
+bool subject_role_is_unclear(const struct subject_search *s, const struct subject_reference *r);
 bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
 /* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
 enum {
@@ -279,6 +288,7 @@ enum {
     SUBJECT_RANKS
 };
 int subject_role_rank(const struct subject_search *s, const struct subject_reference *r);
+int subject_field_rank(const char *name); /* the same where the people have no table */
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
@@ -322,6 +332,8 @@ const char *subject_shown_name(struct subject_search *s, const struct subject_si
 
 /* ---- record.c ---- */
 
+/* What the names of the site's identifiers begin with. */
+const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
 /* For dr_request.erasure. NULL after a failure. */
 json_t *subject_record(struct subject_search *s);
 

@@ -4,8 +4,10 @@
 
 #include "base/json_write.h"
 #include "base/unicode.h"
+#include "engine/subject/guess.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "store/outline.h"
+#include "store/values/mask.h"
 
 enum {
     VALUES_PER_STEP = 25000, /* of each kind */
@@ -49,7 +51,7 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     }
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
-        if (!subject_is_placeholder(text)) {
+        if (!subject_is_placeholder(text) && !dr_mask_is_token(text, strlen(text))) {
             kind = member(s, p->kinds, is_address ? SUBJECT_ADDRESSES : name);
             subject_put(s, member(s, kind, "values"), text, json_true());
         }
@@ -86,6 +88,13 @@ static void add_kinds(struct planner *p)
         json_object_foreach(site->is_person ? site->wanted : NULL, path, ignored)
         {
             (void)add_kind(p, site, path);
+        }
+        for (uint32_t k = 0;
+             site->table != NULL && !site->is_mention && k < site->table->column_count; k++) {
+            if (dr_guess_is_further_address(site->table->listed_name,
+                                            site->table->column[k].name)) {
+                (void)add_kind(p, site, site->table->column[k].name);
+            }
         }
         json_t *ids = site->is_person && site->action == DR_SUBJECT_DELETE && key_of(site) != NULL
                           ? add_kind(p, site, key_of(site))
@@ -196,9 +205,6 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              table);
     add_kept(p, t, site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
-    if (site->count > 0) {
-        subject_put(s, table, "exists", json_true());
-    }
     if (site->is_person && key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, key_of(site))));
