@@ -136,7 +136,11 @@ def test_children_that_inherit_or_hide_are_not_overlooked(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); INSERT INTO users VALUES (1, 1), (2, 0);"
              "CREATE TABLE log (u int REFERENCES users ON DELETE CASCADE); INSERT INTO log VALUES (1);"
              "CREATE TABLE heir () INHERITS (log); INSERT INTO heir VALUES (1)")
-    assert "heir" in site.purge(*LEFT, code=REFUSED)
+    before = site.content()
+    site.purge(*LEFT)
+    same(site.content()["heir"], [])
+    roll_back(site, before)
+    site.forget()
     site.sql("DROP TABLE heir; ALTER TABLE log ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
     for options in [], ["--keep", "log"], ["--skip-referenced"]:
         assert "log" in site.purge(*LEFT, *options, code=REFUSED)

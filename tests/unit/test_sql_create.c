@@ -28,8 +28,8 @@ static void check(const struct example *examples, size_t count)
             {.name = "rowid", .type = "INTEGER", .is_rowid = true}};
         uint32_t key = 0;
         const struct dr_sql_shape shape = {.column_count = 2, .column = column, .key = {1, &key}};
-        const struct dr_sql_create create = {&shape,    e->from,          e->to, NULL, "a\"b",
-                                             e->is_key, e->has_user_types};
+        const struct dr_sql_create create = {&shape, e->from,   e->to, NULL,
+                                             "a\"b", e->is_key, false, e->has_user_types};
         struct dr_str sql = {0};
         char expected[512];
         (void)snprintf(expected, sizeof expected,
