@@ -113,6 +113,7 @@ struct dr_sql_load {
     bool is_history;
     /* For dr_sql_look: waits for open transactions that have deleted the rows. */
     bool waits_for_writers;
+    bool is_rehearsal; /* sequences are left alone, as they are without `restore` */
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.

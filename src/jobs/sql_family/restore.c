@@ -23,6 +23,7 @@ void family_restorer_fini(struct family_restorer *x)
     }
     dr_sql_loader_destroy(x->loader);
     json_decref(x->reset_columns);
+    json_decref(x->purged);
 }
 
 static void load(struct family_restorer *x, const struct family_sections *group,
@@ -33,7 +34,8 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .restore = &x->restore,
                                   .arena = db->arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
-                                  .expects_parents = expects_parents};
+                                  .expects_parents = expects_parents,
+                                  .is_rehearsal = x->purged == NULL};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {
         const struct family_section *s = &group->at[i];
         request.part[request.part_count++] =

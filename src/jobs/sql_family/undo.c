@@ -500,6 +500,7 @@ void family_undo_open(struct family_run *r)
             family_twins_find_left(r);
         }
     }
+    r->restorer.purged = json_incref(r->state.deleted);
     r->walk.done = m->done;
     if (has_end && family_ok(db)) {
         r->walk.state = family_state_json(r);

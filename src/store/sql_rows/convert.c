@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes archived values ready for today's columns. For a column that may be converted it asks the
- * server what each value becomes. The rest of the loader then writes and expects exactly that. */
+/* Makes archived values ready for today's columns. For a retyped column it asks the server what
+ * each value becomes. The rest of the loader then writes and expects exactly that. */
 #include <inttypes.h>
+#include <regex.h>
 #include <string.h>
+
+#include <text/store/sql_rows/postgres_old_type.sql.h>
 
 #include "store/sql_rows/sql_rows_private.h"
 
@@ -13,6 +16,8 @@ struct conversion {
     const struct sql_target *target;
     uint32_t pair;
     struct sql_list items; /* of the statement at hand */
+    /* With a `type`, values get that archived type first, and are cast as by ALTER TABLE. */
+    struct dr_sql_column old;
 };
 
 void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v)
@@ -41,6 +46,35 @@ static void prepare_value(struct sql_run *r, struct sql_item *item, uint32_t pai
     }
 }
 
+/* Applies --rename-column COLUMN:OLD=NEW to the labels of an enum. */
+static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair)
+{
+    const struct sql_pair *p = &t->pair[pair];
+    const struct dr_sql_shape *shape = t->part->shape;
+    const struct dr_fit_place place = {r->load->restore->fit, shape->schema, shape->table};
+    const bool is_enum =
+        p->to->logical == DR_LOGICAL_OTHER || strcmp(p->to->base_type, "enum") == 0;
+    for (struct sql_item *item = t->item; is_enum && item < t->item + t->item_count; item++) {
+        struct dr_value v = item->state == SQL_TODO ? item->value[pair] : (struct dr_value){0};
+        const char *old = sql_rows_has_bytes(&v) && v.len > 0 ? v.data : "";
+        const char *option = sql_rows_format(r, "%s:%.*s", p->from->name, (int)v.len, old);
+        v.data = sql_rows_has_bytes(&v) ? dr_fit_column_name(&place, option) : NULL;
+        if (v.data != NULL) {
+            v.len = strlen(v.data);
+            sql_rows_set_value(r, item, pair, v);
+        }
+    }
+}
+
+/* A look rejects nothing for a cast: the row may just be missing. */
+static void reject_altered(const struct conversion *c, struct sql_item *item)
+{
+    if (c->run->is_writing || c->old.type == NULL) {
+        sql_rows_reject_altered(c->run, item, &c->target->pair[c->pair]);
+    }
+}
+
+/* Takes a number, the new value, the same in the archived form, and whether nothing is lost. */
 static enum dr_code take_converted(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
                                    DR_UNUSED struct dr_err *err)
 {
@@ -49,10 +83,10 @@ static enum dr_code take_converted(void *arg, const struct dr_value *v, DR_UNUSE
     const struct sql_pair *p = &c->target->pair[c->pair];
     struct sql_item *item = c->items.at[(size_t)v[0].i % c->items.count];
     struct dr_value value = v[1];
-    if (!p->converts) {
-        if (!sql_rows_is_equal(r, p, &item->value[c->pair], &value)) {
-            sql_rows_reject_altered(r, item, p);
-        }
+    const bool is_kept =
+        v[3].type == DR_V_INT && v[3].i != 0 && p->from->logical != DR_LOGICAL_BINARY;
+    if (!p->converts && !is_kept && !sql_rows_is_equal(r, p, &item->value[c->pair], &v[2])) {
+        reject_altered(c, item);
         return r->rc;
     }
     if (sql_rows_has_bytes(&value) && value.len > 0) {
@@ -72,12 +106,36 @@ static void add_values(struct conversion *c)
     bool is_rounded = p->to->logical == DR_LOGICAL_INTEGER && p->from->charset == NULL;
     for (size_t i = 0; i < c->items.count; i++) {
         dr_str_addf(&r->text, "%s(%zu, ", i > 0 ? "," : "", i);
-        sql_rows_add_cell(r, c->items.at[i], c->pair);
-        if (is_cast) {
+        sql_rows_add_value(r, c->target->table, c->old.type != NULL ? &c->old : p->to, p->charset,
+                           &c->items.at[i]->value[c->pair]);
+        if (is_cast && c->old.type != NULL) {
+            dr_str_addf(&r->text, "::%s", c->old.type);
+        } else if (is_cast) {
             dr_str_addf(&r->text, "%s::%s", is_rounded ? "::numeric" : "", p->to->type);
         }
         dr_str_addc(&r->text, ')');
     }
+}
+
+static bool try_on_postgres(struct conversion *c)
+{
+    struct sql_run *r = c->run;
+    const struct sql_pair *p = &c->target->pair[c->pair];
+    const struct dr_sql_column *to = p->to;
+    const bool are_floats = p->from->logical == DR_LOGICAL_FLOAT && to->logical == DR_LOGICAL_FLOAT;
+    const char *as = are_floats ? "float8" : "text";
+    sql_rows_try(r);
+    /* Without the option, no other result that depends on the zone is accepted. */
+    sql_rows_use_zone(r, c->old.type != NULL && (p->converts || to->logical == DR_LOGICAL_TEXT));
+    dr_str_addf(&r->text, "SELECT drover_n, %s, %s, drover_old::%s = %s::%s FROM (VALUES ",
+                to->read, p->converts ? "NULL" : p->read, as, to->quoted, as);
+    add_values(c);
+    dr_str_addf(&r->text, ") v (drover_n, drover_old), LATERAL (SELECT drover_old::%s) ", to->type);
+    /* Sorting converts every value before the first one is sent. */
+    dr_str_addf(&r->text, "w (%s) ORDER BY 1", to->quoted);
+    (void)sql_rows_send(r, take_converted, c);
+    sql_rows_use_zone(r, false);
+    return sql_rows_end_try(r, true);
 }
 
 /* False if the server refuses one of the values. Then no item is changed. */
@@ -85,27 +143,38 @@ static bool try_items(struct conversion *c)
 {
     struct sql_run *r = c->run;
     const struct sql_pair *p = &c->target->pair[c->pair];
-    const char *read = p->converts ? p->to->read : p->read;
     if (r->dialect == DR_SQL_POSTGRES) {
-        /* Sorting converts every value before the first one is sent. */
-        sql_rows_try(r);
-        dr_str_addf(&r->text, "SELECT drover_n, %s FROM (VALUES ", read);
-        add_values(c);
-        dr_str_addf(&r->text, ") v (drover_n, %s) ORDER BY 1", p->to->quoted);
-        (void)sql_rows_send(r, take_converted, c);
-        return sql_rows_end_try(r, true);
+        return try_on_postgres(c);
     }
+    const bool is_cast = c->old.type != NULL;
+    const bool is_text =
+        p->to->logical == DR_LOGICAL_TEXT && !dr_sql_is_listed(p->to->base_type, "enum set");
+    const char *converted = sql_rows_format(r, "drover_converted (drover_n, %s)", p->to->quoted);
     sql_rows_exec(r, "DELETE FROM drover_converted");
-    dr_str_addf(&r->text, "INSERT INTO drover_converted (drover_n, %s) VALUES ", p->to->quoted);
+    dr_str_addf(&r->text, "INSERT INTO %s VALUES ", is_cast ? "drover_archived" : converted);
     add_values(c);
+    if (is_cast) { /* ALTER TABLE itself would commit. It reads a value as the new type's kind. */
+        const bool is_number =
+            p->to->logical == DR_LOGICAL_INTEGER && c->old.logical != DR_LOGICAL_BINARY;
+        sql_rows_exec(r, "DELETE FROM drover_archived");
+        (void)sql_rows_send(r, NULL, NULL);
+        if (sql_rows_forgive(r)) {
+            return false;
+        }
+        dr_str_addf(&r->text, "INSERT INTO %s SELECT n, %s FROM drover_archived", converted,
+                    is_text     ? "CONCAT(v)"
+                    : is_number ? "v + 0"
+                                : "v");
+    }
     /* A text may be cut, as by a cast. A number is never clamped, and no word becomes ''. */
-    r->is_lenient = r->is_lenient || (p->converts && p->to->logical == DR_LOGICAL_TEXT &&
-                                      !dr_sql_is_listed(p->to->base_type, "enum set"));
+    r->is_lenient = r->is_lenient || (p->converts && is_text);
+    sql_rows_use_zone(r, is_cast);
     (void)sql_rows_send(r, NULL, NULL);
+    sql_rows_use_zone(r, false);
     if (sql_rows_forgive(r)) {
         return false;
     }
-    dr_str_addf(&r->text, "SELECT drover_n, %s FROM drover_converted", read);
+    dr_str_addf(&r->text, "SELECT drover_n, %s, %s, 0 FROM drover_converted", p->to->read, p->read);
     (void)sql_rows_send(r, take_converted, c);
     return true;
 }
@@ -128,15 +197,68 @@ static void convert_chunk(struct conversion *c, struct sql_list chunk)
                             sql_rows_format(r, "the value of column %s cannot be converted to %s",
                                             p->from->name, p->to->type));
         } else {
-            sql_rows_reject_altered(r, chunk.at[i], p);
+            reject_altered(c, chunk.at[i]);
         }
     }
 }
 
-static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pair)
+/* Whether ALTER TABLE may give a value that the new type does not read from the archived text. */
+static bool needs_cast(const struct sql_run *r, const struct sql_pair *p, const char *base_type)
+{
+    const enum dr_logical_type from = p->from->logical;
+    const enum dr_logical_type to = p->to->logical;
+    if (from == DR_LOGICAL_TEXT && !dr_sql_is_listed(base_type, "bpchar enum set")) {
+        return to == DR_LOGICAL_TIMESTAMPTZ && (p->converts || r->dialect == DR_SQL_MARIADB);
+    }
+    return from != to || (r->dialect == DR_SQL_POSTGRES && from != DR_LOGICAL_INTEGER);
+}
+
+/* The archived type is only a text from a file, so the server spells it. */
+static bool prepare_postgres_cast(struct sql_run *r, const struct sql_pair *p,
+                                  struct dr_sql_column *old)
+{
+    old->type = sql_rows_ask(r, postgres_old_type_sql, SQL_TEXTS(p->from->type));
+    if (old->type == NULL || !needs_cast(r, p, old->type)) {
+        return false;
+    }
+    old->base_type = old->type;
+    dr_str_addf(&r->text, "SELECT NULL::%s::%s LIMIT 0", old->type, p->to->type);
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
+}
+
+/* A login without temporary tables does without the cast, unless times would be shifted. */
+static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
+                                 struct dr_sql_column *old)
+{
+    static const char form[] = "^([a-z0-9]+)(\\(([0-9,]|'[^'\\]*')+\\))?( unsigned)?( zerofill)?";
+    static const char zone[] = "SELECT 'local' FROM DUAL WHERE IF(@@global.time_zone = 'SYSTEM', "
+                               "@@system_time_zone, @@global.time_zone) NOT IN ('UTC', '+00:00')";
+    regex_t pattern;
+    regmatch_t match[2];
+    if (!sql_rows_have(r, regcomp(&pattern, form, REG_EXTENDED) == 0)) {
+        return false;
+    }
+    const bool is_type = regexec(&pattern, old->type, 2, match, 0) == 0;
+    regfree(&pattern);
+    old->base_type = is_type ? sql_rows_format(r, "%.*s", (int)match[1].rm_eo, old->type) : NULL;
+    if (!is_type || !needs_cast(r, p, old->base_type)) {
+        return false;
+    }
+    sql_rows_exec(r, "DROP TEMPORARY TABLE IF EXISTS drover_archived");
+    dr_str_addf(
+        &r->text,
+        "CREATE TEMPORARY TABLE drover_archived (n INT PRIMARY KEY, v %.*s NULL) CHARSET %s",
+        (int)match[0].rm_eo, old->type, old->charset == NULL ? "utf8mb4" : old->charset);
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK ||
+           ((old->logical == DR_LOGICAL_TIMESTAMPTZ || p->to->logical == DR_LOGICAL_TIMESTAMPTZ) &&
+            sql_rows_ask(r, zone, SQL_TEXTS(NULL)) != NULL);
+}
+
+static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pair,
+                           struct dr_sql_column old)
 {
     struct sql_pair *p = &t->pair[pair];
-    struct conversion c = {.run = r, .target = t, .pair = pair};
+    struct conversion c = {.run = r, .target = t, .pair = pair, .old = old};
     struct sql_item *at[CHUNK_ITEMS];
     struct sql_list chunk = {at, 0};
     size_t bytes = 0;
@@ -164,9 +286,12 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
     if (r->sql->drop_scratch != NULL) {
         sql_rows_exec(r, r->sql->drop_scratch);
     }
-    if (p->converts) {
-        p->charset = p->to->charset;
-        p->read = p->to->read;
+    if (old.type != NULL && r->dialect == DR_SQL_MARIADB) {
+        sql_rows_exec(r, "DROP TEMPORARY TABLE drover_archived");
+    }
+    p->charset = p->to->charset;
+    p->read = p->to->read;
+    if (p->converts && old.type == NULL) {
         p->fill = NULL;
         p->is_loose = false;
         p->ignores_zeros = false;
@@ -207,6 +332,16 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
     for (uint32_t k = 0; sql_rows_ok(r) && k < t->written.count; k++) {
         uint32_t pair = t->written.at[k];
         const struct sql_pair *p = &t->pair[pair];
+        struct dr_sql_column old = *p->from;
+        if (r->load->restore != NULL &&
+            json_object_get(r->load->restore->fit, "rename_column") != NULL) {
+            rename_labels(r, t, pair);
+        }
+        if (p->is_retyped && !p->is_foreign && !r->load->is_history &&
+            ((r->dialect == DR_SQL_POSTGRES && prepare_postgres_cast(r, p, &old)) ||
+             (r->dialect == DR_SQL_MARIADB && prepare_mariadb_cast(r, p, &old)))) {
+            convert_column(r, t, pair, old);
+        }
         for (size_t i = 0; p->is_loose && i < t->item_count; i++) {
             if (t->item[i].state == SQL_TODO) {
                 prepare_value(r, &t->item[i], pair);
@@ -214,7 +349,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         }
         /* Without transactions an altered copy could not always be found and removed. */
         if (p->converts || (p->is_retyped && !t->table->is_transactional)) {
-            convert_column(r, t, pair);
+            convert_column(r, t, pair, (struct dr_sql_column){0});
         }
     }
 }

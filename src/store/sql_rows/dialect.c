@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What differs between the databases: the statements of a load. Pure. */
+#include <text/store/sql_rows/postgres_fillers.sql.h>
+#include <text/store/sql_rows/sqlite_fillers.sql.h>
+
 #include "store/sql_rows/sql_rows_private.h"
 
 static const struct sql_dialect dialects[] = {
@@ -21,6 +24,7 @@ static const struct sql_dialect dialects[] = {
             .tuples_open = "(VALUES ",
             .tuples_close = ")",
             .share_lock = " FOR KEY SHARE",
+            .fillers = postgres_fillers_sql,
         },
     [DR_SQL_SQLITE] =
         {
@@ -31,6 +35,7 @@ static const struct sql_dialect dialects[] = {
             .create_scratch =
                 "CREATE TEMP TABLE drover_converted AS SELECT 0 AS drover_n, %s FROM %s LIMIT 0",
             .drop_scratch = "DROP TABLE IF EXISTS temp.drover_converted",
+            .fillers = sqlite_fillers_sql,
         },
 };
 

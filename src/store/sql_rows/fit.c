@@ -200,7 +200,15 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
     const char *fill = dr_fit_fill(&f->place, c->name);
-    bool is_settled = fill != NULL || c->is_nullable || c->has_default;
+    const bool is_open = fill == NULL && !dr_fit_drops(&f->place, c->name);
+    const char *fillers =
+        is_open && f->run->is_writing && t->table->triggers != NULL ? f->run->sql->fillers : NULL;
+    const bool is_filled =
+        fillers != NULL &&
+        sql_rows_ask(f->run, fillers, SQL_TEXTS(t->table->quoted, c->name)) != NULL;
+    const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
+    t->has_added |= is_open;
+    t->needs_triggers |= is_filled;
     differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
                                      .column = c->name,
                                      .to = c->type,

@@ -100,8 +100,8 @@ static bool can_feed(const struct sql_run *r, struct sql_list items)
     const struct sql_target *t = items.at[0]->target;
     bool can = t->fill_count == 0 && !t->table->has_row_security;
     if (r->dialect != DR_SQL_POSTGRES) {
-        can = can && r->dialect == DR_SQL_MARIADB && !r->is_feed_off && !r->checks_itself &&
-              t->table->is_transactional && items.count >= LOAD_DATA_ITEMS_MIN;
+        can = can && r->dialect == DR_SQL_MARIADB && !r->is_feed_off && !r->is_local &&
+              !r->checks_itself && t->table->is_transactional && items.count >= LOAD_DATA_ITEMS_MIN;
     }
     for (uint32_t k = 0; can && k < t->written.count; k++) {
         can = can_feed_pair(r, &t->pair[t->written.at[k]]);
@@ -156,7 +156,13 @@ static void add_row(struct sql_run *r, const struct sql_item *item)
         bool is_rowid = t->pair[pair].to->is_rowid;
         dr_str_addc(&r->text, k == 0 ? '(' : ',');
         dr_str_add(&r->text, is_rowid ? "(SELECT " : "");
+        const struct dr_value *v = &item->value[pair];
+        const bool is_shifted = r->is_local && r->dialect == DR_SQL_MARIADB &&
+                                t->pair[pair].to->logical == DR_LOGICAL_TIMESTAMPTZ &&
+                                v->type == DR_V_TEXT && v->len > 0 && *(const char *)v->data != '0';
+        dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
         sql_rows_add_cell(r, item, pair);
+        dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
         if (is_rowid) { /* NULL, and so a new one, if it is taken */
             dr_str_addf(&r->text, " WHERE NOT EXISTS (SELECT 1 FROM %s WHERE %s = ", t->from,
                         t->pair[pair].to->quoted);
@@ -223,6 +229,25 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
     t->needs_reading = t->needs_reading || (sql_rows_ok(r) && affected != items.count);
 }
 
+/* A trigger must fill a new column in the zone in which it filled the other rows. MariaDB then
+ * takes instants as local times, and the hour that occurs twice needs a repair, which needs a key.
+ */
+static bool needs_zone(const struct sql_run *r, const struct sql_target *t)
+{
+    bool can = r->dialect == DR_SQL_POSTGRES || t->key.count > 0;
+    for (uint32_t k = 0; r->dialect == DR_SQL_MARIADB && k < t->key.count; k++) {
+        can = can && t->pair[t->key.at[k]].to->logical != DR_LOGICAL_TIMESTAMPTZ;
+    }
+    return can && t->has_added && !t->pair->is_foreign && !r->load->is_history;
+}
+
+static void insert_with_triggers(struct sql_run *r, struct sql_list items)
+{
+    sql_rows_use_zone(r, needs_zone(r, items.at[0]->target));
+    insert_into_one(r, items);
+    sql_rows_use_zone(r, false);
+}
+
 /* PostgreSQL checks foreign keys at the end of a statement, so a ring over tables needs one. */
 static void insert_together(struct sql_run *r, struct sql_list items)
 {
@@ -258,6 +283,7 @@ void sql_rows_insert(struct sql_run *r, struct sql_list items)
             insert_together(r, items);
             return;
         }
-        insert_into_one(r, (struct sql_list){items.at + from, upto - from});
+        const struct sql_list some = {items.at + from, upto - from};
+        (some.at[0]->target->fires ? insert_with_triggers : insert_into_one)(r, some);
     }
 }

@@ -11,6 +11,17 @@ enum { NUMBER_BYTES = 32, REAL_DIGITS_MIN = 15, REAL_DIGITS_MAX = 17 };
 
 static const char hex_digits[] = "0123456789abcdef";
 
+bool sql_rows_read_integer(const struct dr_value *v, int64_t *out)
+{
+    char text[NUMBER_BYTES] = "";
+    char *end = text;
+    if (sql_rows_has_bytes(v) && v->len > 0 && v->len < sizeof text) {
+        memcpy(text, v->data, v->len);
+    }
+    *out = v->type == DR_V_INT ? v->i : strtoll(text, &end, 10);
+    return v->type == DR_V_INT || (end > text && *end == '\0');
+}
+
 void sql_rows_add_integer(int64_t number, struct dr_str *out)
 {
     char text[NUMBER_BYTES];

@@ -32,12 +32,13 @@ static enum dr_restore_mode mode_of(const struct sql_run *r)
 static bool decide_triggers(struct sql_run *r)
 {
     bool has_triggers = false;
-    bool can_check = true;
+    bool may_mute = true;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
-        can_check = can_check && (t->table == NULL || t->table->can_check_itself);
+        may_mute =
+            may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));
     }
-    bool mutes = has_triggers && can_check && !r->load->is_history && sql_rows_can_mute(r);
+    bool mutes = has_triggers && may_mute && !r->load->is_history && sql_rows_can_mute(r);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         const char *firing = t->table == NULL ? NULL
                              : mutes          ? t->table->firm_triggers
@@ -258,6 +259,11 @@ static void write_all(struct sql_run *r, bool mutes)
     if (has_others) {
         write_for_good(r, sql_rows_order(r, false));
     }
+    const bool is_lasting = r->load->restore != NULL && mode_of(r) == DR_RESTORE_WRITE &&
+                            !r->load->is_rehearsal && !r->load->is_history;
+    for (struct sql_target *t = r->target; is_lasting && is_target(r, t); t++) {
+        sql_rows_advance_sequences(r, t);
+    }
 }
 
 static void remove_all(struct sql_run *r)
@@ -363,6 +369,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     struct sql_run *r = &run;
     sql_rows_run_init(r, loader, load);
     sql_rows_begin_call(loader);
+    r->is_writing = is_writing;
     bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {

@@ -40,30 +40,6 @@ void sql_rows_begin_call(struct dr_sql_loader *loader)
     }
 }
 
-/* Forgets the failure if it is about a missing table or privilege. */
-static bool forgive_absence(struct sql_run *r)
-{
-    bool is_absent = r->rc == DR_NOT_FOUND || r->rc == DR_DENIED;
-    r->rc = is_absent ? DR_OK : r->rc;
-    return is_absent;
-}
-
-/* Runs r->text, which may fail for lack of a table or a privilege. Returns that failure. */
-static enum dr_code send_optional(struct sql_run *r)
-{
-    bool is_guarded = r->dialect == DR_SQL_POSTGRES && dr_sqldb_in_transaction(r->db);
-    if (is_guarded) {
-        sql_rows_try(r);
-    }
-    (void)sql_rows_send(r, NULL, NULL);
-    enum dr_code rc = r->rc;
-    bool has_failed = forgive_absence(r);
-    if (is_guarded && sql_rows_ok(r)) {
-        (void)sql_rows_end_try(r, !has_failed);
-    }
-    return has_failed ? rc : DR_OK;
-}
-
 static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
 {
     struct dr_sql_table *t = NULL;
@@ -102,7 +78,7 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
     if (must_lock && r->sql->lock != NULL) {
         dr_str_addf(&r->text, r->sql->lock, quoted);
-        (void)send_optional(r);
+        (void)sql_rows_attempt(r, NULL, NULL);
     }
     uint64_t stamp = 0;
     if (sql_rows_ok(r)) {
@@ -129,11 +105,11 @@ void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
         return;
     }
     dr_str_addf(&r->text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
-    if (send_optional(r) == DR_DENIED) {
+    if (sql_rows_attempt(r, NULL, NULL) == DR_DENIED) {
         r->scan_end = NULL;
         sql_rows_exec(r, "SET LOCAL lock_timeout = '200ms'");
         dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE MODE", t->from);
-        (void)send_optional(r);
+        (void)sql_rows_attempt(r, NULL, NULL);
     }
 }
 
@@ -144,7 +120,7 @@ bool sql_rows_can_mute(struct sql_run *r)
     }
     dr_str_add(&r->text, "SELECT set_config('session_replication_role', "
                          "current_setting('session_replication_role'), true)");
-    return send_optional(r) == DR_OK;
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
 }
 
 void sql_rows_mute(struct sql_run *r, bool is_muted)

@@ -112,6 +112,8 @@ static void clear_statement(struct sql_run *r)
     "SET @drover_mode = @@sql_mode, "                                                              \
     "sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'"
 #define STRICT "SET sql_mode = @drover_mode"
+#define LOCAL "time_zone = @@global.time_zone"
+#define UTC "time_zone = '+00:00'"
 
 /* MariaDB's settings hold for one statement, so that no failure can leave them behind. */
 static const struct dr_sqldb_setting *choose_setting(const struct sql_run *r, bool is_query)
@@ -120,8 +122,12 @@ static const struct dr_sqldb_setting *choose_setting(const struct sql_run *r, bo
         {LENIENT, STRICT},
         {"SET foreign_key_checks = 0", "SET foreign_key_checks = 1"},
         {LENIENT ", foreign_key_checks = 0", STRICT ", foreign_key_checks = 1"},
+        {"SET " LOCAL, "SET " UTC},
+        {LENIENT ", " LOCAL, STRICT ", " UTC},
+        {"SET foreign_key_checks = 0, " LOCAL, "SET foreign_key_checks = 1, " UTC},
+        {LENIENT ", foreign_key_checks = 0, " LOCAL, STRICT ", foreign_key_checks = 1, " UTC},
     };
-    int which = r->is_lenient + 2 * r->checks_itself;
+    int which = r->is_lenient + 2 * r->checks_itself + 4 * r->is_local;
     return r->dialect != DR_SQL_MARIADB || is_query || which == 0 ? NULL : &settings[which - 1];
 }
 
@@ -195,6 +201,59 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
     return !is_refused;
 }
 
+enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
+{
+    const bool was_ok = sql_rows_ok(r);
+    const bool was_open = dr_sqldb_in_transaction(r->db);
+    const bool is_guarded = r->dialect == DR_SQL_POSTGRES && was_open;
+    if (is_guarded) {
+        sql_rows_try(r);
+    }
+    (void)sql_rows_send(r, row, arg);
+    const enum dr_code rc = r->rc;
+    if (was_ok && was_open == dr_sqldb_in_transaction(r->db) &&
+        (sql_rows_forgive(r) || rc == DR_NOT_FOUND || rc == DR_DENIED || rc == DR_INPUT ||
+         rc == DR_CONFLICT)) {
+        r->rc = DR_OK;
+    }
+    if (is_guarded && sql_rows_ok(r)) {
+        (void)sql_rows_end_try(r, rc == DR_OK);
+    }
+    return rc;
+}
+
+static enum dr_code take_text(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    if (v->type == DR_V_TEXT) {
+        dr_str_addn(arg, v->data, v->len);
+    }
+    return DR_OK;
+}
+
+const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
+{
+    struct dr_str answer = {0};
+    for (;
+         *texts != NULL && sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room));
+         texts++) {
+        r->param[r->param_count++] =
+            (struct dr_value){.type = DR_V_TEXT, .data = *texts, .len = strlen(*texts)};
+    }
+    dr_str_add(&r->text, sql);
+    (void)sql_rows_attempt(r, take_text, &answer);
+    const char *text = sql_rows_take(r, &answer);
+    return text[0] == '\0' ? NULL : text;
+}
+
+void sql_rows_use_zone(struct sql_run *r, bool is_local)
+{
+    if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
+        sql_rows_exec(r, is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
+    }
+    r->is_local = is_local;
+}
+
 /* ---- reasons ---- */
 
 void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason)
@@ -254,7 +313,9 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
         [DR_REFUSAL_NULL] = {DR_REJECT_REFUSED, "it has NULL in a NOT NULL column; give a value "
                                                 "with --fill-column COLUMN=VALUE"},
         [DR_REFUSAL_PARTITION] = {DR_REJECT_REFUSED, "the table has no partition for it"},
-        [DR_REFUSAL_VALUE] = {DR_REJECT_REFUSED, "a value does not fit the type of its column"},
+        [DR_REFUSAL_VALUE] = {DR_REJECT_REFUSED,
+                              "a value does not fit the type of its column; map a renamed enum "
+                              "label with --rename-column COLUMN:OLD=NEW"},
         [DR_REFUSAL_SIZE] = {DR_REJECT_REFUSED, "it is too large for the table or an index"},
         [DR_REFUSAL_TRIGGER] = {DR_REJECT_REFUSED, "a trigger refuses it"},
         [DR_REFUSAL_POLICY] = {DR_REJECT_REFUSED, "a row security policy refuses it"},

@@ -17,6 +17,7 @@ struct sql_dialect {
     const char *share_lock;
     /* A temporary table with a number and the column %s of the table %s. */
     const char *create_scratch, *drop_scratch;
+    const char *fillers; /* names a trigger that can be switched off, and sets a table's column */
 };
 const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
@@ -32,6 +33,7 @@ void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_colu
                           const char *charset, const struct dr_value *v, struct dr_str *sql);
 /* What a server without strict mode stores in an ENUM for an unknown word. */
 bool sql_rows_is_enum_error(const struct dr_sql_column *c, const struct dr_value *v);
+bool sql_rows_read_integer(const struct dr_value *v, int64_t *out); /* also from text */
 void sql_rows_add_integer(int64_t number, struct dr_str *out);
 void sql_rows_add_real(double number, struct dr_str *out); /* the shortest exact form */
 void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out);
@@ -74,9 +76,11 @@ struct sql_target {
     const char *names;                            /* of the written and the filled columns */
     const char *obstacle;                         /* the reason why no row can come back */
     bool is_key_enforced;
-    bool may_collide; /* different archived rows may now be equal, key and all */
-    bool has_dropped; /* archived values are left out */
-    bool fires;       /* triggers or rules will run */
+    bool may_collide;    /* different archived rows may now be equal, key and all */
+    bool has_dropped;    /* archived values are left out */
+    bool fires;          /* triggers or rules will run */
+    bool has_added;      /* the archive and the options leave a column to the server */
+    bool needs_triggers; /* to fill such a column */
     bool is_looked_at;
     bool needs_reading; /* what was written may differ from what was sent */
     struct sql_item *item;
@@ -140,6 +144,8 @@ struct sql_run {
     struct dr_value *param;
     size_t param_count, param_room, param_bytes;
     bool is_lenient; /* MariaDB runs it without strict mode */
+    bool is_local;   /* statements run in the server's time zone */
+    bool is_writing;
 
     struct sql_target *target; /* one for each part */
     uint64_t packet_bytes;
@@ -182,6 +188,13 @@ void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t 
 /* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
 uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
 void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone */
+/* Runs r->text. If the server rejects it, the run goes on, and the code is returned. */
+enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
+#define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Attempts r->text and then `sql` as one query, with parameters. Returns its text, or NULL. */
+const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
+/* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
+void sql_rows_use_zone(struct sql_run *r, bool is_local);
 void sql_rows_try(struct sql_run *r);
 /* Ends a try. False if a row made it fail: see r->refusal. It is taken back then, and unless
  * `is_wanted`. Any other failure sticks. */
@@ -308,6 +321,10 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
+
+/* ---- sequence.c ---- */
+
+void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t);
 
 /* ---- load.c ---- */
 

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moves a sequence that would give out a restored id past all ids of the table. That precedes the
+ * commit, so a crash only leaves a gap. AUTO_INCREMENT and SQLite follow an INSERT by themselves.
+ */
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include <text/store/sql_rows/postgres_sequence.sql.h>
+
+#include "store/sql_rows/sql_rows_private.h"
+
+static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair)
+{
+    const struct dr_sql_column *c = t->pair[pair].to;
+    int64_t low = INT64_MAX;
+    int64_t high = INT64_MIN;
+    for (const struct sql_item *item = t->item; item < t->item + t->item_count; item++) {
+        int64_t id = 0;
+        if (item->state == SQL_WRITTEN && sql_rows_read_integer(&item->value[pair], &id)) {
+            low = id < low ? id : low;
+            high = id > high ? id : high;
+        }
+    }
+    if (low <= high && r->dialect == DR_SQL_POSTGRES) {
+        const char *ids = sql_rows_format(r, "{%" PRId64 ",%" PRId64 "}", low, high);
+        dr_str_addf(&r->text, "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] FROM %s),",
+                    c->quoted, c->quoted, t->from);
+        (void)sql_rows_ask(r, postgres_sequence_sql, SQL_TEXTS(t->table->quoted, c->name, ids));
+    } else if (low <= high && c->default_sql[0] == 'n') { /* MariaDB ignores a step backwards */
+        const char *name = strchr(c->default_sql, '(') + 1;
+        const int bytes = (int)strlen(name) - 1;
+        dr_str_addf(
+            &r->text,
+            "SELECT CONCAT(0 + IF(increment < 0, (SELECT MIN(%s) FROM %s), (SELECT MAX(%s) FROM "
+            "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
+            ") - 1.0 * next_not_cached_value) / IF(increment, increment, 1) + cache_size >= 0",
+            c->quoted, t->from, c->quoted, t->from, bytes, name, low, high);
+        const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
+        if (end != NULL) {
+            dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);
+            (void)sql_rows_attempt(r, NULL, NULL);
+        }
+    }
+}
+
+void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t)
+{
+    for (uint32_t k = 0; r->dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
+        const char *sql = t->pair[t->written.at[k]].to->default_sql;
+        if (sql != NULL && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
+            advance(r, t, t->written.at[k]);
+        }
+    }
+}

@@ -1,0 +1,336 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""As if the rows had never left: [SEED=N] rollback_twin.py BUILD [--long] [NAME...]
+
+A twin database is never purged, and gets the same migrations, triggers and writes. After a rollback each row equals its
+twin or is listed, and the next INSERT works. With --long, a subscriber or replica must have the same rows."""
+import contextlib
+import os
+import pathlib
+import random
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "family"))
+from shop import Database, Site, SqlError, Sqlite  # noqa: E402
+from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases  # noqa: E402
+
+ZONE = os.environ["TZ"] = "America/New_York"
+BLOCKED = 9
+TABLES = ("users", "profiles", "notes")
+TIMES = ["'2024-01-01 22:00:00'", "'2024-07-01 23:30:00'", "'2024-11-03 01:30:00'"]
+# A type, its values, and the types that it may become.
+RETYPES = {
+    "postgres": [("char(8)", ["'ab'", "''"], ["text", "varchar(9)", "char(12)"]),
+                 ("boolean", ["true", "false"], ["text", "int"]),
+                 ("timestamp", TIMES, ["timestamptz", "date", "text"]),
+                 ("timestamptz", TIMES, ["timestamp", "date", "text", "timestamptz(0)", "time"]),
+                 ("date", ["'2024-03-10'"], ["timestamptz", "timestamp"]),
+                 ("text", TIMES, ["timestamptz", "varchar(30)"]),
+                 ("timestamp[]", ["'{2024-01-01 22:00}'"], ["timestamptz[]"]),
+                 ("real", ["0.1", "2.5", "1234567"], ["float8", "numeric", "int", "text"]),
+                 ("numeric(9,2)", ["2.5", "7"], ["int", "float8", "text", "numeric(9,3)"]),
+                 ("inet", ["'10.0.0.1'"], ["text"]),
+                 ("json", ["""'{"b":1,  "a":2}'"""], ["jsonb", "text"])],
+    "mariadb": [("char(8)", ["'ab'", "''"], ["text", "varchar(9)"]),
+                ("boolean", ["true", "false"], ["text", "decimal(5,2)"]),
+                ("datetime", TIMES, ["timestamp", "varchar(30)", "bigint", "datetime(3)"]),
+                ("timestamp", TIMES, ["datetime", "varchar(30)", "timestamp(3)"]),
+                ("date", ["'2024-03-10'"], ["timestamp", "datetime", "int"]),
+                ("varchar(30) CHARSET latin1", TIMES, ["timestamp", "datetime"]),
+                ("enum('5','it''s','1')", ["'5'", "'1'"], ["int", "varchar(9)"]),
+                ("int(5) zerofill", ["1", "2"], ["varchar(9)", "bigint", "enum('2','1')"]),
+                ("float", ["0.1", "2.5"], ["double", "varchar(30)", "decimal(12,9)", "int"]),
+                ("decimal(9,2)", ["2.5", "7"], ["int", "double", "varchar(20)"])],
+    "sqlite": [("text", ["'007'", "'7'", "'x'"], ["int", "real"]),
+               ("real", ["0.1", "2"], ["text", "int"]),
+               ("boolean", ["true", "false"], ["text"])]}
+SERIAL = {"postgres": "serial PRIMARY KEY", "mariadb": "int AUTO_INCREMENT PRIMARY KEY",
+          "sqlite": "integer PRIMARY KEY AUTOINCREMENT"}
+
+
+class TwinSite(Site):
+    def __init__(self, kind, folder):
+        options = (["-c", f"timezone={ZONE}", "-c", "wal_level=logical", "-c", "wal_retrieve_retry_interval=50"]
+                   if kind == "postgres" else
+                   ["--log-bin=log", "--server-id=1", "--binlog-format=ROW", "--log-bin-trust-function-creators=1"])
+        super().__init__(os.path.abspath(f"{sys.argv[1]}/drover"), kind, folder, options)
+        self.replica = self.second = None
+        if kind == "sqlite":
+            pathlib.Path(folder, "twin.db").touch()
+            self.twin = Sqlite(f"{folder}/twin.db")
+            self.twin.query("PRAGMA synchronous = OFF")
+            return
+        user = "postgres" if kind == "postgres" else "root"
+        self.admin = self.server.connect(user)
+        if IS_LONG:
+            self.second = Database(kind, f"{folder}/replica", options if kind == "postgres" else ["--server-id=2"])
+            self.replica = self.second.connect(user)
+            self.attach_replica()
+        self.admin.query("CREATE DATABASE twin" + " CHARSET utf8mb4" * (kind in INNODB))
+        self.twin = type(self.admin)(self.server.port, "twin", user, self.server.password, 900)
+
+    def attach_replica(self):
+        if self.kind == "postgres":
+            self.admin.query("CREATE PUBLICATION everything FOR ALL TABLES")
+            return
+        is_mysql = self.kind == "mysql"
+        file, position = self.admin.query("SHOW BINARY LOG STATUS" if is_mysql else "SHOW MASTER STATUS")[0][:2]
+        source = (f"MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {self.server.port}, MASTER_USER = 'root', "
+                  f"MASTER_PASSWORD = '{self.server.password}', MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {position}")
+        self.replica.query(f"CHANGE REPLICATION {source.replace('MASTER', 'SOURCE')}, GET_SOURCE_PUBLIC_KEY = 1"
+                           if is_mysql else f"CHANGE {source}")
+        self.replica.query("START REPLICA")
+
+    @contextlib.contextmanager
+    def subscribed(self):
+        """PostgreSQL does not replicate definitions, so its subscriber is attached after the migrations."""
+        is_wanted = self.replica and self.kind == "postgres"
+        if is_wanted:
+            for table in TABLES:
+                columns = self.db.query("SELECT attname || ' ' || format_type(atttypid, atttypmod) FROM pg_attribute "
+                                        f"WHERE attrelid = '{table}'::regclass AND attnum > 0 ORDER BY attnum")
+                self.replica.query(f"DROP TABLE IF EXISTS {table}")
+                self.replica.query(f"CREATE TABLE {table} ({', '.join(c for c, in columns)}, PRIMARY KEY (id))")
+            self.replica.query(f"CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port={self.server.port} dbname=drover "
+                               f"user=postgres password={self.server.password}' PUBLICATION everything")
+        try:
+            self.await_replica()
+            yield
+            self.await_replica()
+        finally:
+            if is_wanted:
+                self.replica.query("DROP SUBSCRIPTION s")
+
+    def await_replica(self):
+        deadline = time.monotonic() + 60
+        while self.replica:
+            with contextlib.suppress(SqlError):
+                if read(self.replica) == read(self.db):
+                    return
+            assert time.monotonic() < deadline, "the replica is not current"
+            time.sleep(0.02)
+
+    def close(self):
+        if self.second:
+            self.second.stop()
+        super().close()
+
+    def trigger(self, name, when, table, body):
+        head = f"CREATE TRIGGER {name} {when} ON {table} FOR EACH ROW"
+        if self.kind != "postgres":
+            return [f"{head} BEGIN {body}; END"]
+        return [f"CREATE OR REPLACE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN {body}; "
+                "RETURN NEW; END$$", f"{head} EXECUTE FUNCTION {name}()"]
+
+    def filler(self, table, column, value):
+        if self.kind == "sqlite":
+            return self.trigger(f"fill_{table}", "AFTER INSERT", table,
+                                f"UPDATE {table} SET {column} = {value} WHERE id = NEW.id")
+        return self.trigger(f"fill_{table}", "BEFORE INSERT", table,
+                            "SET " * (self.kind in INNODB) + f"NEW.{column} = {value}")
+
+    def each(self, statements):
+        for statement in statements:
+            self.db.query(statement)
+
+    def privileged(self, is_wanted=True):
+        return self.may_skip_checks() if is_wanted and self.kind == "postgres" else contextlib.nullcontext()
+
+
+def read(db):
+    return {(table, int(row[0])): tuple(row) for table in TABLES for row in db.query(f"SELECT * FROM {table}")}
+
+
+class Trial:
+    """Seeds 0 and 1 get every change, without and with children. Other seeds draw theirs."""
+
+    def __init__(self, site, seed):
+        self.site, self.seed, self.draw = site, seed, random.Random(seed)
+        self.with_children = seed % 2 == 1
+        self.types = [(old, values, new) for old, values, news in RETYPES[site.dialect] for new in news]
+        self.types = self.types if seed < 2 else self.draw.sample(self.types, self.draw.randint(1, 2))
+
+    def maybe(self):
+        return self.seed < 2 or self.draw.random() < 0.6
+
+    def both(self, *statements):
+        for statement in statements:
+            self.site.db.query(statement)
+            self.site.twin.query(statement)
+
+    def create(self):
+        site, serial = self.site, SERIAL[self.site.dialect]
+        self.both(*(f"DROP TABLE IF EXISTS {table}" for table in reversed(TABLES)))
+        columns = ", ".join(f"c{n} {old} NULL" for n, (old, _, _) in enumerate(self.types))
+        self.both(f"CREATE TABLE users (id {serial}, due int, seen timestamp{'tz' * (site.kind == 'postgres')} NULL, {columns})")
+        for parent, table in zip(TABLES, TABLES[1:]):
+            key = f", FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {self.draw.choice(['CASCADE', 'RESTRICT'])}"
+            self.both(f"CREATE TABLE {table} (id {serial}, parent int, body text{key * self.with_children})",
+                      f"CREATE {'UNIQUE' * (table == 'profiles' and self.maybe())} INDEX by_{parent} ON {table} (parent)")
+        for n in range(1, 9):
+            values = ", ".join(self.draw.choice([*values, *values, "NULL"]) for _, values, _ in self.types)
+            self.both(f"INSERT INTO users VALUES ({n}, {int(n > 3)}, {self.draw.choice(TIMES)}, {values})",
+                      f"INSERT INTO profiles (parent, body) VALUES ({n}, 'real')",
+                      "INSERT INTO notes (parent, body) VALUES " + ",".join([f"({n}, 'real')"] * self.draw.randint(1, 6)))
+
+    def retype(self):
+        columns = [(f"c{n}", new) for n, (_, _, new) in enumerate(self.types)]
+        if self.site.kind != "sqlite":
+            form = "MODIFY {0} {1} NULL" if self.site.kind in INNODB else "ALTER {0} TYPE {1} USING {0}::{1}"
+            self.both("ALTER TABLE users " + ", ".join(form.format(*column) for column in columns))
+            return
+        for name, new in columns:
+            self.both(f"ALTER TABLE users ADD fresh {new}", f"UPDATE users SET fresh = {name}",
+                      f"ALTER TABLE users DROP {name}", f"ALTER TABLE users RENAME fresh TO {name}")
+
+    def migrate(self):
+        site = self.site
+        self.retype()
+        self.both("UPDATE profiles SET body = 'edited' WHERE id < 3", "DELETE FROM notes WHERE parent = 2",
+                  "INSERT INTO users (id, due) VALUES (-1, 0)")
+        if self.maybe():
+            self.both("ALTER TABLE users ADD day date DEFAULT '2000-01-01'", "UPDATE users SET day = date(seen)",
+                      *site.filler("users", "day", "date(NEW.seen)"))
+        site.db.query({"postgres": "SELECT setval('users_id_seq', max(id)) FROM users",
+                       "mariadb": "ALTER TABLE users AUTO_INCREMENT = 1",
+                       "sqlite": "UPDATE sqlite_sequence SET seq = 3 WHERE name = 'users'"}[site.dialect])
+
+    def run(self, *words, **env):
+        process = self.site.start(*words, "--yes", **env)
+        self.errors = process.communicate(timeout=600)[1]
+        return process.returncode
+
+    def compare(self, listed=()):
+        rows, twins = read(self.site.db), read(self.site.twin)
+        for key in rows.keys() | twins.keys():
+            wanted = None if key in listed else twins.get(key)
+            assert rows.get(key) == wanted, f"{key}: {rows.get(key)}\nwanted {wanted}\n{self.errors[-900:]}"
+
+    def put_back(self):
+        options = [word for n in range(len(self.types)) for word in ("--convert-column", f"c{n}")]
+        if self.seed > 1 and self.draw.random() < 0.2:
+            assert self.run("restore", "1", "--key", "5", *options) == 0, self.errors
+        elif self.seed > 1:
+            code = self.run("rollback", "1")
+            listed = {(line["table"].split(".")[-1], line["key"]["id"]) for line in self.site.listed()}
+            assert code == (BLOCKED if listed else 0), self.errors
+            self.compare(listed)
+        if self.maybe():
+            point = "family.committed" if self.with_children else "restore.after"
+            self.run("rollback", "1", *options, DROVER_FAULT=f"{point}@{self.draw.randint(1, 2)}=kill")
+        assert self.run("rollback", "1", *options) == 0, self.errors
+        self.compare()
+
+    def play(self):
+        self.create()
+        self.site.purge("--table", "users", "--where", "due = 1", "--allow-scan", "--batch-min", "1", "--batch-max",
+                        self.draw.choice(["3", "50"]), *["--with-children"] * self.with_children)
+        self.migrate()
+        with self.site.privileged(self.maybe()), self.site.subscribed():
+            self.put_back()
+            self.site.db.query("INSERT INTO users (due) VALUES (0)")
+
+
+@case(*ALL)
+def test_each_row_equals_its_twin(site):
+    failures = []
+    for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else range(50 if IS_LONG else 3):
+        site.forget()
+        trial = Trial(site, seed)
+        try:
+            trial.play()
+        except (AssertionError, SqlError) as error:
+            failures.append(f"SEED={seed} {trial.types[:2]}: {error}")
+    site.tables = list(TABLES)
+    assert not failures, "\n".join(failures)
+
+
+@case("postgres")
+def test_casts_without_loss_need_no_option(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY, a char(8), b bool, c bool); INSERT INTO t VALUES (1, 'ab', true, true), "
+             "(2, 'ab', true, true)")
+    site.purge("--table", "t", "--where", "id = 1")
+    site.sql("ALTER TABLE t ALTER a TYPE text, ALTER b TYPE text, ALTER c TYPE smallint USING c::int")
+    site.drover("rollback", "1", "--yes")
+    assert list(map(tuple, site.sql("SELECT a, b, c FROM t"))) == [("ab", "true", "1")] * 2
+
+
+@case("sqlite", "postgres")
+def test_the_user_chooses_who_fills_a_new_column(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
+    site.purge("--table", "t", "--where", "id = 1")
+    site.each(["ALTER TABLE t ADD wide int DEFAULT 0", *site.filler("t", "wide", "NEW.id")])
+    with site.privileged():
+        assert "fill_t" in site.drover("rollback", "1", "--dry-run", "--json")
+        site.drover("rollback", "1", "--yes", "--drop-column", "wide")
+    assert site.numbers("SELECT wide FROM t") == [0, 0]
+
+
+@case(*ALL)
+def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+             "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2), (3), (4); INSERT INTO c VALUES (1, 1), (2, 2), (3, 3)")
+    for n in (1, 2, 3):
+        site.purge("--table", "p", "--where", f"id = {n}", "--with-children")
+    site.each(["ALTER TABLE p ADD wide int", *site.filler("p", "wide", "NEW.id"),
+               "INSERT INTO c VALUES (11, NULL), (12, NULL), (13, NULL)",
+               *site.trigger("adopt", "AFTER INSERT", "p", "UPDATE c SET p = 1 WHERE id = 11 AND NEW.id = 1; "
+                             "DELETE FROM c WHERE id = 12 AND NEW.id = 2; INSERT INTO c VALUES (20 + NEW.id, NEW.id)")])
+    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "2", "--yes")
+    site.each(site.trigger("leaving", "AFTER DELETE", "c", "DELETE FROM p WHERE id = 4"))
+    site.drover("rollback", "3", "--yes")
+    assert {1, 2, 3, 11, 13, 22} <= set(site.numbers("SELECT id FROM c"))
+    assert site.numbers("SELECT id FROM p") == [1, 2, 3, 4]
+
+
+@case("mariadb", long=SERVERS)
+def test_a_triggers_row_that_cannot_be_deleted_stays(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+             "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1)")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children")
+    site.sql("CREATE TABLE g (c int REFERENCES c (id))")
+    site.each(site.trigger("welcome", "AFTER INSERT", "p", "INSERT INTO c VALUES (9, NEW.id); INSERT INTO g VALUES (9)"))
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT id FROM c") == [1, 9]
+
+
+@case("postgres", "mariadb")
+def test_sequences_move_only_forward_and_only_in_a_rollback(site):
+    def following():
+        return [site.numbers(f"SELECT {call.format(name)}")[0] for name in ("up", "down", "ahead")]
+    call = "nextval('{}')" if site.kind == "postgres" else "nextval({})"
+    site.sql("CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT BY -1; CREATE SEQUENCE ahead START WITH 900;"
+             f"CREATE TABLE t (id int DEFAULT {call.format('up')} PRIMARY KEY, a int DEFAULT {call.format('down')},"
+             f"b int DEFAULT {call.format('ahead')}); INSERT INTO t VALUES (4999, -50, 7), (5000, -1, 1)")
+    site.purge("--table", "t", "--where", "id < 5000", "--with-children")
+    site.drover("rollback", "1", "--dry-run")
+    assert following() == [1, -1, 900]
+    site.drover("rollback", "1", "--yes")
+    assert following() == [5001, -51, 901]
+
+
+@case("postgres")
+def test_a_restarted_identity_ends_above_the_ids(site):
+    site.sql("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int); INSERT INTO t (a) VALUES (0), (1), (1)")
+    site.purge("--table", "t", "--where", "id > 1")
+    site.sql("ALTER TABLE t ALTER id RESTART WITH 2")
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("INSERT INTO t (a) VALUES (0) RETURNING id") == [4]
+
+
+@case(*SERVERS)
+def test_a_renamed_label_can_be_mapped(site):
+    is_postgres = site.kind == "postgres"
+    labels = "enum('old', 'kept')"
+    site.sql(f"CREATE TYPE mood AS {labels};" * is_postgres + f"CREATE TABLE t (id int PRIMARY KEY, a {'mood' if is_postgres else labels});"
+             "INSERT INTO t VALUES (1, 'old'), (2, 'kept'), (3, 'kept')")
+    site.purge("--table", "t", "--where", "id < 3")
+    site.sql("ALTER TYPE mood RENAME VALUE 'old' TO 'new'" if is_postgres else "ALTER TABLE t MODIFY a enum('new', 'kept')")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
+    site.drover("rollback", "1", "--yes", "--rename-column", "t.a:old=new")
+    assert [row[0] for row in site.sql("SELECT a FROM t ORDER BY id")] == ["new", "kept", "kept"]
+
+
+sys.exit(run_cases(TwinSite))
