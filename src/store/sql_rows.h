@@ -114,6 +114,9 @@ struct dr_sql_load {
     /* For dr_sql_look: waits for open transactions that have deleted the rows. */
     bool waits_for_writers;
     bool is_rehearsal; /* sequences are left alone, as they are without `restore` */
+    /* {"[schema.]table": rows} as archived, or NULL: the tables whose rows follow their parents
+     * from the archive. The children that a trigger makes there for a written row are deleted. */
+    json_t *purged;
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.

@@ -77,7 +77,8 @@ class TwinSite(Site):
         is_mysql = self.kind == "mysql"
         file, position = self.admin.query("SHOW BINARY LOG STATUS" if is_mysql else "SHOW MASTER STATUS")[0][:2]
         source = (f"MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {self.server.port}, MASTER_USER = 'root', "
-                  f"MASTER_PASSWORD = '{self.server.password}', MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {position}")
+                  f"MASTER_PASSWORD = '{self.server.password}', MASTER_LOG_FILE = '{file}', "
+                  f"MASTER_LOG_POS = {position}")
         self.replica.query(f"CHANGE REPLICATION {source.replace('MASTER', 'SOURCE')}, GET_SOURCE_PUBLIC_KEY = 1"
                            if is_mysql else f"CHANGE {source}")
         self.replica.query("START REPLICA")
@@ -92,7 +93,8 @@ class TwinSite(Site):
                                         f"WHERE attrelid = '{table}'::regclass AND attnum > 0 ORDER BY attnum")
                 self.replica.query(f"DROP TABLE IF EXISTS {table}")
                 self.replica.query(f"CREATE TABLE {table} ({', '.join(c for c, in columns)}, PRIMARY KEY (id))")
-            self.replica.query(f"CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port={self.server.port} dbname=drover "
+            self.replica.query(f"CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 "
+                               f"port={self.server.port} dbname=drover "
                                f"user=postgres password={self.server.password}' PUBLICATION everything")
         try:
             self.await_replica()
@@ -163,16 +165,20 @@ class Trial:
         site, serial = self.site, SERIAL[self.site.dialect]
         self.both(*(f"DROP TABLE IF EXISTS {table}" for table in reversed(TABLES)))
         columns = ", ".join(f"c{n} {old} NULL" for n, (old, _, _) in enumerate(self.types))
-        self.both(f"CREATE TABLE users (id {serial}, due int, seen timestamp{'tz' * (site.kind == 'postgres')} NULL, {columns})")
+        self.both(f"CREATE TABLE users (id {serial}, due int, "
+                  f"seen timestamp{'tz' * (site.kind == 'postgres')} NULL, {columns})")
         for parent, table in zip(TABLES, TABLES[1:]):
-            key = f", FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {self.draw.choice(['CASCADE', 'RESTRICT'])}"
+            rule = self.draw.choice(["CASCADE", "RESTRICT"])
+            key = f", FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {rule}"
             self.both(f"CREATE TABLE {table} (id {serial}, parent int, body text{key * self.with_children})",
-                      f"CREATE {'UNIQUE' * (table == 'profiles' and self.maybe())} INDEX by_{parent} ON {table} (parent)")
+                      f"CREATE {'UNIQUE' * (table == 'profiles' and self.maybe())} INDEX by_{parent} "
+                      f"ON {table} (parent)")
         for n in range(1, 9):
             values = ", ".join(self.draw.choice([*values, *values, "NULL"]) for _, values, _ in self.types)
             self.both(f"INSERT INTO users VALUES ({n}, {int(n > 3)}, {self.draw.choice(TIMES)}, {values})",
                       f"INSERT INTO profiles (parent, body) VALUES ({n}, 'real')",
-                      "INSERT INTO notes (parent, body) VALUES " + ",".join([f"({n}, 'real')"] * self.draw.randint(1, 6)))
+                      "INSERT INTO notes (parent, body) VALUES "
+                      + ",".join([f"({n}, 'real')"] * self.draw.randint(1, 6)))
 
     def retype(self):
         columns = [(f"c{n}", new) for n, (_, _, new) in enumerate(self.types)]
@@ -192,6 +198,12 @@ class Trial:
         if self.maybe():
             self.both("ALTER TABLE users ADD day date DEFAULT '2000-01-01'", "UPDATE users SET day = date(seen)",
                       *site.filler("users", "day", "date(NEW.seen)"))
+        if self.with_children and self.maybe():
+            values = self.draw.choice(["(parent) VALUES (NEW.id)", "(id, parent) VALUES (NEW.id, NEW.id)"])
+            self.both(*site.trigger("welcome", "AFTER INSERT", "users", f"INSERT INTO profiles {values}"))
+            if site.server and self.maybe():
+                self.both(*site.trigger("hint", "AFTER INSERT", "profiles",
+                                        "INSERT INTO notes (parent) VALUES (NEW.id)"))
         site.db.query({"postgres": "SELECT setval('users_id_seq', max(id)) FROM users",
                        "mariadb": "ALTER TABLE users AUTO_INCREMENT = 1",
                        "sqlite": "UPDATE sqlite_sequence SET seq = 3 WHERE name = 'users'"}[site.dialect])
@@ -248,7 +260,8 @@ def test_each_row_equals_its_twin(site):
 
 @case("postgres")
 def test_casts_without_loss_need_no_option(site):
-    site.sql("CREATE TABLE t (id int PRIMARY KEY, a char(8), b bool, c bool); INSERT INTO t VALUES (1, 'ab', true, true), "
+    site.sql("CREATE TABLE t (id int PRIMARY KEY, a char(8), b bool, c bool); "
+             "INSERT INTO t VALUES (1, 'ab', true, true), "
              "(2, 'ab', true, true)")
     site.purge("--table", "t", "--where", "id = 1")
     site.sql("ALTER TABLE t ALTER a TYPE text, ALTER b TYPE text, ALTER c TYPE smallint USING c::int")
@@ -270,7 +283,8 @@ def test_the_user_chooses_who_fills_a_new_column(site):
 @case(*ALL)
 def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
-             "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2), (3), (4); INSERT INTO c VALUES (1, 1), (2, 2), (3, 3)")
+             "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2), (3), (4); "
+             "INSERT INTO c VALUES (1, 1), (2, 2), (3, 3)")
     for n in (1, 2, 3):
         site.purge("--table", "p", "--where", f"id = {n}", "--with-children")
     site.each(["ALTER TABLE p ADD wide int", *site.filler("p", "wide", "NEW.id"),
@@ -291,7 +305,8 @@ def test_a_triggers_row_that_cannot_be_deleted_stays(site):
              "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1)")
     site.purge("--table", "p", "--where", "id = 1", "--with-children")
     site.sql("CREATE TABLE g (c int REFERENCES c (id))")
-    site.each(site.trigger("welcome", "AFTER INSERT", "p", "INSERT INTO c VALUES (9, NEW.id); INSERT INTO g VALUES (9)"))
+    site.each(site.trigger("welcome", "AFTER INSERT", "p",
+                           "INSERT INTO c VALUES (9, NEW.id); INSERT INTO g VALUES (9)"))
     site.drover("rollback", "1", "--yes")
     assert site.numbers("SELECT id FROM c") == [1, 9]
 
@@ -313,7 +328,8 @@ def test_sequences_move_only_forward_and_only_in_a_rollback(site):
 
 @case("postgres")
 def test_a_restarted_identity_ends_above_the_ids(site):
-    site.sql("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int); INSERT INTO t (a) VALUES (0), (1), (1)")
+    site.sql("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int); "
+             "INSERT INTO t (a) VALUES (0), (1), (1)")
     site.purge("--table", "t", "--where", "id > 1")
     site.sql("ALTER TABLE t ALTER id RESTART WITH 2")
     site.drover("rollback", "1", "--yes")
@@ -324,10 +340,12 @@ def test_a_restarted_identity_ends_above_the_ids(site):
 def test_a_renamed_label_can_be_mapped(site):
     is_postgres = site.kind == "postgres"
     labels = "enum('old', 'kept')"
-    site.sql(f"CREATE TYPE mood AS {labels};" * is_postgres + f"CREATE TABLE t (id int PRIMARY KEY, a {'mood' if is_postgres else labels});"
+    site.sql(f"CREATE TYPE mood AS {labels};" * is_postgres
+             + f"CREATE TABLE t (id int PRIMARY KEY, a {'mood' if is_postgres else labels});"
              "INSERT INTO t VALUES (1, 'old'), (2, 'kept'), (3, 'kept')")
     site.purge("--table", "t", "--where", "id < 3")
-    site.sql("ALTER TYPE mood RENAME VALUE 'old' TO 'new'" if is_postgres else "ALTER TABLE t MODIFY a enum('new', 'kept')")
+    site.sql("ALTER TYPE mood RENAME VALUE 'old' TO 'new'" if is_postgres
+             else "ALTER TABLE t MODIFY a enum('new', 'kept')")
     site.drover("rollback", "1", "--yes", code=BLOCKED)
     site.drover("rollback", "1", "--yes", "--rename-column", "t.a:old=new")
     assert [row[0] for row in site.sql("SELECT a FROM t ORDER BY id")] == ["new", "kept", "kept"]

@@ -38,6 +38,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .is_rehearsal = x->purged == NULL};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {
         const struct family_section *s = &group->at[i];
+        request.purged = s->children != NULL ? x->purged : request.purged;
         request.part[request.part_count++] =
             (struct dr_sql_part){&s->shape, s->row, s->row == NULL ? 0 : s->count};
     }

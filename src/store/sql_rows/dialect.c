@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What differs between the databases: the statements of a load. Pure. */
+#include <text/store/sql_rows/postgres_changes.sql.h>
 #include <text/store/sql_rows/postgres_fillers.sql.h>
 #include <text/store/sql_rows/sqlite_fillers.sql.h>
 
@@ -16,6 +17,8 @@ static const struct sql_dialect dialects[] = {
             .create_scratch = "CREATE TEMPORARY TABLE drover_converted (drover_n INT PRIMARY KEY) "
                               "SELECT 0 AS drover_n, %s FROM %s LIMIT 0",
             .drop_scratch = "DROP TEMPORARY TABLE IF EXISTS drover_converted",
+            .changes =
+                "SHOW SESSION STATUS WHERE Variable_name IN ('Handler_update', 'Handler_delete')",
         },
     [DR_SQL_POSTGRES] =
         {
@@ -25,6 +28,7 @@ static const struct sql_dialect dialects[] = {
             .tuples_close = ")",
             .share_lock = " FOR KEY SHARE",
             .fillers = postgres_fillers_sql,
+            .changes = postgres_changes_sql,
         },
     [DR_SQL_SQLITE] =
         {
@@ -36,6 +40,7 @@ static const struct sql_dialect dialects[] = {
                 "CREATE TEMP TABLE drover_converted AS SELECT 0 AS drover_n, %s FROM %s LIMIT 0",
             .drop_scratch = "DROP TABLE IF EXISTS temp.drover_converted",
             .fillers = sqlite_fillers_sql,
+            .changes = "SELECT 0",
         },
 };
 

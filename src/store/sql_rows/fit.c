@@ -42,6 +42,19 @@ static struct sql_known *find_renamed(struct fitting *f, const char *name, bool 
     return is_possible ? sql_rows_know(f->run, schema, dot + 1, must_lock) : NULL;
 }
 
+const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
+                                               const char *table)
+{
+    const char *dot = r->dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
+    schema = dot == NULL ? schema : sql_rows_format(r, "%.*s", (int)(dot - table), table);
+    const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
+    struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table}};
+    const char *name = dr_fit_table_name(&f.place);
+    const struct sql_known *k = name == NULL ? NULL : find_renamed(&f, name, false);
+    k = k != NULL ? k : sql_rows_know(r, shape.schema, shape.table, false);
+    return k == NULL ? NULL : k->table;
+}
+
 static void find_table(struct fitting *f, bool must_lock)
 {
     struct sql_target *t = f->target;

@@ -243,9 +243,19 @@ static bool needs_zone(const struct sql_run *r, const struct sql_target *t)
 
 static void insert_with_triggers(struct sql_run *r, struct sql_list items)
 {
-    sql_rows_use_zone(r, needs_zone(r, items.at[0]->target));
-    insert_into_one(r, items);
-    sql_rows_use_zone(r, false);
+    const bool has_children = json_object_size(r->load->purged) > 0;
+    while (sql_rows_ok(r) && items.count > 0) {
+        const struct sql_list some =
+            has_children && !r->has_rings ? sql_rows_first_keys(items) : items;
+        const int64_t changes = has_children ? sql_rows_watch_offspring(r, some) : -1;
+        sql_rows_use_zone(r, needs_zone(r, some.at[0]->target));
+        insert_into_one(r, some);
+        sql_rows_use_zone(r, false);
+        if (changes >= 0 && sql_rows_ok(r)) {
+            sql_rows_delete_offspring(r, some, changes);
+        }
+        items = (struct sql_list){items.at + some.count, items.count - some.count};
+    }
 }
 
 /* PostgreSQL checks foreign keys at the end of a statement, so a ring over tables needs one. */

@@ -18,6 +18,7 @@ struct sql_dialect {
     /* A temporary table with a number and the column %s of the table %s. */
     const char *create_scratch, *drop_scratch;
     const char *fillers; /* names a trigger that can be switched off, and sets a table's column */
+    const char *changes; /* numbers whose sum grows with each updated or deleted row */
 };
 const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
@@ -238,6 +239,9 @@ void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
 
 /* Finds the table of t->part, pairs the columns, and reports the differences. */
 void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock);
+/* Today's table for an archived name, which may have a schema of its own; or NULL. */
+const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
+                                               const char *table);
 /* The index of the pair that leads to the column, or -1. */
 int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
 
@@ -321,6 +325,13 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
+
+/* ---- offspring.c ---- */
+
+/* Before and after the INSERT of items of one table. Unless the first returns -1, the second takes
+ * its result. */
+int64_t sql_rows_watch_offspring(struct sql_run *r, struct sql_list items);
+void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes);
 
 /* ---- sequence.c ---- */
 

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes the children that a trigger has just made for restored rows, because the archive has the
+ * real ones. It happens in the parents' transaction, so nothing has to be remembered.
+ *
+ * No other session can refer to the parents yet. So a child is the trigger's own if none was there
+ * before the INSERT, and the INSERT has not updated or moved a row. In doubt the children stay. */
+#include <string.h>
+
+#include <text/store/sql_rows/sqlite_changers.sql.h>
+
+#include "store/sql_rows/sql_rows_private.h"
+
+enum { BRANCHES_MAX = 100 };
+
+/* The rows of a table that meet a condition. */
+struct branch {
+    const struct dr_sql_table *table;
+    const char *rows; /* "TABLE WHERE ..." */
+};
+
+struct tree {
+    struct branch at[BRANCHES_MAX]; /* parents first */
+    size_t count;
+    bool is_doubtful;
+};
+
+static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    int64_t *sum = arg;
+    int64_t number = 0;
+    *sum = sql_rows_read_integer(&v[count - 1], &number) ? (*sum < 0 ? 0 : *sum) + number : -1;
+    return DR_OK;
+}
+
+/* The sum of a query's last column; -1 if that is not known. */
+static int64_t read_sum(struct sql_run *r, const char *sql, const char *rest)
+{
+    int64_t sum = -1;
+    dr_str_addf(&r->text, "%s%s", sql, rest);
+    return sql_rows_attempt(r, add_number, &sum) == DR_OK ? sum : -1;
+}
+
+static void add_names(const struct dr_sql_foreign_key *k, const char **name, struct dr_str *sql)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        dr_str_add(sql, i > 0 ? ", " : "");
+        dr_sql_quote_name(sql, name[i]);
+    }
+}
+
+/* The values to which the key refers. NULL, which matches nothing, for a column that is new. */
+static void add_parents(const struct dr_sql_foreign_key *k, struct sql_list items,
+                        struct dr_str *sql)
+{
+    const struct sql_target *t = items.at[0]->target;
+    for (size_t n = 0; n < items.count; n++) {
+        for (uint32_t i = 0; i < k->columns.count; i++) {
+            const int at = sql_rows_pair_of(t, dr_sql_table_column(t->table, k->parent_column[i]));
+            dr_str_add(sql, i > 0 ? "," : n > 0 ? "),(" : "(");
+            if (at < 0) {
+                dr_str_add(sql, "NULL");
+            } else {
+                sql_rows_add_literal(t->table, t->pair[at].to, t->pair[at].charset,
+                                     &items.at[n]->value[at], sql);
+            }
+        }
+    }
+    dr_str_addc(sql, ')');
+}
+
+/* MariaDB lets a key refer to values that several rows share, which proves nothing here. */
+static bool names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent)
+{
+    bool is_unique = false;
+    for (uint32_t n = 0; !is_unique && n < parent->unique_count; n++) {
+        const struct dr_sql_columns *u = &parent->unique[n].columns;
+        is_unique = u->count <= k->columns.count;
+        for (uint32_t i = 0; is_unique && parent->dialect == DR_SQL_MARIADB && i < u->count; i++) {
+            is_unique =
+                dr_sql_table_column(parent, k->parent_column[i]) == &parent->column[u->at[i]];
+        }
+    }
+    return is_unique && strcmp(k->parent_table, parent->listed_name) == 0 &&
+           strcmp(k->parent_schema, parent->schema) == 0;
+}
+
+/* Adds the children in purged tables: of the rows of `parent`, or without those of the items. */
+static void find_children(struct sql_run *r, struct branch parent, struct sql_list items,
+                          struct tree *tree)
+{
+    const char *name;
+    const char *schema = items.at[0]->target->part->shape->schema;
+    json_t *count;
+    json_object_foreach(r->load->purged, name, count)
+    {
+        const struct dr_sql_table *t =
+            json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : NULL;
+        for (uint32_t i = 0; t != NULL && t != parent.table && i < t->foreign_key_count; i++) {
+            const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+            if (!names_one_row(k, parent.table)) {
+                continue;
+            }
+            struct dr_str sql = {0};
+            const bool has_heirs = r->dialect == DR_SQL_POSTGRES && !t->is_partitioned;
+            dr_str_addf(&sql, "%s%s WHERE (", has_heirs ? "ONLY " : "", t->quoted);
+            add_names(k, k->child_column, &sql);
+            dr_str_add(&sql, parent.rows == NULL ? ") IN (" : ") IN (SELECT ");
+            if (parent.rows == NULL) {
+                add_parents(k, items, &sql);
+            } else {
+                add_names(k, k->parent_column, &sql);
+                dr_str_addf(&sql, " FROM %s", parent.rows);
+            }
+            dr_str_addc(&sql, ')');
+            const char *rows = sql_rows_take(r, &sql);
+            const int64_t found = read_sum(r, "SELECT count(*) FROM ", rows);
+            tree->is_doubtful |= found < 0 || tree->count == BRANCHES_MAX ||
+                                 (found > 0 && t == items.at[0]->target->table);
+            if (found > 0 && !tree->is_doubtful) {
+                tree->at[tree->count++] = (struct branch){t, rows};
+            }
+        }
+    }
+}
+
+int64_t sql_rows_watch_offspring(struct sql_run *r, struct sql_list items)
+{
+    struct tree tree = {0};
+    find_children(r, (struct branch){items.at[0]->target->table, NULL}, items, &tree);
+    return tree.count > 0 || tree.is_doubtful ? -1 : read_sum(r, r->sql->changes, "");
+}
+
+void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes)
+{
+    const bool is_sqlite = r->dialect == DR_SQL_SQLITE;
+    struct tree tree = {0};
+    find_children(r, (struct branch){items.at[0]->target->table, NULL}, items, &tree);
+    const size_t children = tree.count;
+    for (size_t i = 0; i < tree.count && !tree.is_doubtful; i++) {
+        find_children(r, tree.at[i], items, &tree);
+        /* SQLite does not count updates, and a grandchild may have been there as an orphan. */
+        tree.is_doubtful |=
+            is_sqlite && (i >= children || sql_rows_ask(r, sqlite_changers_sql,
+                                                        SQL_TEXTS(tree.at[i].table->name)) != NULL);
+    }
+    if (tree.count == 0 || tree.is_doubtful || read_sum(r, r->sql->changes, "") != changes) {
+        return;
+    }
+    sql_rows_exec(r, "SAVEPOINT drover_offspring");
+    for (size_t i = tree.count; i-- > 0 && !tree.is_doubtful;) {
+        changes += is_sqlite ? 0 : read_sum(r, "SELECT count(*) FROM ", tree.at[i].rows);
+        dr_str_addf(&r->text, "DELETE FROM %s", tree.at[i].rows);
+        tree.is_doubtful = sql_rows_attempt(r, NULL, NULL) != DR_OK;
+    }
+    /* A DELETE trigger may have reached other rows. */
+    if (tree.is_doubtful || read_sum(r, r->sql->changes, "") != changes) {
+        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_offspring");
+    }
+    sql_rows_exec(r, "RELEASE SAVEPOINT drover_offspring");
+}
