@@ -42,6 +42,19 @@ static struct sql_known *find_renamed(struct fitting *f, const char *name, bool 
     return is_possible ? sql_rows_know(f->run, schema, dot + 1, must_lock) : NULL;
 }
 
+const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
+                                               const char *table)
+{
+    const char *dot = r->dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
+    schema = dot == NULL ? schema : sql_rows_format(r, "%.*s", (int)(dot - table), table);
+    const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
+    struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table}};
+    const char *name = dr_fit_table_name(&f.place);
+    const struct sql_known *k = name == NULL ? NULL : find_renamed(&f, name, false);
+    k = k != NULL ? k : sql_rows_know(r, shape.schema, shape.table, false);
+    return k == NULL ? NULL : k->table;
+}
+
 static void find_table(struct fitting *f, bool must_lock)
 {
     struct sql_target *t = f->target;
@@ -200,7 +213,15 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
     const char *fill = dr_fit_fill(&f->place, c->name);
-    bool is_settled = fill != NULL || c->is_nullable || c->has_default;
+    const bool is_open = fill == NULL && !dr_fit_drops(&f->place, c->name);
+    const char *fillers =
+        is_open && f->run->is_writing && t->table->triggers != NULL ? f->run->sql->fillers : NULL;
+    const bool is_filled =
+        fillers != NULL &&
+        sql_rows_ask(f->run, fillers, SQL_TEXTS(t->table->quoted, c->name)) != NULL;
+    const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
+    t->has_added |= is_open;
+    t->needs_triggers |= is_filled;
     differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
                                      .column = c->name,
                                      .to = c->type,
