@@ -254,7 +254,8 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
     if (!pass_rate(w, l)) {
         return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
     }
-    return ask_health(w, s, l, err);
+    enum dr_code rc = ask_health(w, s, l, err);
+    return rc != DR_OK ? rc : dr_worker_confirm_store(s, err);
 }
 
 /* --- one step ------------------------------------------------------------------------------------
@@ -317,9 +318,6 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
-    if (rc == DR_OK) {
-        rc = dr_worker_confirm_store(s, err);
-    }
     struct dr_budget budget = make_budget(w, &o);
     if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
         rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
@@ -406,9 +404,6 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
     struct op_control o;
     bool is_done = false;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
-    if (rc == DR_OK) {
-        rc = dr_worker_confirm_store(s, err);
-    }
     if (rc == DR_OK) {
         rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
     }
