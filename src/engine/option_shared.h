@@ -64,7 +64,7 @@
 #define DR_OPTIONS_FIT \
     {"drop-column", "COLUMN", "leave out an archived column that is gone", .type = DR_OPT_TEXT, \
      .is_many = true}, \
-    {"rename-column", "OLD=NEW", "put an archived column into one of another name", \
+    {"rename-column", "OLD=NEW", "name a renamed column; an enum label is COLUMN:OLD=NEW", \
      .type = DR_OPT_TEXT, .is_many = true}, \
     {"convert-column", "COLUMN", "accept the values as the column's new type stores them", \
      .type = DR_OPT_TEXT, .is_many = true}, \

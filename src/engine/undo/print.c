@@ -40,7 +40,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
                     text_of(d, "from"), text_of(d, "to"));
         add_option(line, d, "--convert-column", "");
     } else if (strcmp(kind, "column_added") == 0 && is_settled) {
-        dr_str_add(line, "is new, and gets its default or the value of --fill-column");
+        dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
     } else if (strcmp(kind, "column_added") == 0) {
         dr_str_add(line, "is new and has no default; the rows need ");
         add_option(line, d, "--fill-column", "=VALUE");
