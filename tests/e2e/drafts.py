@@ -208,6 +208,20 @@ def one_edit_makes_an_owner_and_a_second_address_is_not_overlooked(site):
         assert [row["table"] for row in json.loads(answer)["verdict"]["still_found"]] == ["main.reviews"]
 
 
+@case("sqlite")
+def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
+    with contextlib.closing(sqlite3.connect(f"{site.home}/forum.db")) as db:
+        db.executescript("""CREATE TABLE users (id int PRIMARY KEY, email text);
+            CREATE TABLE posts (id int PRIMARY KEY, user_id int, reply_to_user_id int, last_post_user_id int);
+            CREATE TABLE links (id int PRIMARY KEY, link_owner int);
+            CREATE TABLE messages (id int PRIMARY KEY, author_user_id int REFERENCES users,
+                                   recipient_user_id int NOT NULL REFERENCES users);""")
+    places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:forum.db")["places"]
+    assert places["posts"]["find"] == [{"user_id": "users.id"}]
+    assert all(name in places["users"]["review"] for name in ("reply_to_user_id", "last_post_user_id", "link_owner"))
+    assert "author_user_id" in places["users"]["children"]["messages"]["review"]
+
+
 @case("postgres")
 def schemas_and_partitions_are_tables_of_their_own_name(site):
     site.sql("CREATE SCHEMA crm; CREATE TABLE crm.calls (at timestamptz, phone text) PARTITION BY RANGE (at);"

@@ -48,7 +48,9 @@ def keys_on_some_partitions_count_for_all(s):
         RESET search_path;""")
     draft = s.drover("subject", "map", "--url", s.url, "--database", "videos", "--quiet")
     s.write_map(draft.split("\nplaces:")[1], "[email, customer_id]")
-    assert s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})["references_cleared"] == 2
+    facts = s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})
+    assert facts["references_cleared"] == 2
+    assert {row["place"]: row["deleted"] for row in facts["places"] if row["deleted"]} == {"customer": 1, "payment": 2}
     s.write_map("""
       customer: {store: db, database: videos, find: {email: email}}
       staff: {store: db, database: videos, find: {email: email}, people: true}

@@ -212,7 +212,7 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
     for (size_t i = 0; !is_marked(table, "is_excused") && i < json_array_size(columns_of(table));
          i++) {
         const json_t *column = json_array_get(columns_of(table), i);
-        const struct draft_doubt *doubt = draft_doubt_about(table, column);
+        const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
         if (doubt != NULL) {
             add_finding(c, doubt->type, s->name, database_of(table), name_of(table),
                         json_pack("[s]", name_of(column)), NULL);

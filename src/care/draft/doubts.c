@@ -19,12 +19,15 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column)
             dr_guess_link(table, column) == NULL && has_column_like(table, "content_type ctype"));
 }
 
-const struct draft_doubt *draft_doubt_about(const json_t *table, const json_t *column)
+const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
+                                            const json_t *column)
 {
     static const struct draft_doubt polymorphic = {"polymorphic",
                                                    "may refer to a person (polymorphic reference)"},
                                     address = {"unsearched",
                                                "holds addresses, but no lookup searches it"},
+                                    role = {"unsearched",
+                                            "may refer to a person, but has no foreign key"},
                                     key_value = {"key_value",
                                                  "may hold addresses (key-value rows)"},
                                     json = {"json", "may hold addresses (JSON)"};
@@ -35,6 +38,9 @@ const struct draft_doubt *draft_doubt_about(const json_t *table, const json_t *c
     }
     if (draft_is_polymorphic(table, column)) {
         return &polymorphic;
+    }
+    if (dr_guess_is_loose_role(json_object_get(outline, "tables"), table, column)) {
+        return &role;
     }
     if (dr_guess_is_email(column)) { /* any other table is reported as a whole */
         return is_marked(table, "is_placed") && !is_owned ? &address : NULL;

@@ -98,6 +98,7 @@ struct draft_doubt {
 };
 bool draft_is_polymorphic(const json_t *table, const json_t *column);
 /* Why the column may name a person whom the marked map does not find; or NULL. */
-const struct draft_doubt *draft_doubt_about(const json_t *table, const json_t *column);
+const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
+                                            const json_t *column);
 
 #endif

@@ -132,7 +132,9 @@ static const char *doubt_about_role(const struct drafter *d, const json_t *table
                "an owner";
     }
     return is_marked(link, "is_reset") || dr_guess_is_mention(column) ||
-                   is_marked(table, "is_owned") || draft_parent(d->outline, link) == table
+                   (is_marked(table, "is_owned") &&
+                    !dr_outline_has_word(column, "author sender")) ||
+                   draft_parent(d->outline, link) == table
                ? NULL
                : "is taken as a mention, so the rows stay; make it an owner if they are the "
                  "person's";
@@ -375,7 +377,7 @@ static void review_tables(struct drafter *d, const json_t *tables)
         const json_t *table = json_array_get(tables, i);
         for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
             const json_t *column = json_array_get(columns_of(table), k);
-            const struct draft_doubt *doubt = draft_doubt_about(table, column);
+            const struct draft_doubt *doubt = draft_doubt_about(d->outline, table, column);
             if (doubt != NULL) {
                 add_doubt(d, &d->review, table, name_of(column), doubt->text);
             }

@@ -49,7 +49,10 @@ bool dr_guess_is_id_of(const char *name, const char *table)
 bool dr_guess_is_mention(const char *name)
 {
     return dr_outline_has_word(name, "by creator editor approver reviewer assignee assigned "
-                                     "manager supervisor moderator agent rep referrer inviter");
+                                     "manager supervisor moderator agent rep referrer inviter "
+                                     "reply_to replied_to") ||
+           (dr_outline_has_word(name, "last latest") &&
+            dr_outline_has_word(name, "user_id poster author"));
 }
 
 bool dr_guess_is_about_value(const char *name)
@@ -111,14 +114,21 @@ json_t *dr_guess_link(const json_t *table, const json_t *column)
     return NULL;
 }
 
+/* Neither a foreign key nor the table's own key. */
+static bool is_loose(const json_t *table, const json_t *column)
+{
+    const json_t *key = json_object_get(table, "key");
+    return dr_guess_link(table, column) == NULL &&
+           !(json_array_size(key) == 1 &&
+             json_equal(json_array_get(key, 0), json_object_get(column, "name")));
+}
+
 const char *dr_guess_type_column(const json_t *table, const json_t *column)
 {
-    const json_t *columns = json_object_get(table, "columns"), *key = json_object_get(table, "key");
+    const json_t *columns = json_object_get(table, "columns");
     const char *name = name_of(column);
     const bool is_id = strlen(name) >= strlen("x_id") && dr_outline_has_word(name, "id pk") &&
-                       dr_guess_link(table, column) == NULL &&
-                       !(json_array_size(key) == 1 &&
-                         json_equal(json_array_get(key, 0), json_object_get(column, "name")));
+                       is_loose(table, column);
     for (size_t i = 0; is_id && i < json_array_size(columns); i++) {
         const char *other = name_of(json_array_get(columns, i));
         const size_t stem = strlen(name) - strlen("id");
@@ -127,6 +137,38 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
         }
     }
     return NULL;
+}
+
+bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column)
+{
+    char last[DR_GUESS_WORD_BYTES];
+    const char *name = name_of(column);
+    bool is_role =
+        dr_outline_has_word(name, "author_id owner_id poster_id creator_id assignee_id assigned_to "
+                                  "created_by updated_by modified_by deleted_by approved_by") ||
+        (dr_outline_has_word(dr_guess_singular(name, last), "author owner poster creator") &&
+         dr_outline_has_word(name, last) && !dr_outline_has_word(name, "is has show notify")) ||
+        (dr_guess_is_mention(name) && dr_guess_is_id_of(name, "user"));
+    is_role = is_role && dr_guess_has_class(column, "id number") && is_loose(table, column) &&
+              dr_guess_type_column(table, column) == NULL;
+    for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
+        const char *other = name_of(json_array_get(tables, i));
+        is_role = dr_guess_holds_people(other) || !dr_guess_refers_to(column, other);
+    }
+    return is_role;
+}
+
+bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
+                                 const char *people)
+{
+    char buf[DR_GUESS_WORD_BYTES];
+    const char *name = name_of(column), *word = dr_guess_singular(people, buf);
+    if (strcmp(word, "user") == 0 && dr_guess_is_loose_role(tables, table, column)) {
+        return true;
+    }
+    return dr_guess_link(table, column) == NULL && dr_guess_refers_to(column, people) &&
+           (strncasecmp(name, word, strlen(word)) == 0 ||
+            strncasecmp(name, people, strlen(people)) == 0);
 }
 
 bool dr_guess_is_placeholder(const char *text, size_t bytes)

@@ -30,6 +30,13 @@ bool dr_guess_is_email(const json_t *column);
 bool dr_guess_may_hide_values(const char *table, const json_t *column);
 /* dr_guess_is_id_of, or a number that is called like "user". */
 bool dr_guess_refers_to(const json_t *column, const char *table);
+/* A number such as "post_author" or "created_by" without a foreign key, unless one of the `tables`
+ * has the role's name. */
+bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column);
+/* Whether the column seems to hold ids of `people`, and no foreign key watches over it. A name such
+ * as "github_user_id" stands for the ids of another system. */
+bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
+                                 const char *people);
 /* The entry of the table's "parents" that has the column; or NULL. Accepts NULL. */
 json_t *dr_guess_link(const json_t *table, const json_t *column);
 /* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */

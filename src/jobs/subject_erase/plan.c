@@ -68,6 +68,16 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
                         json_integer((json_int_t)i));
         }
     }
+    for (size_t i = 0; json_object_size(tables) > 0 && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        const struct dr_sql_table partition = {.schema = l->key->child_schema,
+                                               .listed_name = l->key->child_table};
+        if (l->key->root_table != NULL && l->child != NULL && l->child->root == head->root &&
+            l->child->action == DR_SUBJECT_DELETE) {
+            dr_json_put(&tables, subject_shown_name(s, head, &partition),
+                        json_integer((json_int_t)l->child->index));
+        }
+    }
     return json_pack("{s:I, s:b, s:o}", "site", (json_int_t)head->index, "again",
                      step->stage == SUBJECT_STAGE_LOOK_AGAIN, "tables", tables);
 }

@@ -46,7 +46,8 @@ struct verifier {
     const json_t *command;
     json_t *kinds; /* each gets "set", whose keys are its folded values */
     json_t *result;
-    struct dr_sqldb *db; /* NULL: MongoDB */
+    struct dr_sqldb *db;  /* NULL: MongoDB */
+    const json_t *tables; /* of the database that is being searched */
     struct target target[TABLES_PER_SAMPLE];
     size_t target_count;
     const struct target *current; /* the one that is being read */
@@ -489,32 +490,22 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 
 /* ---- choosing columns ---- */
 
-/* Whether the column is called like "user_id", and no foreign key watches over it. A name such as
- * "github_user_id" stands for the ids of another system. */
-static bool is_loose_reference(const json_t *table, const json_t *column, const char *people)
-{
-    char buf[DR_GUESS_WORD_BYTES];
-    const char *name = text_in(column, "name"), *word = dr_guess_singular(people, buf);
-    return dr_guess_link(table, column) == NULL && dr_guess_refers_to(column, people) &&
-           (strncasecmp(name, word, strlen(word)) == 0 ||
-            strncasecmp(name, people, strlen(people)) == 0);
-}
-
-static bool may_hold(const json_t *table, const json_t *mapped, const json_t *column,
+static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
                      const char *name, const json_t *kind)
 {
     const char *own = text_in(column, "name");
-    const json_t *compared = json_object_get(json_object_get(mapped, "columns"), own);
+    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
     if (json_is_true(json_object_get(kind, "is_id"))) {
         return compared != NULL ? json_object_get(compared, name) != NULL
                                 : json_object_get(kind, "of") != NULL &&
-                                      is_loose_reference(table, column, text_in(kind, "of"));
+                                      dr_guess_is_loose_reference(v->tables, t->table, column,
+                                                                  text_in(kind, "of"));
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
                 ? (dr_guess_has_class(column, "text other") &&
                    dr_outline_has_word(own, "email emails e_mail")) ||
-                      dr_guess_may_hide_values(text_in(table, "name"), column)
+                      dr_guess_may_hide_values(text_in(t->table, "name"), column)
                 : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
                       dr_guess_has_class(column, "text number other"));
 }
@@ -544,7 +535,7 @@ static void add_probe(struct verifier *v, const struct target *t, const json_t *
                        strcmp(text_in(t->mapped, "ids"), name) == 0;
     } else if (!is_set(kind, "is_id") || number_in(t->mapped, "kept") == 0 ||
                json_is_object(json_object_get(t->mapped, "kept_ids"))) {
-        is_suggested = may_hold(t->table, t->mapped, column, name, kind);
+        is_suggested = may_hold(v, t, column, name, kind);
         when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
                                                 : guess_when(v, t, column, text_in(kind, "of"));
         is_free = !is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
@@ -704,7 +695,9 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
         const struct target *t = &v->target[i];
         if (rc == DR_OK) {
             rc = is_sampled ? DR_OK : sample_rows(v, i, i + 1, err);
-            rc = rc == DR_OK ? search_target(v, t, err) : rc;
+            if (rc == DR_OK) {
+                rc = search_target(v, t, err);
+            }
             if (rc == DR_DENIED && is_unlikely(t)) {
                 drop_free_probes(v, t);
                 dr_err_clear(err);
@@ -732,6 +725,7 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     rc = note_failure(v, blank, rc, err);
     add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
     const size_t count = json_array_size(tables);
+    v->tables = tables;
     for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the commands of the independent search, which verify.c describes and runs. Pure. */
 #include <string.h>
+#include <strings.h>
 
 #include "base/json_write.h"
 #include "base/unicode.h"
@@ -36,6 +37,26 @@ static const char *name_of(struct subject_search *s, const char *place, const ch
     return subject_have(s, name != NULL) ? name : "";
 }
 
+static const char *key_of(const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    return t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : NULL;
+}
+
+/* Rows may still carry a requested id after the person's own row is gone. */
+static void add_requested_keys(struct subject_search *s, const struct subject_site *site,
+                               json_t *texts)
+{
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        const struct dr_subject_term *t = &l->term[0];
+        if (l->source == NULL && t->field != NULL && strcasecmp(t->field, key_of(site)) == 0 &&
+            t->piece_count == 1 && t->piece[0].is_reference) {
+            subject_extract(s, s->people, t->piece[0].text, texts);
+        }
+    }
+}
+
 /* The values of an identity, or of a field in the people's own items. All addresses are one kind.
  * Returns the kind, or NULL without values. */
 static json_t *add_kind(struct planner *p, const struct subject_site *site, const char *path)
@@ -46,6 +67,10 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     bool is_address = false;
     subject_extract(s, site != NULL ? site->rows : s->people, path, texts);
     subject_extract(s, json_object_get(s->usable, name), "", texts);
+    if (site != NULL && site->is_person && site->place != NULL && key_of(site) != NULL &&
+        strcasecmp(key_of(site), path) == 0) {
+        add_requested_keys(s, site, texts);
+    }
     for (size_t i = 0; i < json_array_size(texts); i++) {
         is_address = is_address || strchr(json_string_value(json_array_get(texts, i)), '@') != NULL;
     }
@@ -67,12 +92,6 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     }
     json_decref(texts);
     return is_address ? NULL : kind;
-}
-
-static const char *key_of(const struct subject_site *site)
-{
-    const struct dr_sql_table *t = site->table;
-    return t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : NULL;
 }
 
 static void add_kinds(struct planner *p)
