@@ -194,6 +194,7 @@ struct dr_sql_table {
     bool has_foreign_partition;
     bool has_unreadable_column;
     bool has_hidden_cascade;      /* with DR_SQL_CHILDREN: one of the missed keys changes rows */
+    bool has_zoned_index;         /* its entries depend on the time zone of the session */
     bool logs_statements;         /* binlog_format is STATEMENT for this session */
     const char *publication;      /* that publishes deletions of `without_identity`, or NULL */
     const char *without_identity; /* the table or a partition, if it has no replica identity */
@@ -223,6 +224,8 @@ void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
 /* Whether an enabled trigger or rule runs for one of the events. */
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
+/* MariaDB lets a generated column read a TIMESTAMP, and does that in the session's time zone. */
+bool dr_sql_table_may_derive_times(const struct dr_sql_table *t);
 bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 

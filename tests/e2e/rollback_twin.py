@@ -16,7 +16,7 @@ from shop import Database, Site, SqlError, Sqlite  # noqa: E402
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases  # noqa: E402
 
 ZONE = os.environ["TZ"] = "America/New_York"
-BLOCKED = 9
+REFUSED, BLOCKED = 3, 9
 TABLES = ("users", "profiles", "notes")
 TIMES = ["'2024-01-01 22:00:00'", "'2024-07-01 23:30:00'", "'2024-11-03 01:30:00'"]
 # A type, its values, and the types that it may become.
@@ -318,12 +318,45 @@ def test_sequences_move_only_forward_and_only_in_a_rollback(site):
     call = "nextval('{}')" if site.kind == "postgres" else "nextval({})"
     site.sql("CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT BY -1; CREATE SEQUENCE ahead START WITH 900;"
              f"CREATE TABLE t (id int DEFAULT {call.format('up')} PRIMARY KEY, a int DEFAULT {call.format('down')},"
-             f"b int DEFAULT {call.format('ahead')}); INSERT INTO t VALUES (4999, -50, 7), (5000, -1, 1)")
-    site.purge("--table", "t", "--where", "id < 5000", "--with-children")
+             f"b int DEFAULT {call.format('ahead')}); INSERT INTO t VALUES (4999, -50, 7), (5000, -1, 1),"
+             "(2147483647, -2, 2147483000)")
+    site.purge("--table", "t", "--where", "id <> 5000", "--with-children")
     site.drover("rollback", "1", "--dry-run")
     assert following() == [1, -1, 900]
     site.drover("rollback", "1", "--yes")
     assert following() == [5001, -51, 901]
+
+
+@case(*SERVERS)
+def test_generated_columns_and_new_defaults_use_the_zone_of_the_server(site):
+    is_postgres = site.kind == "postgres"
+    day = "" if is_postgres else ", d date AS (date(at)) STORED"
+    site.sql(f"CREATE TABLE t (id int PRIMARY KEY, at timestamp NULL{day});"
+             "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9)")
+    site.db.query("SET timezone = 'UTC'" if is_postgres else "SET time_zone = '+00:00'")
+    site.db.query("INSERT INTO t (id, at) VALUES (1, '2024-01-02 03:00'), (2, '2024-11-03 06:30'), (9, NULL)")
+    site.db.query("SET timezone = DEFAULT" if is_postgres else "SET time_zone = DEFAULT")
+    for table in "tu":
+        site.purge("--table", table, "--where", "id < 9")
+    site.sql(f"ALTER TABLE u ADD seen {'timestamp' if is_postgres else 'datetime'} DEFAULT CURRENT_TIMESTAMP")
+    for op in "12":
+        site.drover("rollback", op, "--yes")
+    assert site.numbers("SELECT count(*) FROM u WHERE seen <= LOCALTIMESTAMP") == [2]
+    if not is_postgres:
+        assert site.numbers("SELECT day(d) FROM t WHERE id < 9 ORDER BY id") == [1, 3]
+        assert site.numbers("SELECT unix_timestamp(at) FROM t WHERE id = 2") == [1730615400]
+
+
+@case(*INNODB)
+def test_an_index_that_depends_on_the_zone_is_not_corrupted(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY, at timestamp NULL, d date AS (date(at)) VIRTUAL, INDEX day (d),"
+             "live int AS (IF(at IS NULL, 1, NULL)) VIRTUAL, INDEX (live));"
+             "INSERT INTO t (id, at) VALUES (1, '2024-01-01 22:00'), (9, NULL)")
+    for more in (), ("--with-children",):
+        assert "STORED" in site.purge("--table", "t", "--where", "id < 9", *more, code=REFUSED)
+    site.sql("DROP INDEX day ON t")
+    site.purge("--table", "t", "--where", "id < 9")
+    assert site.db.query("CHECK TABLE t")[0][3] == "OK"
 
 
 @case("postgres")

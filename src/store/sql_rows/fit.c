@@ -46,6 +46,7 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
                                                const char *table)
 {
     const char *dot = r->dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
+    dot = dot != NULL && sql_rows_know(r, schema, table, false) == NULL ? dot : NULL;
     schema = dot == NULL ? schema : sql_rows_format(r, "%.*s", (int)(dot - table), table);
     const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
     struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table}};
@@ -221,6 +222,10 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
         sql_rows_ask(f->run, fillers, SQL_TEXTS(t->table->quoted, c->name)) != NULL;
     const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
     t->has_added |= is_open;
+    t->has_default |=
+        is_open && c->default_sql != NULL &&
+        (strchr(c->default_sql, '(') != NULL || strstr(c->default_sql, "TIME") != NULL ||
+         strstr(c->default_sql, "DATE") != NULL);
     t->needs_triggers |= is_filled;
     differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
                                      .column = c->name,

@@ -229,7 +229,7 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
     t->needs_reading = t->needs_reading || (sql_rows_ok(r) && affected != items.count);
 }
 
-/* A trigger must fill a new column in the zone in which it filled the other rows. MariaDB then
+/* The server must fill a column in the zone in which it filled the other rows. MariaDB then
  * takes instants as local times, and the hour that occurs twice needs a repair, which needs a key.
  */
 static bool needs_zone(const struct sql_run *r, const struct sql_target *t)
@@ -238,7 +238,18 @@ static bool needs_zone(const struct sql_run *r, const struct sql_target *t)
     for (uint32_t k = 0; r->dialect == DR_SQL_MARIADB && k < t->key.count; k++) {
         can = can && t->pair[t->key.at[k]].to->logical != DR_LOGICAL_TIMESTAMPTZ;
     }
-    return can && t->has_added && !t->pair->is_foreign && !r->load->is_history;
+    return can && !t->pair->is_foreign && !r->load->is_history &&
+           (t->has_default || (t->has_added && t->fires) ||
+            dr_sql_table_may_derive_times(t->table));
+}
+
+static void insert_in_zone(struct sql_run *r, struct sql_list items)
+{
+    struct sql_target *t = items.at[0]->target;
+    sql_rows_use_zone(r, needs_zone(r, t));
+    t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
+    insert_into_one(r, items);
+    sql_rows_use_zone(r, false);
 }
 
 static void insert_with_triggers(struct sql_run *r, struct sql_list items)
@@ -248,9 +259,7 @@ static void insert_with_triggers(struct sql_run *r, struct sql_list items)
         const struct sql_list some =
             has_children && !r->has_rings ? sql_rows_first_keys(items) : items;
         const int64_t changes = has_children ? sql_rows_watch_offspring(r, some) : -1;
-        sql_rows_use_zone(r, needs_zone(r, some.at[0]->target));
-        insert_into_one(r, some);
-        sql_rows_use_zone(r, false);
+        insert_in_zone(r, some);
         if (changes >= 0 && sql_rows_ok(r)) {
             sql_rows_delete_offspring(r, some, changes);
         }
@@ -294,6 +303,6 @@ void sql_rows_insert(struct sql_run *r, struct sql_list items)
             return;
         }
         const struct sql_list some = {items.at + from, upto - from};
-        (some.at[0]->target->fires ? insert_with_triggers : insert_into_one)(r, some);
+        (some.at[0]->target->fires ? insert_with_triggers : insert_in_zone)(r, some);
     }
 }

@@ -10,14 +10,33 @@
 
 #include "store/sql_rows/sql_rows_private.h"
 
+/* Ids in the last hundredth of the type's range were set by hand. Following them would use the
+ * sequence up. */
+static int64_t highest_id(const struct dr_sql_column *c)
+{
+    const char *type = c->base_type;
+    const int64_t factor = strstr(c->type, "unsigned") != NULL ? 2 : 1;
+    const int64_t top = strcmp(type, "int2") == 0 || strcmp(type, "smallint") == 0
+                            ? factor * INT16_MAX
+                        : strcmp(type, "int4") == 0 || strcmp(type, "int") == 0 ? factor * INT32_MAX
+                                                                                : INT64_MAX;
+    return top - top / 100;
+}
+
 static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair)
 {
     const struct dr_sql_column *c = t->pair[pair].to;
+    const int64_t top = highest_id(c);
+    const char *rows = sql_rows_format(
+        r, "%s WHERE %s%s BETWEEN -%" PRId64 " AND %" PRId64, t->from, c->quoted,
+        r->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_TEXT ? "::numeric" : "", top,
+        top);
     int64_t low = INT64_MAX;
     int64_t high = INT64_MIN;
     for (const struct sql_item *item = t->item; item < t->item + t->item_count; item++) {
         int64_t id = 0;
-        if (item->state == SQL_WRITTEN && sql_rows_read_integer(&item->value[pair], &id)) {
+        if (item->state == SQL_WRITTEN && sql_rows_read_integer(&item->value[pair], &id) &&
+            id >= -top && id <= top) {
             low = id < low ? id : low;
             high = id > high ? id : high;
         }
@@ -25,7 +44,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
     if (low <= high && r->dialect == DR_SQL_POSTGRES) {
         const char *ids = sql_rows_format(r, "{%" PRId64 ",%" PRId64 "}", low, high);
         dr_str_addf(&r->text, "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] FROM %s),",
-                    c->quoted, c->quoted, t->from);
+                    c->quoted, c->quoted, rows);
         (void)sql_rows_ask(r, postgres_sequence_sql, SQL_TEXTS(t->table->quoted, c->name, ids));
     } else if (low <= high && c->default_sql[0] == 'n') { /* MariaDB ignores a step backwards */
         const char *name = strchr(c->default_sql, '(') + 1;
@@ -35,7 +54,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
             "SELECT CONCAT(0 + IF(increment < 0, (SELECT MIN(%s) FROM %s), (SELECT MAX(%s) FROM "
             "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
             ") - 1.0 * next_not_cached_value) / IF(increment, increment, 1) + cache_size >= 0",
-            c->quoted, t->from, c->quoted, t->from, bytes, name, low, high);
+            c->quoted, rows, c->quoted, rows, bytes, name, low, high);
         const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
         if (end != NULL) {
             dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);

@@ -81,6 +81,7 @@ struct sql_target {
     bool has_dropped;    /* archived values are left out */
     bool fires;          /* triggers or rules will run */
     bool has_added;      /* the archive and the options leave a column to the server */
+    bool has_default;    /* such a column has a default that may be an expression */
     bool needs_triggers; /* to fill such a column */
     bool is_looked_at;
     bool needs_reading; /* what was written may differ from what was sent */

@@ -29,7 +29,7 @@
 #include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
-enum { PARAMS_MAX = 4 };
+enum { PARAMS_MAX = 6 };
 
 const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
 {

@@ -2,6 +2,8 @@
 /* Reads what only a table on a server has: statistics, partitions and privileges. */
 #include <string.h>
 
+#include <text/store/sql_table/catalog/mariadb_zoned_index.sql.h>
+
 #include "base/array.h"
 #include "store/sql_table/sql_table_private.h"
 #include "store/sql_walk/sql_promise.h"
@@ -95,6 +97,21 @@ static void look_for_hidden_cascade(struct sql_reading *r)
     t->has_hidden_cascade = !sql_table_forgive(r) && surplus > 0;
 }
 
+static void take_zoned_index(struct sql_reading *r, const struct dr_value *v)
+{
+    r->table->has_zoned_index = sql_table_is_true(&v[0]);
+}
+
+bool dr_sql_table_may_derive_times(const struct dr_sql_table *t)
+{
+    bool has_generated = false, has_instant = false;
+    for (uint32_t i = 0; t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
+        has_generated |= t->column[i].is_generated;
+        has_instant |= !t->column[i].is_generated && t->column[i].logical == DR_LOGICAL_TIMESTAMPTZ;
+    }
+    return has_generated && has_instant;
+}
+
 void sql_table_read_storage(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
@@ -107,6 +124,9 @@ void sql_table_read_storage(struct sql_reading *r)
     if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
         run(r, "SELECT * FROM", t->quoted, "LIMIT 0");
         t->has_unreadable_column = sql_table_forgive(r);
+    }
+    if (dr_sql_table_may_derive_times(t)) {
+        sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);
     }
     if (t->may_miss_children) {
         look_for_hidden_cascade(r);
