@@ -418,6 +418,8 @@ def a_new_password_or_address_is_taken_and_another_database_is_not(db):
 
 @case("postgres", "mariadb", long=SERVERS)
 def another_server_at_the_same_address_is_left_alone(db):
+    if db.kind == "postgres":  # a copy of the same files would pass as a standby
+        os.environ.pop("SQL_SERVER_TEMPLATES", None)
     with contextlib.closing(Site(db.kind, db.folder + "3")) as other, contextlib.closing(TcpProxy(db.port)) as tunnel:
         url = db.url.replace(f":{db.port}/", f":{tunnel.port}/")
         for site in (db, other):
