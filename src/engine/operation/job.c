@@ -279,6 +279,7 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
     bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));
     bad |= json_object_set_new(result, "id", json_null());
     bad |= json_object_set_new(result, "operation", json_null());
+    bad |= json_object_set_new(result, "verdict", json_null());
     if (bad != 0) {
         json_decref(result);
         return NULL;
