@@ -34,7 +34,7 @@ const char *dr_difference_name(enum dr_difference_kind kind)
 {
     static const char *const names[] = {"column_added",   "column_dropped", "column_renamed",
                                         "column_retyped", "table_missing",  "table_renamed",
-                                        "table_triggers"};
+                                        "table_triggers", "column_touched"};
     return names[kind];
 }
 
@@ -128,10 +128,15 @@ static int rank(const char *text, const struct dr_fit_place *p, const char *colu
     if (column == NULL) {
         return is_equal(after(text, p->schema), p->table) ? 2 : is_equal(text, p->table);
     }
-    if (is_equal(after(after(text, p->schema), p->table), column)) {
-        return 3;
+    for (const struct dr_fit_place *up = p; up != NULL; up = up->ancestor) {
+        if (is_equal(after(after(text, up->schema), up->table), column)) {
+            return up == p ? 4 : 2;
+        }
+        if (is_equal(after(text, up->table), column)) {
+            return up == p ? 3 : 2;
+        }
     }
-    return is_equal(after(text, p->table), column) ? 2 : is_equal(text, column);
+    return is_equal(text, column);
 }
 
 static bool is_listed(const struct dr_fit_place *p, const char *option, const char *column)

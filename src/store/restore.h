@@ -76,6 +76,7 @@ enum dr_difference_kind {
     DR_TABLE_MISSING,
     DR_TABLE_RENAMED,
     DR_TABLE_TRIGGERS, /* `to` names those that the login cannot keep from firing */
+    DR_COLUMN_TOUCHED, /* the triggers of children change it, and that cannot be taken back */
 };
 const char *dr_difference_name(enum dr_difference_kind kind);
 struct dr_difference {
@@ -98,6 +99,7 @@ DR_MUST enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err);
 struct dr_fit_place {
     const json_t *fit; /* may be NULL */
     const char *schema, *table;
+    const struct dr_fit_place *ancestor; /* whose options for columns it inherits, or NULL */
 };
 bool dr_fit_drops(const struct dr_fit_place *p, const char *column);
 bool dr_fit_converts(const struct dr_fit_place *p, const char *column);

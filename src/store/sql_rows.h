@@ -14,6 +14,11 @@
 
 /* ---- today's table ---- */
 
+/* What a statement puts before the table's name to leave out the tables that inherit from it. */
+static inline const char *dr_sql_table_only(const struct dr_sql_table *t)
+{
+    return t->dialect == DR_SQL_POSTGRES && !t->is_partitioned ? "ONLY " : "";
+}
 /* Reads the column as bytes in `charset`, or as the driver gives it if that is NULL. */
 void dr_sql_table_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
                            const char *charset, struct dr_str *sql);
@@ -117,6 +122,11 @@ struct dr_sql_load {
     /* {"[schema.]table": rows} as archived, or NULL: the tables whose rows follow their parents
      * from the archive. The children that a trigger makes there for a written row are deleted. */
     json_t *purged;
+    /* {NAME: entry of a schema}, or NULL: the tables whose rows have come back before these. What a
+     * trigger does to the parents in them is taken back, unless it makes up for a DELETE trigger.
+     */
+    json_t *earlier;
+    bool had_triggers; /* DELETE triggers may have fired during the purge */
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.

@@ -145,16 +145,17 @@ def read(db):
 
 
 class Trial:
-    """Seeds 0 and 1 get every change, without and with children. Other seeds draw theirs."""
+    """Seeds 0, 1 and 3 get every change: without children, with them, and with counters. Other seeds draw theirs."""
 
     def __init__(self, site, seed):
         self.site, self.seed, self.draw = site, seed, random.Random(seed)
         self.with_children = seed % 2 == 1
+        self.has_counters = seed % 4 == 3
         self.types = [(old, values, new) for old, values, news in RETYPES[site.dialect] for new in news]
         self.types = self.types if seed < 2 else self.draw.sample(self.types, self.draw.randint(1, 2))
 
     def maybe(self):
-        return self.seed < 2 or self.draw.random() < 0.6
+        return self.seed in (0, 1, 3) or self.draw.random() < 0.6
 
     def both(self, *statements):
         for statement in statements:
@@ -180,6 +181,16 @@ class Trial:
                       "INSERT INTO notes (parent, body) VALUES "
                       + ",".join([f"({n}, 'real')"] * self.draw.randint(1, 6)))
 
+    def count_notes(self, column, table, events):
+        """Adds a counter that the triggers of the notes keep: in their parent, or in their grandparent."""
+        self.both(f"ALTER TABLE {table} ADD {column} int DEFAULT 0")
+        owner = "{}.parent" if table == "profiles" else "(SELECT parent FROM profiles WHERE id = {}.parent)"
+        self.both(f"UPDATE {table} SET {column} = "
+                  f"(SELECT count(*) FROM notes WHERE {owner.format('notes')} = {table}.id)")
+        for event, row, sign in (("INSERT", "NEW", "+"), ("DELETE", "OLD", "-"))[:events]:
+            self.both(*self.site.trigger(f"{column}_{row}", f"AFTER {event}", "notes", f"UPDATE {table} "
+                                         f"SET {column} = {column} {sign} 1 WHERE id = {owner.format(row)}"))
+
     def retype(self):
         columns = [(f"c{n}", new) for n, (_, _, new) in enumerate(self.types)]
         if self.site.kind != "sqlite":
@@ -198,10 +209,12 @@ class Trial:
         if self.maybe():
             self.both("ALTER TABLE users ADD day date DEFAULT '2000-01-01'", "UPDATE users SET day = date(seen)",
                       *site.filler("users", "day", "date(NEW.seen)"))
+        if self.has_counters and self.maybe():
+            self.count_notes("fresh", self.draw.choice(TABLES[:2]), 2)
         if self.with_children and self.maybe():
             values = self.draw.choice(["(parent) VALUES (NEW.id)", "(id, parent) VALUES (NEW.id, NEW.id)"])
             self.both(*site.trigger("welcome", "AFTER INSERT", "users", f"INSERT INTO profiles {values}"))
-            if site.server and self.maybe():
+            if site.kind in (["postgres"] if self.has_counters else SERVERS) and self.maybe():
                 self.both(*site.trigger("hint", "AFTER INSERT", "profiles",
                                         "INSERT INTO notes (parent) VALUES (NEW.id)"))
         site.db.query({"postgres": "SELECT setval('users_id_seq', max(id)) FROM users",
@@ -236,8 +249,12 @@ class Trial:
 
     def play(self):
         self.create()
+        for column, events in ("ever", 1), ("live", 2):
+            if self.has_counters and self.maybe():
+                self.count_notes(column, self.draw.choice(TABLES[:2]), events)
         self.site.purge("--table", "users", "--where", "due = 1", "--allow-scan", "--batch-min", "1", "--batch-max",
-                        self.draw.choice(["3", "50"]), *["--with-children"] * self.with_children)
+                        self.draw.choice(["3", "50"]), *["--with-children"] * self.with_children,
+                        *["--allow-triggers"] * self.has_counters)
         self.migrate()
         with self.site.privileged(self.maybe()), self.site.subscribed():
             self.put_back()
@@ -247,7 +264,7 @@ class Trial:
 @case(*ALL)
 def test_each_row_equals_its_twin(site):
     failures = []
-    for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else range(50 if IS_LONG else 3):
+    for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else range(50 if IS_LONG else 4):
         site.forget()
         trial = Trial(site, seed)
         try:
@@ -278,6 +295,65 @@ def test_the_user_chooses_who_fills_a_new_column(site):
         assert "fill_t" in site.drover("rollback", "1", "--dry-run", "--json")
         site.drover("rollback", "1", "--yes", "--drop-column", "wide")
     assert site.numbers("SELECT wide FROM t") == [0, 0]
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def test_triggers_are_followed_into_routines_and_other_tables(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY, at timestamp NULL);"
+             "CREATE TABLE s (p int PRIMARY KEY, n int, FOREIGN KEY (p) REFERENCES p (id));"
+             "INSERT INTO p VALUES (1, '2020-01-01'), (2, '2020-01-01'); INSERT INTO s VALUES (1, 2), (2, 2)")
+    site.db.query("CREATE PROCEDURE bump(i int) " + ("LANGUAGE sql AS '{}'" if site.kind == "postgres" else "{}")
+                  .format("UPDATE s SET n = n + 1 WHERE p = i"))
+    for table in "az":
+        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+                 f"CREATE INDEX by_{table} ON {table} (p); INSERT INTO {table} VALUES (1, 1), (2, 2)")
+        site.each(site.trigger(f"add_{table}", "AFTER INSERT", table, "CALL bump(NEW.p)"))
+    site.each(site.trigger("touch", "AFTER UPDATE", "s", "UPDATE p SET at = now() WHERE id = NEW.p"))
+    before = site.content()
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
+    site.drover("rollback", "1", "--yes")
+    assert site.content() == before, site.content()
+    site.each(site.trigger("leave", "AFTER DELETE", "a", "UPDATE p SET at = now() WHERE id = OLD.p"))
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
+    assert "column_touched" in site.drover("rollback", "2", "--dry-run", "--json")
+
+
+@case("postgres")
+def test_a_helper_or_a_built_statement_may_fill_a_new_column(site):
+    for op, body in enumerate(["PERFORM widen(NEW.id)", "EXECUTE format('UPDATE %I SET %I = id', 't', 'wide')"], 1):
+        site.sql("DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
+        site.purge("--table", "t", "--where", "id = 1")
+        site.each(["ALTER TABLE t ADD wide int DEFAULT 0", "CREATE OR REPLACE FUNCTION widen(int) RETURNS void "
+                   "LANGUAGE sql AS 'UPDATE t SET wide = id'", *site.trigger("fill", "AFTER INSERT", "t", body)])
+        with site.privileged():
+            site.drover("rollback", str(op), "--yes")
+        assert site.numbers("SELECT wide FROM t") == [1, 2]
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def test_a_new_column_is_not_computed_from_an_overwritten_value(site):
+    assign = "SET " * (site.kind in INNODB)
+    site.sql(f"CREATE TABLE t (id int PRIMARY KEY, at timestamp{'tz' * (site.kind == 'postgres')});"
+             "INSERT INTO t VALUES (1, '2024-01-01 22:00'), (2, '2024-01-01 22:00')")
+    site.purge("--table", "t", "--where", "id = 1")
+    site.each(["ALTER TABLE t ADD d date NOT NULL DEFAULT '2024-01-01'", "ALTER TABLE t ALTER d DROP DEFAULT",
+               *site.trigger("clock", "BEFORE INSERT", "t", f"{assign}NEW.at = now()"),
+               *site.filler("t", "d", "date(NEW.at)")])
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
+    assert [line["cause"] for line in site.listed()] == ["altered"]
+    site.each(site.trigger("refill", "BEFORE UPDATE", "t", f"{assign}NEW.d = date(NEW.at)"))
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT count(*) FROM t GROUP BY at, d") == [2]
+
+
+@case("postgres")
+def test_an_option_for_a_table_holds_for_those_that_inherit(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY, a int); CREATE TABLE heir (PRIMARY KEY (id)) INHERITS (t);"
+             "INSERT INTO t VALUES (1, 1), (9, 9); INSERT INTO heir VALUES (2, 2), (8, 8)")
+    site.purge("--table", "t", "--where", "id < 3", "--with-children")
+    site.sql("ALTER TABLE t RENAME a TO b")
+    site.drover("rollback", "1", "--yes", "--rename-column", "t.a=b")
+    assert site.numbers("SELECT b FROM t") == [1, 2, 8, 9]
 
 
 @case(*ALL)
@@ -382,6 +458,17 @@ def test_a_renamed_label_can_be_mapped(site):
     site.drover("rollback", "1", "--yes", code=BLOCKED)
     site.drover("rollback", "1", "--yes", "--rename-column", "t.a:old=new")
     assert [row[0] for row in site.sql("SELECT a FROM t ORDER BY id")] == ["new", "kept", "kept"]
+
+
+@case("postgres")
+def test_a_label_that_was_given_to_other_rows_must_be_mapped(site):
+    site.sql("CREATE TYPE e AS enum('a', 'b'); CREATE TABLE t (id int PRIMARY KEY, v e);"
+             "INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, 'b')")
+    site.purge("--table", "t", "--where", "id < 3")
+    site.sql("ALTER TYPE e RENAME VALUE 'b' TO 'c'; ALTER TYPE e RENAME VALUE 'a' TO 'b'")
+    site.drover("rollback", "1", "--yes", "--rename-column", "v:a=b", code=BLOCKED)
+    site.drover("rollback", "1", "--yes", "--rename-column", "v:b=c")
+    assert [row[0] for row in site.sql("SELECT v FROM t ORDER BY id")] == ["b", "c", "c"]
 
 
 sys.exit(run_cases(TwinSite))

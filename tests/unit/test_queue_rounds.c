@@ -166,7 +166,7 @@ static void test_new_options_in_mid_round_apply_to_every_step(void **state)
     expect_op(r, op, DR_O_ROLLED_BACK);
     assert_string_equal(op_of(r, op).store_url, "sqlite:/moved");
     OK(r, dr_queue_undo_facts(r->q, op, &facts, &r->err));
-    assert_true(dr_fit_drops(&(struct dr_fit_place){facts.fit, "main", "t"}, "a"));
+    assert_true(dr_fit_drops(&(struct dr_fit_place){facts.fit, "main", "t", NULL}, "a"));
     json_decref(facts.fit);
 }
 
@@ -228,11 +228,11 @@ static void test_the_most_exact_option_wins(void **state)
                              0, NULL);
     struct rig *r = *state;
     OK(r, dr_fit_check(fit, &r->err));
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "t"}, "a"), "z");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "r", "t"}, "a"), "y");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "u"}, "a"), "x");
-    assert_null(dr_fit_table_name(&(struct dr_fit_place){fit, "s", "tt"}));
-    assert_false(dr_fit_drops(&(struct dr_fit_place){fit, "s", "t"}, "a"));
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "t", NULL}, "a"), "z");
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "r", "t", NULL}, "a"), "y");
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "u", NULL}, "a"), "x");
+    assert_null(dr_fit_table_name(&(struct dr_fit_place){fit, "s", "tt", NULL}));
+    assert_false(dr_fit_drops(&(struct dr_fit_place){fit, "s", "t", NULL}, "a"));
     json_decref(fit);
 }
 

@@ -152,7 +152,8 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
 
 static struct dr_fit_place place_of(const struct look *k, const struct dr_archived_table *own)
 {
-    return (struct dr_fit_place){k->env->undo->restore.fit, own->shape.schema, own->shape.table};
+    return (struct dr_fit_place){k->env->undo->restore.fit, own->shape.schema, own->shape.table,
+                                 NULL};
 }
 
 /* Only PostgreSQL lets a job name a partition or an inheriting table. */

@@ -35,6 +35,9 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     dr_str_addf(line, "column %s ", text_of(d, "column"));
     if (strcmp(kind, "column_renamed") == 0) {
         dr_str_addf(line, "goes into %s", text_of(d, "to"));
+    } else if (strcmp(kind, "column_touched") == 0) {
+        dr_str_add(line, "is changed by the triggers of its children, so rows with children will "
+                         "not have their value from before the purge");
     } else if (strcmp(kind, "column_retyped") == 0) {
         dr_str_addf(line, "was %s and is %s now; a value that this would change needs ",
                     text_of(d, "from"), text_of(d, "to"));

@@ -322,7 +322,7 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
         .schema = aim->schema != NULL ? aim->schema : table->shape.schema,
         .table = aim->table != NULL ? aim->table : short_name(s, table)};
     const struct dr_fit_place place = {json_object_get(r->json, "options"), command.schema,
-                                       command.table};
+                                       command.table, NULL};
     struct dr_str text = {0};
     *command_out = NULL;
     *name_out = table->shown;

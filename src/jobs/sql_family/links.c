@@ -156,7 +156,7 @@ static void rename_table_back(struct family_db *db, json_t *end, const json_t *f
 static void rename_columns_back(struct family_db *db, json_t *end, const json_t *fit)
 {
     const struct dr_fit_place place = {fit, family_string(end, "schema"),
-                                       family_string(end, "table")};
+                                       family_string(end, "table"), NULL};
     json_t *columns = json_object_get(end, "columns");
     const char *old_name;
     json_t *new_name;

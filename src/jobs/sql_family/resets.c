@@ -19,10 +19,7 @@ struct undoing {
 /* A table that inherits may have rows with the same keys. */
 static const char *own_rows(const struct undoing *u)
 {
-    const struct dr_sql_table *t = u->place.table;
-    return t->dialect == DR_SQL_POSTGRES && !t->is_partitioned
-               ? family_text(u->db, "ONLY %s", t->quoted)
-               : t->quoted;
+    return family_text(u->db, "%s%s", dr_sql_table_only(u->place.table), u->place.table->quoted);
 }
 
 static bool is_reset(const struct undoing *u, uint32_t k)
@@ -282,7 +279,8 @@ static void differ(const struct undoing *u, struct dr_difference difference)
 static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 {
     const struct family_section *s = u->section;
-    const struct dr_fit_place fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table};
+    const struct dr_fit_place fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table,
+                                     NULL};
     struct dr_reject reject = {0};
     bool has_key = s->identity.columns.count > 0;
     if (u->place.table == NULL) {

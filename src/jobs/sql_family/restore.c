@@ -24,6 +24,7 @@ void family_restorer_fini(struct family_restorer *x)
     dr_sql_loader_destroy(x->loader);
     json_decref(x->reset_columns);
     json_decref(x->purged);
+    json_decref(x->earlier);
 }
 
 static void load(struct family_restorer *x, const struct family_sections *group,
@@ -35,7 +36,9 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .arena = db->arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents,
-                                  .is_rehearsal = x->purged == NULL};
+                                  .is_rehearsal = x->purged == NULL,
+                                  .earlier = x->earlier,
+                                  .had_triggers = x->had_triggers};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {
         const struct family_section *s = &group->at[i];
         request.purged = s->children != NULL ? x->purged : request.purged;

@@ -42,8 +42,9 @@ struct family_restorer {
     struct family_db *db;
     struct dr_sql_loader *loader;
     struct dr_restore restore;
-    const char *schema; /* replaces the archived ones, unless it is NULL */
-    json_t *purged;     /* see dr_sql_load; NULL in a rehearsal */
+    const char *schema;       /* replaces the archived ones, unless it is NULL */
+    json_t *purged, *earlier; /* see dr_sql_load; NULL in a rehearsal */
+    bool had_triggers;
     /* Is told each row that stays out. `marks` is borrowed; it has what the row added to `lost`. */
     void (*list)(void *arg, const struct family_section *s, const struct dr_reject *reject,
                  json_t *marks);

@@ -87,9 +87,8 @@ struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_
 {
     struct family_db *db = x->db;
     struct dr_sql_place place = {0};
-    const struct dr_restore quiet = {.mode = x->restore.mode, .fit = x->restore.fit};
     if (family_is_connected(db)) {
-        db->rc = dr_sql_loader_place(x->loader, shape, &quiet, db->arena, &place, &db->err);
+        db->rc = dr_sql_loader_place(x->loader, shape, &x->restore, db->arena, &place, &db->err);
     }
     return family_ok(db) ? place : (struct dr_sql_place){0};
 }

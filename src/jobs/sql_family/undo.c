@@ -111,13 +111,31 @@ static bool has_flag(const struct family_entry *e, const char *state, const char
     return family_flag(json_object_get(e->manifest, state), flag);
 }
 
+/* Reads a frame, and tells the restorer of the tables that it deleted from. */
+static struct family_entry meet_frame(struct family_run *r, uint64_t n)
+{
+    const struct family_entry e = family_journal_try(r, n);
+    const json_t *sections = json_object_get(e.manifest, "sections");
+    for (size_t i = 0; r->restorer.earlier != NULL && i < json_array_size(sections); i++) {
+        const json_t *s = json_array_get(sections, i);
+        json_t *entry =
+            json_array_get(json_object_get(e.manifest, "tables"), family_count_of(s, "entry"));
+        const char *table = family_string(s, "shown");
+        if (table != NULL && family_string(entry, "table") != NULL &&
+            json_object_get(s, "reset") == NULL) {
+            family_have(&r->db, json_object_set(r->restorer.earlier, table, entry) == 0);
+        }
+    }
+    return e;
+}
+
 void family_each_frame(struct family_run *r,
                        bool (*visit)(struct family_run *r, const struct family_entry *e))
 {
     bool is_wanted = true;
     for (uint64_t n = r->frame_count;
          is_wanted && family_ok(&r->db) && n-- > (uint64_t)r->state.first_frame;) {
-        struct family_entry e = family_journal_try(r, n);
+        struct family_entry e = meet_frame(r, n);
         dr_arena_reset(r->db.arena);
         is_wanted = e.manifest == NULL || visit(r, &e);
         json_decref(e.manifest);
@@ -400,7 +418,7 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
 static uint64_t step(struct family_run *r, bool is_done_already)
 {
     uint64_t n = r->frame_count - 1 - r->walk.position;
-    struct family_entry e = family_journal_try(r, n);
+    struct family_entry e = meet_frame(r, n);
     struct family_sections all = {0};
     if (e.manifest == NULL) {
         if (family_ok(&r->db)) {
@@ -485,6 +503,9 @@ void family_undo_open(struct family_run *r)
     family_restorer_init(&r->restorer, db, &r->env->undo->restore);
     r->restorer.list = list_row;
     r->restorer.arg = r;
+    r->restorer.had_triggers = family_flag(r->job, "allow_triggers");
+    r->restorer.earlier = json_object();
+    family_have(db, r->restorer.earlier != NULL);
     if (family_ok(db) && is_writing(r) && !is_restore) {
         db->rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
     }

@@ -252,8 +252,8 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
     static const struct dr_restore plainly = {.mode = DR_RESTORE_WRITE};
     struct restore r = {.store = impl, .batch = batch, .tally = tally, .err = err};
     r.how = range->restore != NULL ? range->restore : &plainly;
-    r.place =
-        (struct dr_fit_place){r.how->fit, DR_QDRANT_DATABASE, strchr(range->collection, '.') + 1};
+    r.place = (struct dr_fit_place){r.how->fit, DR_QDRANT_DATABASE,
+                                    strchr(range->collection, '.') + 1, NULL};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
     enum dr_code rc = r.group.item == NULL ? dr_fail_nomem(err) : DR_OK;
     for (; rc == DR_OK && r.group.count < batch->count; r.group.count++) {

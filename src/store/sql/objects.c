@@ -152,7 +152,7 @@ enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_ba
 {
     const struct dr_restore *restore = b->range->restore;
     const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
-                                       b->shape.table};
+                                       b->shape.table, NULL};
     enum dr_code rc = DR_OK;
     for (uint32_t at = 0; rc == DR_OK && s->is_pg && at < b->shape.column_count; at++) {
         const json_t *list = json_object_get(json_array_get(columns_of(b->schema), at), list_name);

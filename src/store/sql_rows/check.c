@@ -121,7 +121,7 @@ static const struct sql_pair *find_culprit(const struct sql_item *item, bool *ca
         if (item->differs[i] && p->is_written) {
             /* MariaDB hides triggers from a login without the privilege for them. */
             bool may_fire = t->fires || (t->table->dialect == DR_SQL_MARIADB && !p->is_retyped);
-            if (!may_fire) {
+            if (!may_fire || p->feeds != NULL) {
                 *can_repair_out = false;
                 return p;
             }
@@ -136,11 +136,12 @@ static const struct sql_pair *find_culprit(const struct sql_item *item, bool *ca
 }
 
 /* Without the privilege, or if the server refuses the UPDATE, the row just stays different. */
-static void repair(struct sql_run *r, const struct sql_item *item)
+static void repair(struct sql_run *r, const struct sql_item *item, bool is_local)
 {
     const struct sql_target *t = item->target;
     const char *comma = "";
     sql_rows_try(r);
+    sql_rows_use_zone(r, is_local);
     dr_str_addf(&r->text, "UPDATE %s%s SET ", r->dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
                 t->from);
     for (uint32_t i = 0; i < t->pair_count; i++) {
@@ -154,6 +155,7 @@ static void repair(struct sql_run *r, const struct sql_item *item)
     dr_str_add(&r->text, " WHERE ");
     sql_rows_add_key_match(r, item);
     uint64_t changed = sql_rows_send(r, NULL, NULL);
+    sql_rows_use_zone(r, false);
     bool is_denied = r->rc == DR_DENIED || r->rc == DR_INPUT; /* or an identity column */
     r->rc = is_denied ? DR_OK : r->rc;
     if (sql_rows_end_try(r, !is_denied && changed == 1) && !is_denied) {
@@ -162,7 +164,7 @@ static void repair(struct sql_run *r, const struct sql_item *item)
 }
 
 /* True if it tried to repair any. */
-static bool repair_all(struct sql_run *r, struct sql_list items)
+static bool repair_all(struct sql_run *r, struct sql_list items, bool is_local)
 {
     bool has_tried = false;
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
@@ -173,11 +175,23 @@ static bool repair_all(struct sql_run *r, struct sql_list items)
             if (r->dialect == DR_SQL_SQLITE) {
                 sql_rows_mute(r, item->target->table->firm_triggers == NULL);
             }
-            repair(r, item);
+            repair(r, item, is_local);
             has_tried = true;
         }
     }
     return has_tried;
+}
+
+/* MariaDB can be given a time in the hour that occurs twice only in UTC. */
+void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+{
+    sql_rows_scan(r, t, items);
+    if (sql_rows_needs_zone(r, t) && repair_all(r, items, true)) {
+        sql_rows_scan(r, t, items);
+    }
+    if (!shares_keys(r, t) && repair_all(r, items, false)) {
+        sql_rows_scan(r, t, items);
+    }
 }
 
 /* The row was not found, so something has changed its identity, or has dropped or hidden it. */
@@ -227,10 +241,7 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t)
     }
     struct sql_list items = sql_rows_select(r, t, SQL_WRITTEN);
     size_t rejected = 0;
-    sql_rows_scan(r, t, items);
-    if (!shares_keys(r, t) && repair_all(r, items)) {
-        sql_rows_scan(r, t, items);
-    }
+    sql_rows_scan_and_repair(r, t, items);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         struct sql_item *item = items.at[i];
         bool can_repair = false;

@@ -9,7 +9,7 @@
 
 #include "store/sql_rows/sql_rows_private.h"
 
-enum { CHUNK_ITEMS = 500, CHUNK_BYTES = 256 * 1024 };
+enum { CHUNK_ITEMS = 500, CHUNK_BYTES = 256 * 1024, LABEL_BYTES_MAX = 1024 };
 
 struct conversion {
     struct sql_run *run;
@@ -46,22 +46,49 @@ static void prepare_value(struct sql_run *r, struct sql_item *item, uint32_t pai
     }
 }
 
+/* Whether an option gives the label to rows of the column that had another one. */
+static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const char *column,
+                            const char *label)
+{
+    const char *prefix = sql_rows_format(r, "%s:", column);
+    const char *option;
+    json_t *value;
+    json_object_foreach(json_object_get(t->place.fit, "rename_column"), option, value)
+    {
+        const char *old = strstr(option, prefix);
+        const char *new = old == NULL ? NULL : dr_fit_column_name(&t->place, old);
+        if (new != NULL && strcmp(new, label) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Applies --rename-column COLUMN:OLD=NEW to the labels of an enum. */
 static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair)
 {
     const struct sql_pair *p = &t->pair[pair];
-    const struct dr_sql_shape *shape = t->part->shape;
-    const struct dr_fit_place place = {r->load->restore->fit, shape->schema, shape->table};
+    const char *column = p->from->name;
     const bool is_enum =
         p->to->logical == DR_LOGICAL_OTHER || strcmp(p->to->base_type, "enum") == 0;
     for (struct sql_item *item = t->item; is_enum && item < t->item + t->item_count; item++) {
-        struct dr_value v = item->state == SQL_TODO ? item->value[pair] : (struct dr_value){0};
-        const char *old = sql_rows_has_bytes(&v) && v.len > 0 ? v.data : "";
-        const char *option = sql_rows_format(r, "%s:%.*s", p->from->name, (int)v.len, old);
-        v.data = sql_rows_has_bytes(&v) ? dr_fit_column_name(&place, option) : NULL;
+        if (item->state != SQL_TODO || !sql_rows_has_bytes(&item->value[pair]) ||
+            item->value[pair].len > LABEL_BYTES_MAX) {
+            continue;
+        }
+        struct dr_value v = item->value[pair];
+        const char *old = sql_rows_text(r, &v);
+        v.data = dr_fit_column_name(&t->place, sql_rows_format(r, "%s:%s", column, old));
         if (v.data != NULL) {
             v.len = strlen(v.data);
             sql_rows_set_value(r, item, pair, v);
+        } else if (r->is_writing && is_label_reused(r, t, column, old)) {
+            sql_rows_reject(item, DR_REJECT_ALTERED,
+                            sql_rows_format(r,
+                                            "an option gives its label in column %s to other rows; "
+                                            "map that label too with --rename-column %s:OLD=NEW, "
+                                            "to itself if the two were merged",
+                                            column, column));
         }
     }
 }
@@ -333,8 +360,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         uint32_t pair = t->written.at[k];
         const struct sql_pair *p = &t->pair[pair];
         struct dr_sql_column old = *p->from;
-        if (r->load->restore != NULL &&
-            json_object_get(r->load->restore->fit, "rename_column") != NULL) {
+        if (json_object_get(t->place.fit, "rename_column") != NULL) {
             rename_labels(r, t, pair);
         }
         if (p->is_retyped && !p->is_foreign && !r->load->is_history &&

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What differs between the databases: the statements of a load. Pure. */
+#include <text/store/sql_rows/mariadb_code.sql.h>
 #include <text/store/sql_rows/postgres_changes.sql.h>
-#include <text/store/sql_rows/postgres_fillers.sql.h>
-#include <text/store/sql_rows/sqlite_fillers.sql.h>
+#include <text/store/sql_rows/postgres_code.sql.h>
 
 #include "store/sql_rows/sql_rows_private.h"
 
@@ -14,6 +14,8 @@ static const struct sql_dialect dialects[] = {
             .tuples_open = "(",
             .tuples_close = ")",
             .share_lock = " LOCK IN SHARE MODE",
+            .update_lock = " FOR UPDATE",
+            .code = mariadb_code_sql,
             .create_scratch = "CREATE TEMPORARY TABLE drover_converted (drover_n INT PRIMARY KEY) "
                               "SELECT 0 AS drover_n, %s FROM %s LIMIT 0",
             .drop_scratch = "DROP TEMPORARY TABLE IF EXISTS drover_converted",
@@ -27,7 +29,8 @@ static const struct sql_dialect dialects[] = {
             .tuples_open = "(VALUES ",
             .tuples_close = ")",
             .share_lock = " FOR KEY SHARE",
-            .fillers = postgres_fillers_sql,
+            .update_lock = " FOR NO KEY UPDATE",
+            .code = postgres_code_sql,
             .changes = postgres_changes_sql,
         },
     [DR_SQL_SQLITE] =
@@ -39,8 +42,8 @@ static const struct sql_dialect dialects[] = {
             .create_scratch =
                 "CREATE TEMP TABLE drover_converted AS SELECT 0 AS drover_n, %s FROM %s LIMIT 0",
             .drop_scratch = "DROP TABLE IF EXISTS temp.drover_converted",
-            .fillers = sqlite_fillers_sql,
-            .changes = "SELECT 0",
+            .update_lock = "",
+            .code = "SELECT tbl_name, sql, sql, ?, ? FROM sqlite_schema WHERE type = 'trigger'",
         },
 };
 

@@ -3,6 +3,8 @@
  * needed has no effect. */
 #include <string.h>
 
+#include <text/store/sql_rows/postgres_ancestors.sql.h>
+
 #include "store/sql_rows/sql_rows_private.h"
 
 struct fitting {
@@ -16,7 +18,7 @@ static void differ(struct fitting *f, struct dr_difference d)
 {
     struct sql_run *r = f->run;
     d.table = f->target->shown;
-    if (sql_rows_ok(r)) {
+    if (sql_rows_ok(r) && !f->target->is_quiet) {
         r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
     }
 }
@@ -49,11 +51,24 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
     dot = dot != NULL && sql_rows_know(r, schema, table, false) == NULL ? dot : NULL;
     schema = dot == NULL ? schema : sql_rows_format(r, "%.*s", (int)(dot - table), table);
     const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
-    struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table}};
+    struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table, NULL}};
     const char *name = dr_fit_table_name(&f.place);
     const struct sql_known *k = name == NULL ? NULL : find_renamed(&f, name, false);
     k = k != NULL ? k : sql_rows_know(r, shape.schema, shape.table, false);
     return k == NULL ? NULL : k->table;
+}
+
+static enum dr_code take_ancestor(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                  DR_UNUSED struct dr_err *err)
+{
+    struct fitting *f = arg;
+    struct dr_fit_place *p = sql_rows_alloc(f->run, 1, sizeof *p);
+    if (p != NULL) {
+        *p = (struct dr_fit_place){f->place.fit, sql_rows_text(f->run, &v[0]),
+                                   sql_rows_text(f->run, &v[1]), f->place.ancestor};
+        f->place.ancestor = p;
+    }
+    return f->run->rc;
 }
 
 static void find_table(struct fitting *f, bool must_lock)
@@ -76,8 +91,12 @@ static void find_table(struct fitting *f, bool must_lock)
         return;
     }
     t->table = t->known->table;
-    bool has_heirs = f->run->dialect == DR_SQL_POSTGRES && !t->table->is_partitioned;
-    t->from = sql_rows_format(f->run, "%s%s", has_heirs ? "ONLY " : "", t->table->quoted);
+    t->from = sql_rows_format(f->run, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
+    if (f->run->dialect == DR_SQL_POSTGRES && json_object_size(f->place.fit) > 0) {
+        sql_rows_bind(f->run, postgres_ancestors_sql, SQL_TEXTS(t->table->quoted));
+        (void)sql_rows_send(f->run, take_ancestor, f);
+    }
+    t->place = f->place;
 }
 
 /* ---- columns ---- */
@@ -210,16 +229,33 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
     compare_types(f, p);
 }
 
+bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c)
+{
+    return dr_fit_fill(&t->place, c->name) == NULL && !dr_fit_drops(&t->place, c->name);
+}
+
+/* Also marks the pairs that feed the column. */
+static bool has_filler(struct fitting *f, const struct dr_sql_column *c)
+{
+    struct sql_target *t = f->target;
+    const struct sql_triggers *triggers = sql_rows_read_triggers(f->run, t->known);
+    const char *table = t->table->name;
+    const bool follows_repairs = sql_rows_fills(&triggers->update, table, c->name);
+    for (struct sql_pair *p = t->pair; !follows_repairs && p < t->pair + t->pair_count; p++) {
+        if (p->is_written &&
+            sql_rows_derives_from_overwritten(&triggers->insert, table, c->name, p->to->name)) {
+            p->feeds = c->name;
+        }
+    }
+    return sql_rows_fills(&triggers->insert, table, c->name);
+}
+
 static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
     const char *fill = dr_fit_fill(&f->place, c->name);
-    const bool is_open = fill == NULL && !dr_fit_drops(&f->place, c->name);
-    const char *fillers =
-        is_open && f->run->is_writing && t->table->triggers != NULL ? f->run->sql->fillers : NULL;
-    const bool is_filled =
-        fillers != NULL &&
-        sql_rows_ask(f->run, fillers, SQL_TEXTS(t->table->quoted, c->name)) != NULL;
+    const bool is_open = sql_rows_is_open(t, c);
+    const bool is_filled = is_open && f->run->is_writing && !t->is_quiet && has_filler(f, c);
     const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
     t->has_added |= is_open;
     t->has_default |=
@@ -316,7 +352,7 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
     const struct dr_sql_shape *shape = t->part->shape;
     const struct dr_restore *restore = r->load->restore;
     struct fitting f = {
-        r, t, shape, {restore == NULL ? NULL : restore->fit, shape->schema, shape->table}};
+        r, t, shape, {restore == NULL ? NULL : restore->fit, shape->schema, shape->table, NULL}};
     uint32_t count = shape->column_count;
     t->shown = sql_rows_format(r, "%s.%s", shape->schema, shape->table);
     find_table(&f, must_lock);
@@ -356,10 +392,9 @@ enum dr_code dr_sql_loader_place(struct dr_sql_loader *loader, const struct dr_s
                                  struct dr_sql_place *out, struct dr_err *err)
 {
     /* The shape may be a few of the table's columns, so its differences mean nothing. */
-    const struct dr_restore options = {.fit = restore == NULL ? NULL : restore->fit};
-    const struct dr_sql_load load = {.restore = &options};
+    const struct dr_sql_load load = {.restore = restore};
     const struct dr_sql_part part = {.shape = shape};
-    struct sql_target t = {.part = &part};
+    struct sql_target t = {.part = &part, .is_quiet = true};
     struct sql_run r;
     sql_rows_run_init(&r, loader, &load);
     sql_rows_begin_call(loader);

@@ -156,13 +156,7 @@ static void add_row(struct sql_run *r, const struct sql_item *item)
         bool is_rowid = t->pair[pair].to->is_rowid;
         dr_str_addc(&r->text, k == 0 ? '(' : ',');
         dr_str_add(&r->text, is_rowid ? "(SELECT " : "");
-        const struct dr_value *v = &item->value[pair];
-        const bool is_shifted = r->is_local && r->dialect == DR_SQL_MARIADB &&
-                                t->pair[pair].to->logical == DR_LOGICAL_TIMESTAMPTZ &&
-                                v->type == DR_V_TEXT && v->len > 0 && *(const char *)v->data != '0';
-        dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
         sql_rows_add_cell(r, item, pair);
-        dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
         if (is_rowid) { /* NULL, and so a new one, if it is taken */
             dr_str_addf(&r->text, " WHERE NOT EXISTS (SELECT 1 FROM %s WHERE %s = ", t->from,
                         t->pair[pair].to->quoted);
@@ -232,21 +226,21 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
 /* The server must fill a column in the zone in which it filled the other rows. MariaDB then
  * takes instants as local times, and the hour that occurs twice needs a repair, which needs a key.
  */
-static bool needs_zone(const struct sql_run *r, const struct sql_target *t)
+bool sql_rows_needs_zone(const struct sql_run *r, const struct sql_target *t)
 {
     bool can = r->dialect == DR_SQL_POSTGRES || t->key.count > 0;
     for (uint32_t k = 0; r->dialect == DR_SQL_MARIADB && k < t->key.count; k++) {
         can = can && t->pair[t->key.at[k]].to->logical != DR_LOGICAL_TIMESTAMPTZ;
     }
     return can && !t->pair->is_foreign && !r->load->is_history &&
-           (t->has_default || (t->has_added && t->fires) ||
+           (t->has_default || (t->has_added && t->fires) || t->needs_triggers ||
             dr_sql_table_may_derive_times(t->table));
 }
 
 static void insert_in_zone(struct sql_run *r, struct sql_list items)
 {
     struct sql_target *t = items.at[0]->target;
-    sql_rows_use_zone(r, needs_zone(r, t));
+    sql_rows_use_zone(r, sql_rows_needs_zone(r, t));
     t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
     insert_into_one(r, items);
     sql_rows_use_zone(r, false);
@@ -258,9 +252,10 @@ static void insert_with_triggers(struct sql_run *r, struct sql_list items)
     while (sql_rows_ok(r) && items.count > 0) {
         const struct sql_list some =
             has_children && !r->has_rings ? sql_rows_first_keys(items) : items;
-        const int64_t changes = has_children ? sql_rows_watch_offspring(r, some) : -1;
+        int64_t changes = -1;
+        const bool is_watched = has_children && sql_rows_watch_offspring(r, some, &changes);
         insert_in_zone(r, some);
-        if (changes >= 0 && sql_rows_ok(r)) {
+        if (is_watched && sql_rows_ok(r)) {
             sql_rows_delete_offspring(r, some, changes);
         }
         items = (struct sql_list){items.at + some.count, items.count - some.count};

@@ -34,6 +34,7 @@ static bool decide_triggers(struct sql_run *r)
     bool has_triggers = false;
     bool may_mute = true;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        sql_rows_find_relatives(r, t);
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
         may_mute =
             may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));
@@ -240,6 +241,7 @@ static void write_all(struct sql_run *r, bool mutes)
 {
     struct sql_list items = sql_rows_order(r, true);
     if (items.count > 0) {
+        struct sql_watch *relatives = sql_rows_watch_relatives(r);
         r->checks_itself =
             mutes || (r->dialect == DR_SQL_MARIADB && (r->has_rings || r->load->expects_parents));
         prepare_constraints(r, mutes);
@@ -247,6 +249,7 @@ static void write_all(struct sql_run *r, bool mutes)
             t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
         }
         write_checked(r, items);
+        sql_rows_repair_relatives(r, relatives);
         sql_rows_mute(r, false);
     }
     bool has_others = false;

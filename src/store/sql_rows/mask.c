@@ -19,7 +19,8 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
 {
     const struct sql_pair *p = &m->target.pair[pair];
     const char *name = p->from->name;
-    const struct dr_fit_place place = {m->options.fit, m->part.shape->schema, m->part.shape->table};
+    const struct dr_fit_place place = {m->options.fit, m->part.shape->schema, m->part.shape->table,
+                                       NULL};
     struct dr_difference d = {.column = name, .from = p->from->type, .is_settled = true};
     if (p->to == NULL || (!is_key && !p->is_written)) {
         d.kind = DR_COLUMN_DROPPED;

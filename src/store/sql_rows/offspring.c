@@ -3,10 +3,9 @@
  * real ones. It happens in the parents' transaction, so nothing has to be remembered.
  *
  * No other session can refer to the parents yet. So a child is the trigger's own if none was there
- * before the INSERT, and the INSERT has not updated or moved a row. In doubt the children stay. */
+ * before the INSERT, and the INSERT has not adopted or moved a row. The code of the triggers shows
+ * that, or the server's count of changed rows. In doubt the children stay. */
 #include <string.h>
-
-#include <text/store/sql_rows/sqlite_changers.sql.h>
 
 #include "store/sql_rows/sql_rows_private.h"
 
@@ -49,14 +48,14 @@ static void add_names(const struct dr_sql_foreign_key *k, const char **name, str
     }
 }
 
-/* The values to which the key refers. NULL, which matches nothing, for a column that is new. */
-static void add_parents(const struct dr_sql_foreign_key *k, struct sql_list items,
-                        struct dr_str *sql)
+/* The items' values in one side of a key. NULL, which matches nothing, for a column that is new. */
+static void add_values(const struct dr_sql_foreign_key *k, const char **name, struct sql_list items,
+                       struct dr_str *sql)
 {
     const struct sql_target *t = items.at[0]->target;
     for (size_t n = 0; n < items.count; n++) {
         for (uint32_t i = 0; i < k->columns.count; i++) {
-            const int at = sql_rows_pair_of(t, dr_sql_table_column(t->table, k->parent_column[i]));
+            const int at = sql_rows_pair_of(t, dr_sql_table_column(t->table, name[i]));
             dr_str_add(sql, i > 0 ? "," : n > 0 ? "),(" : "(");
             if (at < 0) {
                 dr_str_add(sql, "NULL");
@@ -69,8 +68,26 @@ static void add_parents(const struct dr_sql_foreign_key *k, struct sql_list item
     dr_str_addc(sql, ')');
 }
 
+const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
+                          const char *rows, struct sql_list items)
+{
+    const char **given = is_up ? k->child_column : k->parent_column;
+    struct dr_str sql = {0};
+    dr_str_addc(&sql, '(');
+    add_names(k, is_up ? k->parent_column : k->child_column, &sql);
+    dr_str_add(&sql, rows == NULL ? ") IN (" : ") IN (SELECT ");
+    if (rows == NULL) {
+        add_values(k, given, items, &sql);
+    } else {
+        add_names(k, given, &sql);
+        dr_str_addf(&sql, " FROM %s", rows);
+    }
+    dr_str_addc(&sql, ')');
+    return sql_rows_take(r, &sql);
+}
+
 /* MariaDB lets a key refer to values that several rows share, which proves nothing here. */
-static bool names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent)
+bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent)
 {
     bool is_unique = false;
     for (uint32_t n = 0; !is_unique && n < parent->unique_count; n++) {
@@ -98,22 +115,11 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
             json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : NULL;
         for (uint32_t i = 0; t != NULL && t != parent.table && i < t->foreign_key_count; i++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-            if (!names_one_row(k, parent.table)) {
+            if (!sql_rows_names_one_row(k, parent.table)) {
                 continue;
             }
-            struct dr_str sql = {0};
-            const bool has_heirs = r->dialect == DR_SQL_POSTGRES && !t->is_partitioned;
-            dr_str_addf(&sql, "%s%s WHERE (", has_heirs ? "ONLY " : "", t->quoted);
-            add_names(k, k->child_column, &sql);
-            dr_str_add(&sql, parent.rows == NULL ? ") IN (" : ") IN (SELECT ");
-            if (parent.rows == NULL) {
-                add_parents(k, items, &sql);
-            } else {
-                add_names(k, k->parent_column, &sql);
-                dr_str_addf(&sql, " FROM %s", parent.rows);
-            }
-            dr_str_addc(&sql, ')');
-            const char *rows = sql_rows_take(r, &sql);
+            const char *rows = sql_rows_format(r, "%s%s WHERE %s", dr_sql_table_only(t), t->quoted,
+                                               sql_rows_join(r, k, false, parent.rows, items));
             const int64_t found = read_sum(r, "SELECT count(*) FROM ", rows);
             tree->is_doubtful |= found < 0 || tree->count == BRANCHES_MAX ||
                                  (found > 0 && t == items.at[0]->target->table);
@@ -124,38 +130,53 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
     }
 }
 
-int64_t sql_rows_watch_offspring(struct sql_run *r, struct sql_list items)
+static int64_t read_changes(struct sql_run *r)
+{
+    return r->sql->changes == NULL ? -1 : read_sum(r, r->sql->changes, "");
+}
+
+bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out)
 {
     struct tree tree = {0};
     find_children(r, (struct branch){items.at[0]->target->table, NULL}, items, &tree);
-    return tree.count > 0 || tree.is_doubtful ? -1 : read_sum(r, r->sql->changes, "");
+    *changes_out = read_changes(r);
+    return tree.count == 0 && !tree.is_doubtful;
+}
+
+/* False if it failed, or if a DELETE trigger may have reached other rows. */
+static bool delete_branch(struct sql_run *r, const struct branch *b, const char *parent)
+{
+    struct sql_known *k = sql_rows_know(r, b->table->schema, b->table->name, false);
+    const int64_t changes = read_changes(r);
+    const int64_t rows = read_sum(r, "SELECT count(*) FROM ", b->rows);
+    dr_str_addf(&r->text, "DELETE FROM %s", b->rows);
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK && k != NULL &&
+           ((changes >= 0 && read_changes(r) == changes + rows) ||
+            sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, parent));
 }
 
 void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes)
 {
-    const bool is_sqlite = r->dialect == DR_SQL_SQLITE;
+    const struct sql_target *t = items.at[0]->target;
     struct tree tree = {0};
-    find_children(r, (struct branch){items.at[0]->target->table, NULL}, items, &tree);
+    find_children(r, (struct branch){t->table, NULL}, items, &tree);
     const size_t children = tree.count;
     for (size_t i = 0; i < tree.count && !tree.is_doubtful; i++) {
         find_children(r, tree.at[i], items, &tree);
-        /* SQLite does not count updates, and a grandchild may have been there as an orphan. */
-        tree.is_doubtful |=
-            is_sqlite && (i >= children || sql_rows_ask(r, sqlite_changers_sql,
-                                                        SQL_TEXTS(tree.at[i].table->name)) != NULL);
     }
-    if (tree.count == 0 || tree.is_doubtful || read_sum(r, r->sql->changes, "") != changes) {
+    /* On SQLite a grandchild may have been there as an orphan. */
+    tree.is_doubtful |= r->dialect == DR_SQL_SQLITE && tree.count > children;
+    if (tree.count == 0 || tree.is_doubtful ||
+        !(sql_rows_only_adds(&sql_rows_read_triggers(r, t->known)->insert, t->table->name) ||
+          (changes >= 0 && read_changes(r) == changes))) {
         return;
     }
     sql_rows_exec(r, "SAVEPOINT drover_offspring");
-    for (size_t i = tree.count; i-- > 0 && !tree.is_doubtful;) {
-        changes += is_sqlite ? 0 : read_sum(r, "SELECT count(*) FROM ", tree.at[i].rows);
-        dr_str_addf(&r->text, "DELETE FROM %s", tree.at[i].rows);
-        tree.is_doubtful = sql_rows_attempt(r, NULL, NULL) != DR_OK;
-    }
-    /* A DELETE trigger may have reached other rows. */
-    if (tree.is_doubtful || read_sum(r, r->sql->changes, "") != changes) {
-        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_offspring");
+    for (size_t i = tree.count; i-- > 0;) {
+        if (!delete_branch(r, &tree.at[i], t->table->name)) {
+            sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_offspring");
+            break;
+        }
     }
     sql_rows_exec(r, "RELEASE SAVEPOINT drover_offspring");
 }

@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "store/sql_rows/sql_rows_private.h"
 
-enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048, REASON_BYTES = 1024 };
+enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
 
 void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
                        const struct dr_sql_load *load)
@@ -50,13 +50,21 @@ const char *sql_rows_take(struct sql_run *r, struct dr_str *text)
 
 const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
 {
-    char text[REASON_BYTES];
     va_list args;
     va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args);
+    const size_t bytes = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
     va_end(args);
-    const char *copy = sql_rows_ok(r) ? dr_arena_strdup(r->arena, text) : NULL;
-    return sql_rows_have(r, copy != NULL) ? copy : "";
+    char *text = sql_rows_alloc(r, bytes, 1);
+    va_start(args, fmt);
+    (void)vsnprintf(text, text == NULL ? 0 : bytes, fmt, args);
+    va_end(args);
+    return text == NULL ? "" : text;
+}
+
+const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
+{
+    char *copy = sql_rows_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : NULL;
+    return copy == NULL ? "" : memcpy(copy, v->data, v->len);
 }
 
 struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t, enum sql_state state)
@@ -97,7 +105,13 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair)
 {
     const struct sql_pair *p = &item->target->pair[pair];
-    sql_rows_add_value(r, item->target->table, p->to, p->charset, &item->value[pair]);
+    const struct dr_value *v = &item->value[pair];
+    const bool is_shifted = r->is_local && r->dialect == DR_SQL_MARIADB &&
+                            p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT &&
+                            v->len > 0 && *(const char *)v->data != '0';
+    dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
+    sql_rows_add_value(r, item->target->table, p->to, p->charset, v);
+    dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
 }
 
 static void clear_statement(struct sql_run *r)
@@ -231,9 +245,8 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, DR_UNUSED uin
     return DR_OK;
 }
 
-const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
+void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 {
-    struct dr_str answer = {0};
     for (;
          *texts != NULL && sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room));
          texts++) {
@@ -241,6 +254,12 @@ const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *
             (struct dr_value){.type = DR_V_TEXT, .data = *texts, .len = strlen(*texts)};
     }
     dr_str_add(&r->text, sql);
+}
+
+const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
+{
+    struct dr_str answer = {0};
+    sql_rows_bind(r, sql, texts);
     (void)sql_rows_attempt(r, take_text, &answer);
     const char *text = sql_rows_take(r, &answer);
     return text[0] == '\0' ? NULL : text;
@@ -272,6 +291,12 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
                                  "column %s is generated now, and would get another value; accept "
                                  "that with --drop-column %s",
                                  name, name);
+    } else if (p->feeds != NULL) {
+        reason = sql_rows_format(
+            r,
+            "a trigger changes column %s, and the new column %s is computed from that; "
+            "let its trigger fire on UPDATE too, or accept any value with --drop-column %s",
+            name, p->feeds, p->feeds);
     } else if (!p->is_retyped && item->target->fires) {
         reason = sql_rows_format(r, "a trigger changes column %s", name);
     } else if (p->converts) {

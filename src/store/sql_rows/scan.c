@@ -76,9 +76,7 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
     dr_str_add(&r->text, " ELSE 0 END");
 }
 
-/* One value for each pair up to the last that is read, since a table of SQLite may have as many
- * columns as a result. Then the violation, if the loader checks for one, or the locator. */
-static void add_select(struct sql_run *r, const struct sql_target *t)
+void sql_rows_add_select(struct sql_run *r, const struct sql_target *t)
 {
     uint32_t count = t->pair_count;
     while (count > 1 && t->pair[count - 1].read == NULL) {
@@ -289,14 +287,14 @@ static void scan_keys(struct scan *s, struct sql_list items)
     struct range range;
     if (t->key.count == 1 && find_range(items, t->key.at[0], &range) &&
         is_dense(&range, items.count)) {
-        add_select(r, t);
+        sql_rows_add_select(r, t);
         add_range(r, &t->pair[t->key.at[0]], &range);
         send_query(s);
         return;
     }
     for (size_t size = LIST_KEYS_MAX; sql_rows_ok(r) && items.count > 0;) {
         struct sql_list some = {items.at, fit_keys(t, items, size)};
-        add_select(r, t);
+        sql_rows_add_select(r, t);
         sql_rows_add_keys(r, some);
         bool is_read_well = try_query(s);
         size = is_read_well ? (size * 2 < LIST_KEYS_MAX ? size * 2 : LIST_KEYS_MAX)
@@ -361,7 +359,7 @@ static void scan_whole(struct scan *s, struct sql_list items)
     struct sql_run *r = s->run;
     const struct sql_target *t = s->target;
     unsigned lists = 0;
-    add_select(r, t);
+    sql_rows_add_select(r, t);
     dr_str_add(&r->text, "1 = 1");
     for (uint32_t k = 0; k < t->compared.count; k++) {
         uint32_t pair = t->compared.at[k];
@@ -381,7 +379,7 @@ static void scan_whole(struct scan *s, struct sql_list items)
             items.at[i]->found = 0;
             items.at[i]->copy = NULL;
         }
-        add_select(r, t);
+        sql_rows_add_select(r, t);
         dr_str_add(&r->text, "1 = 1");
         send_query(s);
     }
@@ -443,7 +441,7 @@ void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowi
     struct scan s = {.run = r, .target = item->target, .only = item};
     item->found = 0;
     item->differs = NULL;
-    add_select(r, item->target);
+    sql_rows_add_select(r, item->target);
     dr_str_addf(&r->text, "%s = ", item->target->pair[rowid_pair].to->quoted);
     sql_rows_add_cell(r, item, rowid_pair);
     (void)sql_rows_send(r, take_row, &s);

@@ -14,11 +14,11 @@ struct sql_dialect {
     const char *lock;   /* keeps the table %s from being altered */
     const char *insert; /* into the table %s, with the columns %s; rows follow */
     const char *tuples_open, *tuples_close;
-    const char *share_lock;
+    const char *share_lock, *update_lock;
     /* A temporary table with a number and the column %s of the table %s. */
     const char *create_scratch, *drop_scratch;
-    const char *fillers; /* names a trigger that can be switched off, and sets a table's column */
-    const char *changes; /* numbers whose sum grows with each updated or deleted row */
+    const char *code;    /* of the triggers and routines that a table may run; see triggers.c */
+    const char *changes; /* numbers whose sum grows with each updated or deleted row, or NULL */
 };
 const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
@@ -48,6 +48,7 @@ struct sql_pair {
     const char *charset;            /* of the values to write */
     const char *read;               /* gives today's value in the form of the archived one */
     const char *fill;               /* replaces NULL */
+    const char *feeds; /* a new column that stays wrong if this one is repaired, or NULL */
     bool is_written, is_compared;
     bool is_retyped;
     bool is_loose;      /* values are compared by their text, since the type may have changed */
@@ -67,6 +68,8 @@ struct sql_known;
 struct sql_target {
     const struct dr_sql_part *part;
     const char *shown; /* as archived */
+    struct dr_fit_place place;
+    bool is_quiet; /* it is only looked up, so its differences are not reported */
     struct sql_known *known;
     const struct dr_sql_table *table; /* NULL: it is missing */
     const char *from;                 /* how a SELECT names it */
@@ -82,11 +85,13 @@ struct sql_target {
     bool fires;          /* triggers or rules will run */
     bool has_added;      /* the archive and the options leave a column to the server */
     bool has_default;    /* such a column has a default that may be an expression */
-    bool needs_triggers; /* to fill such a column */
+    bool needs_triggers; /* to fill such a column, or one of a relative */
     bool is_looked_at;
     bool needs_reading; /* what was written may differ from what was sent */
     struct sql_item *item;
     size_t item_count;
+    struct sql_relative *relative; /* see parents.c */
+    size_t relative_count;
 };
 
 enum sql_state {
@@ -182,6 +187,7 @@ void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zer
 /* Copies `text` into the run's arena and releases it. "" when memory is short. */
 const char *sql_rows_take(struct sql_run *r, struct dr_str *text);
 const char *sql_rows_format(struct sql_run *r, const char *fmt, ...) DR_PRINTF(2, 3);
+const char *sql_rows_text(struct sql_run *r, const struct dr_value *v); /* a copy; "" for NULL */
 /* Appends a literal or a parameter to r->text. */
 void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
@@ -193,6 +199,8 @@ void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone 
 /* Runs r->text. If the server rejects it, the run goes on, and the code is returned. */
 enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
 #define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Appends `sql` to r->text, with parameters. */
+void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts);
 /* Attempts r->text and then `sql` as one query, with parameters. Returns its text, or NULL. */
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
 /* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
@@ -210,11 +218,49 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
 struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t,
                                 enum sql_state state);
 
+/* ---- triggers.c ---- */
+
+/* Each text is a piece of the code. */
+struct sql_assignment {
+    const char *tables, *columns, *value;
+    bool is_to_new; /* to the row that is being written */
+    bool is_clock, is_count;
+};
+
+/* What the triggers for one event may do. */
+struct sql_effects {
+    struct sql_assignment *at;
+    size_t count, room;
+    bool deletes;
+    bool is_unclear; /* some code is hidden, or builds its statements */
+    const char
+        *words; /* of such code, and of BEFORE triggers, which have many ways to set a value */
+};
+
+struct sql_triggers {
+    struct sql_effects insert, update, delete;
+    bool is_read;
+};
+
+enum sql_setting { SQL_LEAVES, SQL_STAMPS /* with the current time */, SQL_DERIVES };
+
+const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k);
+enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column);
+bool sql_rows_updates(const struct sql_effects *e, const char *table); /* NULL: any */
+/* Whether they may set a column of the row for which they fire. */
+bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column);
+/* Whether they only insert, count and update `table`, and so take no data from elsewhere. */
+bool sql_rows_only_adds(const struct sql_effects *e, const char *table);
+/* Whether they first set `source` in that row, and then compute `column` from it. */
+bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
+                                       const char *column, const char *source);
+
 /* ---- loader.c ---- */
 
 struct sql_known {
     struct sql_known *next;
     struct dr_sql_table *table;
+    struct sql_triggers triggers;
     uint64_t stamp;
     uint64_t call;       /* in which the stamp was last compared */
     bool has_rows_there; /* the last load met some, so the next one looks before it writes */
@@ -243,6 +289,8 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock);
 /* Today's table for an archived name, which may have a schema of its own; or NULL. */
 const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
                                                const char *table);
+/* Whether the options leave a new column to the server. */
+bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c);
 /* The index of the pair that leads to the column, or -1. */
 int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
 
@@ -286,6 +334,10 @@ bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v
 
 /* Reads the table, and sets `first`, `next`, `found`, `violation` and `differs` of the items. */
 void sql_rows_scan(struct sql_run *r, const struct sql_target *t, struct sql_list items);
+/* Appends a SELECT up to its condition. It gives one value for each pair up to the last that is
+ * read, since a table of SQLite may have as many columns as a result. Then the violation, if the
+ * loader checks for one, or the locator. */
+void sql_rows_add_select(struct sql_run *r, const struct sql_target *t);
 /* SQLite: sets `found` or `differs` by the row that has the item's rowid. */
 void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowid_pair);
 void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item);
@@ -309,6 +361,8 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t);
 void sql_rows_look(struct sql_run *r, struct sql_target *t);
 /* Tells whether the key or another unique value made the server refuse the item. */
 void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item);
+/* Like sql_rows_scan, after putting back what triggers have changed, as far as that is possible. */
+void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items);
 /* Reads the written items back, and repairs them if it can. Rejects the others, and returns how
  * many they are. In a table with transactions their copies are still there. */
 size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);
@@ -324,15 +378,30 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 
 /* ---- insert.c ---- */
 
+/* Whether the server derives values for the target's rows, and so must write them in its zone. */
+bool sql_rows_needs_zone(const struct sql_run *r, const struct sql_target *t);
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
 
 /* ---- offspring.c ---- */
 
-/* Before and after the INSERT of items of one table. Unless the first returns -1, the second takes
- * its result. */
-int64_t sql_rows_watch_offspring(struct sql_run *r, struct sql_list items);
+bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent);
+/* The condition for the children, or with `is_up` the parents, of `rows` ("TABLE WHERE ..."). If
+ * that is NULL, of the items. */
+const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
+                          const char *rows, struct sql_list items);
+/* Before and after the INSERT of items of one table. The second only if the first is true. */
+bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out);
 void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes);
+
+/* ---- parents.c ---- */
+
+struct sql_watch;
+/* Sets t->relative, and perhaps t->needs_triggers. */
+void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t);
+/* Before and after the items are written. The second may leave triggers off. */
+struct sql_watch *sql_rows_watch_relatives(struct sql_run *r);
+void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first);
 
 /* ---- sequence.c ---- */
 

@@ -477,8 +477,7 @@ static enum dr_extent find_extent(const struct fixing *x)
     const struct dr_sql_table *t = x->table;
     enum dr_extent extent = x->fixed->rows == 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
     const char *sql =
-        dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu",
-                        t->dialect == DR_SQL_POSTGRES && !t->is_partitioned ? "ONLY " : "",
+        dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
                         t->quoted, (unsigned long long)x->fixed->rows);
     return sql != NULL && dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
                ? extent

@@ -216,7 +216,7 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
 {
     const struct dr_restore *restore = b->range->restore;
     const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
-                                       b->shape.table};
+                                       b->shape.table, NULL};
     const char *renamed = dr_fit_table_name(&place);
     const struct sqlite_open_table *t = NULL;
     if (renamed != NULL && strncmp(renamed, "main.", strlen("main.")) == 0) {
