@@ -479,6 +479,21 @@ def a_final_erasure_leaves_the_undo_of_another(site):
 
 
 @case("sqlite")
+def what_is_shared_with_an_erased_person_stays_while_she_can_come_back(site):
+    for is_final in False, True:
+        shop = forum(site, "INSERT INTO messages VALUES (1, 1, 2, 'to Bob'), (2, 2, 9, 'to nobody');",
+                     messages={"shared": "keep"})
+        ann = shop.erase(who="ann@x")
+        if is_final:
+            shop.json("subject", "finalize", ann, "--yes")
+        shop.json("subject", "finalize", shop.erase(who="bob@x"), "--yes")
+        if not is_final:
+            shop.json("rollback", ann, "--yes")
+        for table in "users", "messages", "files", "thumbs", "calls":
+            assert ids(shop, table) == ([] if is_final else [1]), table
+
+
+@case("sqlite")
 def the_undo_of_a_mask_brings_no_mention_back(site):
     shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'a'), (2, 2, 2, 'b');")
     masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "posts", "--where", "id > 0", "--allow-scan",

@@ -273,3 +273,85 @@ json_t *dr_recall_result(const struct dr_recall *r)
                      (json_int_t)r->spared.count, "first_spared", dr_str_text(&r->spared.first),
                      "found", found);
 }
+
+/* ---- people who may come back ---- */
+
+static enum dr_code add_undoable(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_recall *r = arg;
+    return erasure_is_in_force(e) && !e->is_closing
+               ? erasure_marks_add(r->queue, e, true, &r->list, err)
+               : DR_OK;
+}
+
+enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **out,
+                                       struct dr_err *err)
+{
+    *out = dr_memdup(&(struct dr_recall){.queue = q}, sizeof **out);
+    return *out == NULL ? dr_fail_nomem(err)
+                        : dr_queue_each_erasure(q, INT64_MAX, add_undoable, *out, err);
+}
+
+bool dr_recall_is_empty(const struct dr_recall *r)
+{
+    return r == NULL || r->list == NULL;
+}
+
+/* The identifier under which a place records those columns. Another map may have named it. */
+static const char *name_columns(const json_t *place, const json_t *columns, struct dr_str *name)
+{
+    dr_str_clear(name);
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const char *column = json_string_value(json_array_get(columns, i));
+        const json_t *given = json_object_get(json_object_get(place, "gives"), column);
+        const json_t *match = json_object_get(json_object_get(place, "match"), column);
+        dr_str_add(name, i > 0 ? "\n" : "");
+        if (json_is_string(given)) {
+            dr_str_add(name, json_string_value(given));
+        } else if (json_string_length(match) > 2) { /* {NAME} */
+            dr_str_addn(name, json_string_value(match) + 1, json_string_length(match) - 2);
+        }
+    }
+    return dr_str_text(name);
+}
+
+/* A shared value that has a time comes from an archive or a restore, and not from a live item. */
+static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const char *name,
+                      bool is_shared, json_t *values, json_t *picked)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *set = json_object_get(is_shared ? m->shared : m->sets, name);
+    const char *value = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(set != NULL ? values : NULL, value, ignored)
+    {
+        const json_t *at =
+            json_object_get(set, erasure_hash(m->stored.key, value, strlen(value), hash));
+        if (at != NULL && (!is_shared || json_integer_value(at) == 0)) {
+            r->is_short |= json_object_set_nocheck(picked, value, json_true()) != 0;
+        }
+    }
+}
+
+enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared, json_t *values,
+                            json_t *picked, struct dr_err *err)
+{
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(at, "store")),
+        .database_id = json_string_value(json_object_get(at, "database_id"))};
+    struct dr_str name = {0};
+    bool is_any = false;
+    const enum dr_code rc = erasure_marks_aim(r->list, &origin, &is_any, err);
+    for (const struct erasure_marks *m = r->list; rc == DR_OK && m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (json_equal(json_object_get(place, "table"), json_object_get(at, "table"))) {
+                pick_from(r, m, name_columns(place, json_object_get(at, "columns"), &name),
+                          is_shared, values, picked);
+                r->is_short |= name.is_short;
+            }
+        }
+    }
+    dr_str_fini(&name);
+    return r->is_short ? dr_fail_nomem(err) : rc;
+}

@@ -37,4 +37,14 @@ void dr_recall_end_place(struct dr_recall *r);
  * fitted. NULL when memory is short. */
 json_t *dr_recall_result(const struct dr_recall *r);
 
+/* Loads the erasures that can still be rolled back instead, for dr_recall_pick. */
+DR_MUST enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **out,
+                                               struct dr_err *err);
+bool dr_recall_is_empty(const struct dr_recall *r); /* accepts NULL */
+/* Adds to `picked` the keys of `values` that the erased people had in some columns; with
+ * `is_shared`, those that they shared with somebody else. `at` has "store", "database_id" and
+ * "table" as a place does, and "columns". Several values are joined by line breaks. */
+DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared,
+                                    json_t *values, json_t *picked, struct dr_err *err);
+
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/erasure/erasure.h"
+#include "engine/erasure/recall.h"
 #include "jobs/subject_erase/kind_private.h"
 
 /* An older archive may have reached the same database by another URL. */
@@ -23,6 +24,28 @@ static void identify_stores(struct subject_search *s, json_t *known, const json_
         }
         subject_put(s, place, "database_id", json_incref(json_object_get(known, url)));
     }
+}
+
+void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,
+                           const char *const *path, uint32_t count, bool is_shared, json_t *values,
+                           json_t *picked)
+{
+    if (s->archives == NULL || dr_recall_is_empty(s->archives->undoable) ||
+        json_object_size(values) == 0) {
+        return;
+    }
+    json_t *columns = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        dr_json_push(&columns, json_string(path[i]));
+    }
+    json_t *places = json_pack("[{s:s, s:o*, s:o}]", "store", site->place->url, "table",
+                               subject_record_table(site), "columns", columns);
+    identify_stores(s, s->archives->databases, places);
+    if (subject_have(s, places != NULL)) {
+        s->rc = dr_recall_pick(s->archives->undoable, json_array_get(places, 0), is_shared, values,
+                               picked, &s->err);
+    }
+    json_decref(places);
 }
 
 static void add_shared(struct subject_search *s, json_t *lists, const char *name, json_t *values)
@@ -92,7 +115,6 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a)
 {
     json_t *record = subject_ok(s) ? subject_record(s) : NULL;
-    a->databases = a->databases != NULL ? a->databases : json_object();
     identify_stores(s, a->databases, json_object_get(record, "places"));
     const char *name;
     json_t *values;
@@ -131,7 +153,7 @@ static void mark_found(struct subject_search *s, const json_t *leads)
     }
 }
 
-void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct subject_archives *a)
+static void ask_archives(struct subject_search *s, struct dr_queue *q, struct subject_archives *a)
 {
     bool has_archives = false, has_unread = false;
     s->rc = dr_erasure_has_archives(q, &has_archives, &s->err);
@@ -167,9 +189,25 @@ void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct s
     json_decref(record);
 }
 
+void subject_archives_search(struct subject_search *s, struct dr_queue *q,
+                             struct subject_archives *a)
+{
+    s->archives = a;
+    a->databases = json_object();
+    s->rc = q != NULL ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
+    if (subject_ok(s)) {
+        subject_search_run(s);
+    }
+    if (subject_ok(s) && q != NULL) {
+        ask_archives(s, q, a);
+    }
+}
+
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
 {
     s->recalled = NULL;
+    s->archives = NULL;
+    dr_recall_destroy(a->undoable);
     json_decref(a->shared);
     json_decref(a->reused);
     json_decref(a->recalled);

@@ -188,10 +188,7 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
                                .wants_items = detail == DR_SUBJECT_ITEMS,
                                .keeps_connections = true};
     struct subject_archives archives = {0};
-    subject_search_run(&s);
-    if (subject_ok(&s) && q != NULL) {
-        subject_archives_ask(&s, q, &archives);
-    }
+    subject_archives_search(&s, q, &archives);
     subject_archives_fini(&s, &archives);
     subject_tables_close(&s);
     *out = subject_ok(&s) ? subject_search_json(&s) : NULL;

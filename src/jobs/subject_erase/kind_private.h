@@ -47,9 +47,12 @@ struct subject_archives {
     json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
     json_t *reused;    /* the same, of unique values that were given out again */
     json_t *recalled;  /* for subject_search.recalled */
+    struct dr_recall *undoable; /* the erasures that can still be rolled back */
 };
-/* Repeats a search that has succeeded and kept its connections, if archives know more. */
-void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct subject_archives *a);
+/* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
+ */
+void subject_archives_search(struct subject_search *s, struct dr_queue *q,
+                             struct subject_archives *a);
 /* subject_record, with the ids of the databases. */
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a);
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a);

@@ -20,6 +20,7 @@ struct edge {
     const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
     const struct dr_subject_lookup *lookup; /* or NULL */
     const struct dr_sql_foreign_key *key;   /* of a link */
+    const json_t *tuples;                   /* that the lookup asks for */
     int rank;
     bool is_mention; /* named like an owner; it only counts against a lookup */
     json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
@@ -178,6 +179,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
         if (read_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
             (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
             e.holder = holder_of(site);
+            e.tuples = site->values[i].tuples;
             e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             add_edge(j, e, site->table != NULL ? site->table : &named);
         } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
@@ -323,6 +325,54 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
     return who;
 }
 
+/* `own` has tuples or single values. */
+static void claim_missing(struct subject_search *s, struct edge *e, const json_t *own,
+                          json_t *missing)
+{
+    struct dr_str id = {0};
+    for (size_t n = 0; json_object_size(missing) > 0 && n < json_array_size(own); n++) {
+        const json_t *tuple = json_array_get(own, n);
+        dr_str_clear(&id);
+        for (uint32_t i = 0; i < e->count; i++) {
+            dr_str_addf(&id, "%s%s", i > 0 ? "\n" : "",
+                        json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple));
+        }
+        if (subject_have(s, !id.is_short) && json_object_del(missing, dr_str_text(&id)) == 0) {
+            subject_put(s, e->owners, dr_str_text(&id), json_true());
+        }
+    }
+    dr_str_fini(&id);
+}
+
+/* A parent that is gone was the people's if they are searched by its key. It is still somebody
+ * else's while a rollback of their erasure can bring it back. Changes `values`. */
+static void find_missing_owners(struct subject_search *s, struct edge *e, json_t *values)
+{
+    json_t *erased = json_object(), *ignored;
+    const char *value;
+    void *next;
+    json_object_foreach_safe(values, next, value, ignored)
+    {
+        if (!json_is_null(json_object_get(e->owners, value))) {
+            (void)json_object_del(values, value);
+        }
+    }
+    claim_missing(s, e, e->tuples, values);
+    for (size_t i = 0; json_object_size(values) > 0 && i < s->site_count; i++) {
+        if (s->site[i]->table == e->parent) {
+            const char *name =
+                dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, s->site[i]), e->to[0]);
+            claim_missing(s, e, json_object_get(s->recalled, name), values);
+            subject_pick_undoable(s, s->site[i], e->to, e->count, false, values, erased);
+        }
+    }
+    json_object_foreach(erased, value, ignored)
+    {
+        subject_put(s, e->owners, value, json_string_nocheck(value));
+    }
+    json_decref(erased);
+}
+
 /* Calls itself for the parents' parents, which are nearer to the people each time. */
 // NOLINTNEXTLINE(misc-no-recursion)
 static void find_owners(struct judge *j, struct edge *e, json_t *values)
@@ -348,6 +398,7 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
         note_owner(s, e, item, who);
         json_decref(who);
     }
+    find_missing_owners(s, e, values);
     dr_free(v);
     json_decref(tuples);
     json_decref(parents.rows);

@@ -230,15 +230,22 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
     return is_new;
 }
 
-/* A lookup with "when" does not see all items that have a value. */
+/* A lookup does not see the items that its "when" excludes, or those that a rollback may return. */
 static void doubt_taken(struct resolver *r, struct subject_site *site,
-                        const struct dr_subject_term *t, const size_t *own)
+                        const struct dr_subject_lookup *l, const size_t *own)
 {
+    const struct dr_subject_term *t = &l->term[0];
     struct subject_search *s = r->search;
     const char *identity = t->piece[0].text;
     char note[NOTE_BYTES];
-    (void)json_object_clear(s->shared_values);
-    const json_t *taken = subject_shared_values(s, site, &t->field, 1);
+    json_t *values = json_object(), *taken = json_object();
+    subject_combine(s, site->rows, &t->field, 1, values);
+    subject_pick_undoable(s, site, &t->field, 1, true, values, taken);
+    if (l->term_count > 1) {
+        (void)json_object_clear(s->shared_values);
+        json_t *shared = (json_t *)subject_shared_values(s, site, &t->field, 1);
+        (void)subject_have(s, shared == NULL || json_object_update(taken, shared) == 0);
+    }
     for (size_t n = 0; json_object_size(taken) > 0 && n < json_array_size(s->people); n++) {
         json_t *texts = json_array();
         if (own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
@@ -251,6 +258,8 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
         }
         json_decref(texts);
     }
+    json_decref(values);
+    json_decref(taken);
 }
 
 static bool learn(struct resolver *r, struct subject_site *site, const size_t *own)
@@ -260,8 +269,8 @@ static bool learn(struct resolver *r, struct subject_site *site, const size_t *o
     bool is_new = false;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t != NULL && site->place->lookup[i].term_count > 1) {
-            doubt_taken(r, site, t, own);
+        if (t != NULL && !subject_compares_key(site, &site->place->lookup[i])) {
+            doubt_taken(r, site, &site->place->lookup[i], own);
         }
         for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
             if (own[n] != 0 &&

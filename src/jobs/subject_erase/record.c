@@ -26,6 +26,13 @@ const char *subject_record_name(struct subject_search *s, const struct subject_s
     return subject_have(s, name != NULL) ? name : "";
 }
 
+json_t *subject_record_table(const struct subject_site *site)
+{
+    const char *database = site->table != NULL ? site->table->schema : site->place->database;
+    const char *table = site->table != NULL ? site->table->listed_name : site->place->table;
+    return database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table);
+}
+
 /* Sets r->name to the name of the identifier at a site's path, or of an identity. */
 static const char *name_identifier(struct recorder *r, const struct subject_site *site,
                                    const char *path)
@@ -168,15 +175,12 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
                          json_t *match)
 {
     const struct dr_subject_place *p = site->place;
-    const char *database = site->table != NULL ? site->table->schema : p->database;
-    const char *table = site->table != NULL ? site->table->listed_name : p->table;
     json_t *place =
         json_pack("{s:s, s:s, s:s, s:o, s:O}", "name", site->name, "store", p->url, "action",
                   site->is_mention ? "clear" : dr_subject_action_name(site->action), "match", match,
                   "gives", json_array_get(r->gives, site->index));
-    if (table != NULL) {
-        dr_json_put(&place, "table",
-                    database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table));
+    if (p->table != NULL) {
+        dr_json_put(&place, "table", subject_record_table(site));
     }
     if (site->table != NULL ? site->table->key.count == 1 : p->kind == DR_SUBJECT_MONGODB) {
         const struct dr_sql_table *t = site->table;

@@ -334,6 +334,10 @@ void subject_search_repeat(struct subject_search *s)
     while (json_array_size(s->warnings) > s->lasting_warnings) {
         (void)json_array_remove(s->warnings, s->lasting_warnings);
     }
+    for (size_t i = 0; i < s->site_count; i++) { /* an owner may turn out to be one of the people */
+        (void)json_object_clear(s->site[i]->withheld);
+    }
+    (void)json_object_clear(s->touched);
     forget_pass(s);
     run_passes(s);
 }

@@ -120,6 +120,7 @@ struct subject_search {
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
     const json_t *recalled;   /* the same from archives; they count unless somebody else has them */
     const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
+    struct subject_archives *archives; /* see kind_private.h; or NULL */
     bool is_erasing, wants_items;
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
@@ -330,8 +331,16 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
 const char *subject_shown_name(struct subject_search *s, const struct subject_site *head,
                                const struct dr_sql_table *t);
 
+/* ---- archives.c ---- */
+
+/* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. */
+void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,
+                           const char *const *path, uint32_t count, bool is_shared, json_t *values,
+                           json_t *picked);
+
 /* ---- record.c ---- */
 
+json_t *subject_record_table(const struct subject_site *site); /* NULL for keys and objects */
 /* What the names of the site's identifiers begin with. */
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
 /* For dr_request.erasure. NULL after a failure. */

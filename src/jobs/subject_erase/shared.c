@@ -131,6 +131,7 @@ static void probe(struct probe p, const json_t *items)
             subject_put(p.search, p.taken, id, json_true());
         }
     }
+    subject_pick_undoable(p.search, p.source, p.path, p.count, true, asked, p.taken);
     json_decref(asked);
 }
 

@@ -259,6 +259,7 @@ static json_t *record_new_people(struct preparer *p)
     s->people = all;
     if (is_repeat) {
         (void)json_object_clear(json_object_get(record, "identifiers"));
+        (void)json_object_clear(json_object_get(record, "shared"));
     }
     json_decref(people);
     return record;
@@ -281,10 +282,8 @@ static void prepare(struct preparer *p, bool has_holds)
         s->rc = dr_erasure_each_of_people(p->context->queue, e->people, note_earlier, p, &s->err);
     }
     if (subject_ok(s)) {
-        subject_search_run(s);
-    }
-    if (subject_ok(s) && has_queue && !e->is_replay) {
-        subject_archives_ask(s, p->context->queue, &p->archives);
+        subject_archives_search(s, has_queue && !e->is_replay ? p->context->queue : NULL,
+                                &p->archives);
     }
     subject_tables_close(s);
     if (subject_ok(s)) {
