@@ -86,7 +86,8 @@ def an_address_is_found_in_any_text(s):
         CREATE TABLE big_mails (id int PRIMARY KEY, line text); CREATE TABLE big_plain (id int PRIMARY KEY, line text);
         INSERT INTO boarders VALUES (1, 'ann@t.example');
         INSERT INTO admin_log VALUES ('Ann@T.example', 'wrote to ann@t.example.', '{{ann@t.example}}'),
-                                     ('joann@t.example', 'ann', NULL);
+                                     ('/?q=to+Ann%40t.example&x', '/?next=%3Fe%3Dann%2540t%2Eexample', NULL),
+                                     ('joann@t.example', 'ann, joann%40t.example %4', NULL);
         INSERT INTO digits VALUES {", ".join(f"({n})" for n in range(101))};
         INSERT INTO big_plain SELECT 101 * a.n + b.n, 'text' FROM digits a, digits b;
         INSERT INTO big_mails SELECT id, 'to bob@t.example' FROM big_plain;
@@ -95,7 +96,7 @@ def an_address_is_found_in_any_text(s):
     s.write_map("\n  boarders: {store: db, find: {email: email}}")
     facts = s.erase_and_undo(["email=ann@t.example"], {"boarders": ""})
     s.sql("DROP TABLE admin_log; DROP TABLE big_mails; DROP TABLE big_plain; DROP TABLE digits;")
-    assert found(facts) == {("admin_log", "object_repr"): 1, ("admin_log", "bemerkung"): 1, ("admin_log", "cc"): 1,
+    assert found(facts) == {("admin_log", "object_repr"): 2, ("admin_log", "bemerkung"): 2, ("admin_log", "cc"): 1,
                             ("big_mails", "line"): 1}, facts
     assert [row["table"].split(".")[1] for row in facts["partly_searched"]] == ["big_plain"]
     assert (facts["verified"], facts["not_searched"]) == (False, [])

@@ -12,6 +12,7 @@
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -127,10 +128,34 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
            (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 && has_address(set, text));
 }
 
+/* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +. */
+static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
+                          char plus)
+{
+    struct dr_str plain = {0};
+    if (bytes == 0 || memchr(data, '%', bytes) == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        char c = (char)(data[i] == '+' ? plus : data[i]);
+        for (; c == '%' && i + 2 < bytes && isxdigit((unsigned char)data[i + 1]) &&
+               isxdigit((unsigned char)data[i + 2]);
+             i += 2) {
+            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, NULL, 16);
+        }
+        dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
+    }
+    const bool is_found =
+        subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
+    dr_str_fini(&plain);
+    return is_found;
+}
+
 /* JSON may write any character as an escape. */
 static bool holds_escaped(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
-    bool is_found = holds(v, probe, data, bytes);
+    bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
+                    holds_encoded(v, probe, data, bytes, ' ');
     const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
     for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
         for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
@@ -275,8 +300,9 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
         const bool needs_sign = is_anybody || is_set(probe, "is_free");
         if (needs_sign) {
             add_column(" OR ", text_in(probe, "column"), dialect_of(v)->is_text, sql);
-            add_column(" AND ", text_in(probe, "column"), dialect_of(v)->lower, sql);
-            dr_str_add(sql, " LIKE '%_@_%'");
+            add_column(" AND replace(replace(", text_in(probe, "column"), dialect_of(v)->lower,
+                       sql);
+            dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
         }
         if (!is_anybody) {
             dr_str_add(sql, needs_sign ? " AND (1 = 0" : " OR (1 = 0");
