@@ -4,9 +4,9 @@ import json
 import shutil
 import sys
 
-from erasure_final import Shop, ids, open_site, part_with
+from erasure_final import Shop, forum, ids, open_site, part_with
 from sql_cases import case, cases, run_cases
-from sql_site import KILLED
+from sql_site import KILLED, REFUSED
 
 cases.clear()  # those of erasure_final
 
@@ -131,6 +131,55 @@ def an_earlier_attempt_does_not_bring_the_person_back(site):
         erase(shop, "id=3")
         shop.json("rollback", 1, "--yes", "--undo-later")
         assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], []), is_stopped
+
+
+@case("sqlite")
+def a_request_after_a_final_erasure_does_not_verify_what_that_has_left(site):
+    for recipient in 1, 2:
+        shop = open_shop(site, "CREATE TABLE mails (id INTEGER PRIMARY KEY, sender INT, recipient INT);"
+                               f"INSERT INTO mails VALUES (1, 1, {recipient});")
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"]["mails"] = {"store": shop.db.url, "find": [{"sender": "users.id"}, {"recipient": "users.id"}]}
+        shop.map.write_text(json.dumps(the_map))
+        erase_finally(shop, "email=bob@x")
+        the_map["places"]["mails"]["shared"] = "erase"
+        shop.map.write_text(json.dumps(the_map))
+        for _ in range(2):
+            again = shop.json("subject", "erase", "--map", shop.map, "email=bob@x", "--yes")
+            assert again["verdict"]["verified"] == (not ids(shop, "mails")) == (recipient == 1)
+    shop.replay()
+    assert not ids(shop, "mails")
+
+
+@case("sqlite")
+def a_request_after_a_final_erasure_spares_the_next_owner_of_the_id(site):
+    shop = open_shop(site)
+    erase_finally(shop, "id=3", "email=ann@x")
+    shop.db.sql(DAN)
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "email=ann@x", "--yes", code=REFUSED)
+
+
+@case("sqlite")
+def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site)
+        first = erase(shop, "email=ann@x", *others)
+        shop.db.sql("INSERT INTO notes VALUES (1, 3);")
+        erase_finally(shop, "email=ann@x")
+        shop.vault.run("rollback", first, "--yes", code=0 if others else REFUSED)
+        assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], []]
+
+
+@case("sqlite")
+def an_id_that_nobody_has_does_not_own_an_archived_row(site):
+    shop = forum(site, """INSERT INTO users (id, email) VALUES (3, 'cy@x');
+        DROP TABLE orders; CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT, email TEXT);
+        INSERT INTO orders VALUES (1, 9, 'ann@x'), (2, 2, 'ann@x'), (3, 3, 'ann@x'), (4, 9, 'dan@x');
+        INSERT INTO parcels SELECT id, id FROM orders;""")
+    orders = shop.purge("orders", "id > 0")
+    purge(shop, "users", 3)
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, orders) == [1] and ids(shop, "orders") == ids(shop, "parcels") == [2, 3, 4]
 
 
 @case("sqlite")

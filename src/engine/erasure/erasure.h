@@ -21,6 +21,8 @@
  * - reused: like `shared`, for unique values of archived items that another's live item has now.
  * - bound: like `shared`, but by the name of a place: the identities in the people's live items.
  *   They do not claim an item of that place with another key.
+ * - again: like `shared`, the identities of people whose earlier erasure this one completes.
+ * - unowned: like `shared`, ids in archived items that no live or archived person has.
  * - key: the column of the primary key, if that has only one.
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
@@ -65,9 +67,11 @@ DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
 DR_MUST enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err);
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
- * `leads` gets the values that have led to them, as keys. */
+ * `leads` gets the values that have led to them, as keys. `rivals` is {IDENTIFIER: {}}, and gets
+ * as keys the ids of other owners of their items, except those whose own item is in an archive. */
 DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
-                                          json_t **out, bool *has_unread_out, struct dr_err *err);
+                                          json_t *rivals, json_t **out, bool *has_unread_out,
+                                          struct dr_err *err);
 /* Takes people off the record whose own items are back. `restored` selects those items in the
  * archive of `part`, which is a child of the erasure. Those that the operation `restore_id` has
  * listed as conflicts do not count. May be repeated. */
@@ -75,7 +79,7 @@ DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
- * that person which is open or done. */
+ * that person which is open, done or final, newest first. It may visit a pair twice. */
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
                                                enum dr_code (*visit)(void *arg, size_t person,
                                                                      const struct dr_erasure *e,

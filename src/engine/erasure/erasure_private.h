@@ -17,22 +17,25 @@ struct erasure_marks {
     struct erasure_marks *next;
     struct dr_erasure_draft stored; /* the first of them */
     json_t *places;
-    json_t *sets;     /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
-    json_t *others;   /* owns the next five, which have the form of `sets` */
-    json_t *former;   /* until when a key was that of somebody else's item */
-    json_t *seen;     /* of a traced value: when the people's last item with it was archived */
-    json_t *reused;   /* values that were given out again after that */
-    json_t *shared;   /* values that somebody else has too */
-    json_t *bound;    /* by the name of a place: identities whose item there has a known key */
-    json_t *nearby;   /* the places in the store that erasure_marks_aim has named */
-    dr_wall_ms until; /* the latest of those times */
-    uint64_t added;   /* hashes that tracing has found */
+    json_t *sets;   /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
+    json_t *others; /* owns the next seven, which have the form of `sets` */
+    json_t *former; /* until when a key was that of somebody else's item */
+    json_t *seen;   /* of a traced value: when the people's last item with it was archived */
+    json_t *reused; /* values that were given out again after that */
+    json_t *shared; /* values that somebody else has too */
+    json_t *bound;  /* by the name of a place: identities whose item there has a known key */
+    json_t *again, *unowned; /* see erasure.h */
+    json_t *nearby;          /* the places in the store that erasure_marks_aim has named */
+    dr_wall_ms until;        /* the latest of those times */
+    uint64_t added;          /* hashes that tracing has found */
 };
 /* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
 DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
                                        bool may_merge, struct erasure_marks **list,
                                        struct dr_err *err);
 void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
+/* Whether `m` has erased more of a person of the earlier erasure. */
+bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier);
 /* Marks for a record that is not stored yet. */
 DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
                                          struct dr_err *err);

@@ -109,19 +109,63 @@ struct comparison {
     const json_t *people;
     enum dr_code (*visit)(void *arg, size_t person, const struct dr_erasure *e, struct dr_err *err);
     void *arg;
+    char key[DR_HASH_KEY_BYTES];
+    json_t *index; /* for that key: {HASH: [[IDENTITY, POSITION]]} */
 };
 
+static bool index_people(struct comparison *c, const char *key)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const char *name = NULL;
+    json_t *value = NULL;
+    bool is_fine = json_object_clear(c->index) == 0;
+    dr_copy_text(c->key, sizeof c->key, key);
+    for (size_t i = 0; i < json_array_size(c->people); i++) {
+        json_object_foreach(json_array_get(c->people, i), name, value)
+        {
+            (void)erasure_hash(key, json_string_value(value), json_string_length(value), hash);
+            if (json_object_get(c->index, hash) == NULL) {
+                (void)json_object_set_new(c->index, hash, json_array());
+            }
+            is_fine &= json_array_append_new(json_object_get(c->index, hash),
+                                             json_pack("[s, I]", name, (json_int_t)i)) == 0;
+        }
+    }
+    return is_fine;
+}
+
+/* Records are kept for ever, so neither their places nor their sets are unpacked. */
 static enum dr_code compare_people(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
-    const struct comparison *c = arg;
-    struct erasure_marks *m = NULL;
-    enum dr_code rc = e->state == DR_ERASURE_OPEN || e->state == DR_ERASURE_DONE
-                          ? erasure_marks_add(c->queue, e, false, &m, err)
-                          : DR_OK;
-    for (size_t i = 0; rc == DR_OK && m != NULL && i < json_array_size(c->people); i++) {
-        rc = has_identity(m, json_array_get(c->people, i)) ? c->visit(c->arg, i, e, err) : DR_OK;
+    enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
+    struct comparison *c = arg;
+    struct dr_erasure_draft d = {0};
+    const char *name = NULL;
+    json_t *all = NULL;
+    if (e->state != DR_ERASURE_OPEN && !erasure_is_done(e)) {
+        return DR_OK;
     }
-    erasure_marks_destroy(m);
+    enum dr_code rc = dr_queue_erasure_hashes(c->queue, e->id, &d, err);
+    json_t *packed = rc == DR_OK ? json_loads(d.hashes, 0, NULL) : NULL;
+    if (rc == DR_OK &&
+        (packed == NULL || (strcmp(c->key, d.key) != 0 && !index_people(c, d.key)))) {
+        rc = dr_fail_nomem(err);
+    }
+    json_object_foreach(packed, name, all)
+    {
+        for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
+            const json_t *pairs = json_object_getn(c->index, json_string_value(all) + at, DIGITS);
+            for (size_t i = 0; rc == DR_OK && i < json_array_size(pairs); i++) {
+                const json_t *pair = json_array_get(pairs, i);
+                if (strcmp(json_string_value(json_array_get(pair, 0)), name) == 0) {
+                    rc = c->visit(c->arg, (size_t)json_integer_value(json_array_get(pair, 1)), e,
+                                  err);
+                }
+            }
+        }
+    }
+    json_decref(packed);
+    dr_erasure_draft_fini(&d);
     return rc;
 }
 
@@ -131,8 +175,10 @@ enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
                                                              struct dr_err *err),
                                        void *arg, struct dr_err *err)
 {
-    return dr_queue_each_erasure(q, 0, compare_people, &(struct comparison){q, people, visit, arg},
-                                 err);
+    struct comparison c = {q, people, visit, arg, "", json_object()};
+    const enum dr_code rc = dr_queue_each_erasure(q, 0, compare_people, &c, err);
+    json_decref(c.index);
+    return rc;
 }
 
 /* ---- a copy outside the state ---- */

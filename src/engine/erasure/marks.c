@@ -85,6 +85,22 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
     return false;
 }
 
+bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
+{
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *ignored = NULL;
+    bool does = false;
+    json_object_foreach(m->again, name, set)
+    {
+        json_object_foreach(set, hash, ignored)
+        {
+            does |= erasure_sets_have(earlier->sets, name, hash) &&
+                    erasure_sets_have(m->sets, name, hash);
+        }
+    }
+    return does && m->stored.record.id > earlier->stored.record.id;
+}
+
 /* ---- storing ---- */
 
 /* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL when memory is short. */
@@ -150,7 +166,8 @@ static char *hash_identifiers(const json_t *erasure, const char *key)
 {
     const char *name = NULL;
     json_t *sets = json_object(), *part = NULL;
-    json_t *others = json_pack("{s:{}, s:{}, s:{}}", "shared", "reused", "bound");
+    json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "shared", "reused", "bound",
+                               "again", "unowned");
     bool is_fine =
         others != NULL && hash_values(json_object_get(erasure, "identifiers"), key, sets);
     json_object_foreach(others, name, part)
@@ -262,8 +279,8 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
 {
     struct erasure_marks *m = dr_malloc(sizeof *m);
     if (m != NULL) {
-        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen", "reused",
-                                   "shared", "bound");
+        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
+                                   "reused", "shared", "bound", "again", "unowned");
         *m = (struct erasure_marks){.sets = json_object(),
                                     .others = others,
                                     .former = json_object_get(others, "former"),
@@ -271,6 +288,8 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
                                     .reused = json_object_get(others, "reused"),
                                     .shared = json_object_get(others, "shared"),
                                     .bound = json_object_get(others, "bound"),
+                                    .again = json_object_get(others, "again"),
+                                    .unowned = json_object_get(others, "unowned"),
                                     .until = until};
     }
     return m;
@@ -281,7 +300,8 @@ static bool can_merge(const struct erasure_marks *a, const struct erasure_marks 
 {
     return json_object_size(a->former) + json_object_size(b->former) == 0 &&
            json_object_size(a->reused) + json_object_size(b->reused) == 0 &&
-           strcmp(a->stored.key, b->stored.key) == 0 &&
+           json_object_size(a->again) + json_object_size(b->again) == 0 &&
+           json_equal(a->unowned, b->unowned) && strcmp(a->stored.key, b->stored.key) == 0 &&
            strcmp(a->stored.places, b->stored.places) == 0;
 }
 

@@ -467,10 +467,19 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
            !has_other_key(a, place) && agrees(&a, place);
 }
 
+static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *set =
+        json_object_getn(a->marks->unowned, a->template + 1, strcspn(a->template + 1, "}"));
+    return set != NULL && json_array_size(a->marks->nearby) > 0 && a->item->at <= a->marks->until &&
+           json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash)) != NULL;
+}
+
 static bool take_stranger(void *arg, const char *value, size_t bytes)
 {
     struct attempt a = *(const struct attempt *)arg;
-    while (a.marks != NULL && !take_attempt(&a, value, bytes)) {
+    while (a.marks != NULL && !take_attempt(&a, value, bytes) && !is_unowned(&a, value, bytes)) {
         a.marks = a.marks->next;
     }
     return a.marks == NULL && !dr_guess_is_placeholder(value, bytes);

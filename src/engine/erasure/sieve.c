@@ -72,16 +72,22 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         return rc;
     }
     rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
-    if (rc == DR_OK && !erasure_sets_merge(own->sets, own->shared)) {
+    json_t *all = json_object();
+    if (rc == DR_OK &&
+        !(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
         rc = dr_fail_nomem(err);
     }
     for (struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
-        json_object_foreach(own->sets, name, set)
+        if (m->stored.record.is_closing && erasure_marks_complete(m, own)) {
+            continue;
+        }
+        json_object_foreach(all, name, set)
         {
             erasure_sets_remove(m->sets, name, set);
         }
-        rc = erasure_sets_merge(m->shared, own->sets) ? DR_OK : dr_fail_nomem(err);
+        rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_nomem(err);
     }
+    json_decref(all);
     erasure_marks_destroy(own);
     return rc;
 }

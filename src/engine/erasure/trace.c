@@ -19,9 +19,10 @@ enum pass {
 struct tracing {
     struct dr_queue *queue;
     struct erasure_marks *list;
-    uint64_t work; /* a hash of the erasures in the list */
-    json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
-    json_t *leads; /* and as keys, the values by which a person's item was found */
+    uint64_t work;  /* a hash of the erasures in the list */
+    json_t *plain;  /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    json_t *leads;  /* and as keys, the values by which a person's item was found */
+    json_t *rivals; /* see dr_erasure_recollect; it has a member for each key of people */
     enum pass pass;
     bool has_added;
     bool has_unread; /* so it is tried again the next time */
@@ -64,7 +65,7 @@ enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct d
 
 struct gift {
     struct erasure_marks *marks;
-    json_t *plain;
+    json_t *plain, *rivals;
     enum pass pass;
     dr_wall_ms at; /* when the row was archived */
     const char *name, *place;
@@ -87,6 +88,7 @@ static bool take_key(void *arg, const char *value, size_t bytes)
     const dr_wall_ms seen =
         erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
     json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
+    (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
     if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
         erasure_sets_time(sets, g->name, hash) < g->at) {
         add_to(g, sets, g->name, value, bytes, g->at);
@@ -160,6 +162,7 @@ static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct 
     const char *key = json_string_value(json_object_get(place, "key"));
     struct gift g = {.marks = m,
                      .plain = t->plain,
+                     .rivals = t->rivals,
                      .name = json_string_value(json_object_get(gives, key)),
                      .place = json_string_value(json_object_get(place, "name")),
                      .pass = t->pass,
@@ -212,6 +215,37 @@ static void note_lead(json_t *leads, struct erasure_item *item, const struct era
     }
 }
 
+static bool take_rival(void *set, const char *value, size_t bytes)
+{
+    return json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
+}
+
+/* Whether the place finds items by an identity, although an id may name another owner. */
+static bool may_have_rivals(const struct tracing *t, const json_t *place)
+{
+    return json_object_size(t->rivals) > 0 && t->pass == PASS_OWN &&
+           json_object_get(place, "distance") != NULL &&
+           !json_is_true(json_object_get(place, "owner"));
+}
+
+static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct erasure_item *item)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *way = json_array_get(m->nearby, i);
+        json_object_foreach(json_object_get(way, "match"), path, template)
+        {
+            const char *text = json_string_value(template);
+            json_t *set =
+                text[0] == '{' ? json_object_getn(t->rivals, text + 1, strlen(text) - 2) : NULL;
+            if (set != NULL && erasure_item_names_other(item, m, way)) {
+                item->is_short |= erasure_item_values(item, path, take_rival, set);
+            }
+        }
+    }
+}
+
 static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
                        struct erasure_item *item)
 {
@@ -223,6 +257,9 @@ static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure
     }
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
+        if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
+            note_rivals(t, m, item);
+        }
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             take_gifts(t, m, item, place);
@@ -237,7 +274,8 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if (has_gifts(place) && erasure_place_has_table(place, table)) {
+            if ((has_gifts(place) || may_have_rivals(t, place)) &&
+                erasure_place_has_table(place, table)) {
                 return true;
             }
         }
@@ -366,9 +404,11 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
 }
 
 enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
-                                  json_t **out, bool *has_unread_out, struct dr_err *err)
+                                  json_t *rivals, json_t **out, bool *has_unread_out,
+                                  struct dr_err *err)
 {
-    struct tracing t = {.queue = q, .leads = leads, .plain = *out = json_object()};
+    struct tracing t = {
+        .queue = q, .leads = leads, .rivals = rivals, .plain = *out = json_object()};
     enum dr_code rc =
         *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
     if (rc == DR_OK) {

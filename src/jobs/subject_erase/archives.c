@@ -112,6 +112,52 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
     return is_any;
 }
 
+/* Adds those of `ids` that no item of the place has to a->unowned. Returns whether there are any.
+ */
+static bool add_unowned(struct subject_search *s, const json_t *place, const char *name,
+                        json_t *ids)
+{
+    json_t *list = json_array(), *ignored;
+    const char *id;
+    json_object_foreach(ids, id, ignored)
+    {
+        subject_push(s, list, json_string_nocheck(id));
+    }
+    for (size_t i = 0; json_array_size(list) > 0 && i < s->map->place_count; i++) {
+        if (strcmp(s->site[i]->name, json_string_value(json_object_get(place, "name"))) == 0) {
+            subject_drop_taken(s, s->site[i], json_string_value(json_object_get(place, "key")),
+                               list);
+        }
+    }
+    const bool is_any =
+        json_array_size(list) > 0 && json_object_get(s->archives->unowned, name) == NULL;
+    if (is_any) {
+        add_shared(s, s->archives->unowned, name, list);
+    }
+    json_decref(list);
+    return is_any;
+}
+
+/* As in a live item, an id that nobody has does not name another owner. Prepares `rivals` for the
+ * next round, and returns whether that is needed. */
+static bool note_unowned(struct subject_search *s, struct subject_archives *a, json_t *record,
+                         json_t *rivals)
+{
+    const json_t *places = json_object_get(record, "places");
+    bool is_any = false;
+    for (size_t i = 0; i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        const char *key = json_string_value(json_object_get(place, "key"));
+        const char *name = json_string_value(json_object_get(json_object_get(place, "gives"), key));
+        if (name != NULL && json_is_true(json_object_get(place, "person"))) {
+            is_any |= add_unowned(s, place, name, json_object_get(rivals, name));
+            subject_put(s, rivals, name, json_object());
+        }
+    }
+    subject_put(s, record, "unowned", json_incref(a->unowned));
+    return is_any;
+}
+
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a)
 {
     json_t *record = subject_ok(s) ? subject_record(s) : NULL;
@@ -123,6 +169,7 @@ json_t *subject_archives_record(struct subject_search *s, struct subject_archive
         add_shared(s, json_object_get(record, "shared"), name, values);
     }
     if (a->reused != NULL) {
+        subject_put(s, record, "unowned", json_incref(a->unowned));
         subject_put(s, record, "reused", json_incref(a->reused));
     }
     return record;
@@ -165,11 +212,16 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     const uint64_t live_items = count_items(s);
     a->shared = json_object();
     a->reused = json_object();
+    a->unowned = json_object();
+    json_t *rivals = json_object();
+    (void)note_unowned(s, a, record, rivals);
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
-    for (bool is_first = true; subject_ok(s) && (is_first || note_shared(s, a, record));
+    for (bool is_first = true;
+         subject_ok(s) && (is_first || note_shared(s, a, record) ||
+                           (!has_unread && note_unowned(s, a, record, rivals)));
          is_first = false) {
         json_decref(a->recalled);
-        s->rc = dr_erasure_recollect(q, record, leads, &a->recalled, &has_unread, &s->err);
+        s->rc = dr_erasure_recollect(q, record, leads, rivals, &a->recalled, &has_unread, &s->err);
         s->recalled = a->recalled;
         if (subject_ok(s) && (!is_first || json_object_size(s->recalled) > 0)) {
             subject_search_repeat(s);
@@ -179,6 +231,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
         mark_found(s, leads);
     }
     json_decref(leads);
+    json_decref(rivals);
     if (has_unread) {
         s->site[0]->is_partial = true;
         subject_push(
@@ -210,6 +263,7 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     dr_recall_destroy(a->undoable);
     json_decref(a->shared);
     json_decref(a->reused);
+    json_decref(a->unowned);
     json_decref(a->recalled);
     json_decref(a->databases);
 }

@@ -14,7 +14,6 @@ struct resolver {
     struct subject_search *search;
     const json_t *given;
     json_t *doubted; /* as keys "POSITION IDENTITY": found values that also name somebody else */
-    size_t *own;     /* for each site and person: the number of their item from 1, or 0 */
     bool *is_refused;
     size_t mismatches; /* lines whose item has one of their identities with another value */
     bool has_learned;
@@ -36,6 +35,17 @@ bool subject_compares_key(const struct subject_site *site, const struct dr_subje
     return t == NULL ? strcmp(l->term[0].field, "_id") == 0
                      : t->key.count == 1 &&
                            dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
+}
+
+const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site)
+{
+    for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        if (subject_identity_term(l) != NULL && subject_compares_key(site, l)) {
+            return l;
+        }
+    }
+    return NULL;
 }
 
 /* Orders and address books may have many items for one address, so they do not count. */
@@ -130,7 +140,7 @@ static bool contradicts(struct subject_search *s, const struct subject_site *sit
 }
 
 /* Looks at the items from `first` on. Returns whether somebody has two. */
-static bool assign(struct resolver *r, const struct subject_site *site, size_t first, size_t *own)
+static bool assign(struct resolver *r, const struct subject_site *site, size_t first)
 {
     struct subject_search *s = r->search;
     json_t *people = json_array();
@@ -141,8 +151,8 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
             (void)subject_values_match(s, site, i, json_array_get(site->rows, n), people);
             for (size_t k = 0; k < json_array_size(people); k++) {
                 const size_t person = (size_t)json_integer_value(json_array_get(people, k));
-                own[person] = own[person] == 0 ? n + 1 : own[person];
-                if (own[person] != n + 1 ||
+                site->own[person] = site->own[person] == 0 ? n + 1 : site->own[person];
+                if (site->own[person] != n + 1 ||
                     (r->has_learned &&
                      contradicts(s, site, json_array_get(site->rows, n), person))) {
                     settle(r, &site->place->lookup[i], person);
@@ -158,7 +168,7 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
 /* The item of a line may have another address, because that has changed. But it is somebody else's
  * if the line also leads to a second item with several identities, or if its id was erased before
  * and may have been given out again. Returns whether a line was refused. */
-static bool check_given(struct resolver *r, const struct subject_site *site, const size_t *own)
+static bool check_given(struct resolver *r, const struct subject_site *site)
 {
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
@@ -166,13 +176,13 @@ static bool check_given(struct resolver *r, const struct subject_site *site, con
     for (size_t person = 0; person < count; person++) {
         const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
         size_t items = 0;
-        if (own[person] == 0 || (is_on_record && site->action == DR_SUBJECT_MASK) ||
+        if (site->own[person] == 0 || (is_on_record && site->action == DR_SUBJECT_MASK) ||
             json_object_size(json_array_get(r->given, person)) < 2 ||
-            !contradicts(s, site, json_array_get(site->rows, own[person] - 1), person)) {
+            !contradicts(s, site, json_array_get(site->rows, site->own[person] - 1), person)) {
             continue;
         }
-        for (size_t i = 0, n = 0; i < s->map->place_count; i++) {
-            items += s->site[i]->is_person && r->own[count * n++ + person] != 0 &&
+        for (size_t i = 0; i < s->map->place_count; i++) {
+            items += s->site[i]->is_person && s->site[i]->own[person] != 0 &&
                      s->site[i]->place->lookup_count > 1;
         }
         r->mismatches++;
@@ -232,7 +242,7 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
 
 /* A lookup does not see the items that its "when" excludes, or those that a rollback may return. */
 static void doubt_taken(struct resolver *r, struct subject_site *site,
-                        const struct dr_subject_lookup *l, const size_t *own)
+                        const struct dr_subject_lookup *l)
 {
     const struct dr_subject_term *t = &l->term[0];
     struct subject_search *s = r->search;
@@ -248,8 +258,8 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
     }
     for (size_t n = 0; json_object_size(taken) > 0 && n < json_array_size(s->people); n++) {
         json_t *texts = json_array();
-        if (own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
-            subject_extract(s, json_array_get(site->rows, own[n] - 1), t->field, texts);
+        if (site->own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
+            subject_extract(s, json_array_get(site->rows, site->own[n] - 1), t->field, texts);
         }
         for (size_t i = 0; i < json_array_size(texts); i++) {
             if (json_object_get(taken, json_string_value(json_array_get(texts, i))) != NULL) {
@@ -262,7 +272,7 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
     json_decref(taken);
 }
 
-static bool learn(struct resolver *r, struct subject_site *site, const size_t *own)
+static bool learn(struct resolver *r, struct subject_site *site)
 {
     struct subject_search *s = r->search;
     char note[NOTE_BYTES];
@@ -270,12 +280,12 @@ static bool learn(struct resolver *r, struct subject_site *site, const size_t *o
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         if (t != NULL && !subject_compares_key(site, &site->place->lookup[i])) {
-            doubt_taken(r, site, &site->place->lookup[i], own);
+            doubt_taken(r, site, &site->place->lookup[i]);
         }
         for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
-            if (own[n] != 0 &&
+            if (site->own[n] != 0 &&
                 json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == NULL) {
-                is_new = learn_term(s, t, json_array_get(site->rows, own[n] - 1),
+                is_new = learn_term(s, t, json_array_get(site->rows, site->own[n] - 1),
                                     json_array_get(s->completed, n)) ||
                          is_new;
             }
@@ -287,7 +297,7 @@ static bool learn(struct resolver *r, struct subject_site *site, const size_t *o
 /* ---- rounds ---- */
 
 /* Starts with what the request says. A refused line names nobody. */
-static void begin(struct resolver *r, size_t sites)
+static void begin(struct resolver *r)
 {
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
@@ -298,8 +308,10 @@ static void begin(struct resolver *r, size_t sites)
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
         subject_site_clear(s, s->site[i]);
+        if (s->site[i]->is_person) {
+            memset(s->site[i]->own, 0, count * sizeof(size_t));
+        }
     }
-    memset(r->own, 0, sites * count * sizeof *r->own);
     memset(s->is_found, 0, count * sizeof *s->is_found);
     r->mismatches = 0;
     r->has_learned = false;
@@ -336,36 +348,33 @@ static void forget_asked(struct subject_search *s, const struct subject_site *si
 }
 
 /* Returns whether another round is needed. */
-static bool run_round(struct resolver *r, size_t sites)
+static bool run_round(struct resolver *r)
 {
     struct subject_search *s = r->search;
-    const size_t count = json_array_size(r->given);
     const size_t doubts = json_object_size(r->doubted);
     bool has_conflict = false, is_new = false;
-    for (size_t i = 0, n = 0; subject_ok(s) && i < s->map->place_count; i++) {
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->is_person) {
             const size_t first = json_array_size(s->site[i]->rows);
             subject_site_read(s, s->site[i]);
             if (!r->has_learned) {
                 note_asked(s, s->site[i]);
             }
-            has_conflict = assign(r, s->site[i], first, r->own + count * n++) || has_conflict;
+            has_conflict = assign(r, s->site[i], first) || has_conflict;
         }
     }
-    for (size_t i = 0, n = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
-        has_conflict =
-            (s->site[i]->is_person && check_given(r, s->site[i], r->own + count * n++)) ||
-            has_conflict;
+    for (size_t i = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
+        has_conflict = (s->site[i]->is_person && check_given(r, s->site[i])) || has_conflict;
     }
     if (has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
         subject_fail(s, DR_BUSY, "the people's own items changed during the search; try again");
     }
     if (has_conflict) {
-        begin(r, sites);
+        begin(r);
         return true;
     }
-    for (size_t i = 0, n = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        is_new = (s->site[i]->is_person && learn(r, s->site[i], r->own + count * n++)) || is_new;
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        is_new = (s->site[i]->is_person && learn(r, s->site[i])) || is_new;
     }
     r->has_learned = true;
     return is_new;
@@ -415,7 +424,11 @@ void subject_people_resolve(struct subject_search *s)
     const size_t count = json_array_size(s->people);
     size_t sites = 0;
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        sites += s->site[i]->is_person;
+        if (s->site[i]->is_person) {
+            sites++;
+            s->site[i]->own = dr_calloc(count + 1, sizeof(size_t));
+            (void)subject_have(s, s->site[i]->own != NULL);
+        }
     }
     if (sites == 0 || count == 0) {
         return;
@@ -423,12 +436,11 @@ void subject_people_resolve(struct subject_search *s)
     struct resolver r = {.search = s,
                          .given = s->people,
                          .doubted = json_object(),
-                         .own = dr_calloc(sites * count, sizeof *r.own),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
     s->people = s->completed = json_array();
-    if (subject_have(s, r.own != NULL && r.is_refused != NULL)) {
-        begin(&r, sites);
-        while (subject_ok(s) && run_round(&r, sites)) {
+    if (subject_have(s, r.is_refused != NULL)) {
+        begin(&r);
+        while (subject_ok(s) && run_round(&r)) {
         }
         report(&r);
     }
@@ -436,6 +448,5 @@ void subject_people_resolve(struct subject_search *s)
         forget_asked(s, s->site[i]);
     }
     json_decref(r.doubted);
-    dr_free(r.own);
     dr_free(r.is_refused);
 }

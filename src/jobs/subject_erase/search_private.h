@@ -44,6 +44,7 @@ struct subject_site {
 
     json_t *asked;    /* a person's site: the tuples of each lookup that compares its key, from the
                          request */
+    size_t *own;      /* a person's site: for each person, the number of their item from 1, or 0 */
     json_t *wanted;   /* as keys: the paths that other places take values from */
     json_t *seen;     /* the items that were read by their ids: the row, or else true */
     json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
@@ -224,6 +225,8 @@ void subject_people_choose_sites(struct subject_search *s);
 void subject_people_resolve(struct subject_search *s);
 /* The term that compares a field with one identity, if the lookup has nothing else that varies. */
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
+/* The lookup that compares the key of a person's site with an identity, or NULL. */
+const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
@@ -240,6 +243,9 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
  * those that somebody else has now. Borrowed; NULL if there are none. */
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
                                       const char *path);
+/* Removes the values that an item of somebody else has in that field. */
+void subject_drop_taken(struct subject_search *s, const struct subject_site *source,
+                        const char *field, json_t *values);
 /* Whether a site of the table takes the row for the people's. */
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
                     size_t bytes);

@@ -181,9 +181,8 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
 
 /* ---- what only archives know ---- */
 
-/* Removes the values that an item of somebody else has in that field. */
-static void drop_taken(struct subject_search *s, const struct subject_site *source,
-                       const char *field, json_t *values)
+void subject_drop_taken(struct subject_search *s, const struct subject_site *source,
+                        const char *field, json_t *values)
 {
     json_t *items = json_pack("[{s:O}]", field, values);
     json_t *taken = json_object();
@@ -210,7 +209,7 @@ static void drop_taken_identity(struct subject_search *s, const char *identity, 
         for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
             const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
             if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
-                drop_taken(s, site, t->field, values);
+                subject_drop_taken(s, site, t->field, values);
             }
         }
     }
@@ -226,7 +225,7 @@ const json_t *subject_recalled_values(struct subject_search *s, struct subject_s
         json_object_get(s->usable, name.data) == NULL) {
         json_t *values = json_copy(recalled);
         if (source != NULL) {
-            drop_taken(s, source, path, values);
+            subject_drop_taken(s, source, path, values);
         } else {
             drop_taken_identity(s, path, values);
         }

@@ -7,10 +7,17 @@
 #include "base/array.h"
 #include "engine/erasure/erasure.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/certificate.h"
 #include "engine/operation/children.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "store/connection/sqldb_catalog.h"
 #include "store/connection/sqldb_spare.h"
+
+/* The finished erasures of one person. */
+struct history {
+    bool is_undoable, is_final; /* any of them */
+    int64_t last_op;            /* 0 if it was imported */
+};
 
 struct preparer {
     struct dr_request *request;
@@ -19,8 +26,8 @@ struct preparer {
     const struct dr_context *context;
     json_t *warnings; /* as keys */
     struct subject_archives archives;
-    bool *is_on_record; /* see subject_search */
-    bool *was_erased;   /* of each person: by an erasure that can still be rolled back */
+    bool *is_on_record;      /* see subject_search */
+    struct history *history; /* of each person */
 };
 
 /* ---- dry plans ---- */
@@ -214,15 +221,19 @@ static void add_all_steps(struct preparer *p)
     dr_free(is_last);
 }
 
+/* ---- earlier erasures ---- */
+
 /* A command that is typed again after a crash would miss what only the erased items led to. */
 static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasure *e,
                                  struct dr_err *err)
 {
     const struct preparer *p = arg;
     struct dr_op op;
-    p->is_on_record[person] =
-        p->is_on_record[person] || e->state == DR_ERASURE_DONE || e->state == DR_ERASURE_FINAL;
-    p->was_erased[person] = p->was_erased[person] || e->state == DR_ERASURE_DONE;
+    struct history *h = &p->history[person];
+    h->last_op = p->is_on_record[person] ? h->last_op : e->op_id;
+    h->is_undoable |= e->state == DR_ERASURE_DONE;
+    h->is_final |= e->state == DR_ERASURE_FINAL;
+    p->is_on_record[person] = h->is_undoable || h->is_final;
     if (e->state != DR_ERASURE_OPEN || p->request->is_dry_run ||
         dr_queue_op(p->context->queue, e->op_id, &op, NULL) != DR_OK || op.ended_at != 0 ||
         op.status == DR_O_PLANNED) {
@@ -235,13 +246,105 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
                    op.id, person + 1, op.id);
 }
 
+/* Whether an earlier certificate leaves open that the site has items which only an id leads to.
+ * The first site stands for the tables outside the map. */
+static bool may_have_rest(const json_t *certificate, const struct subject_site *site)
+{
+    const json_t *places = json_object_get(certificate, "places");
+    const json_t *found = json_object_get(certificate, "still_found");
+    bool may = site->root != site ||
+               (site->index == 0 &&
+                json_integer_value(json_object_get(certificate, "places_not_searched")) > 0);
+    for (size_t i = 0; site->index == 0 && i < json_array_size(found); i++) {
+        const char *kind = json_string_value(json_object_get(json_array_get(found, i), "holds"));
+        may |= kind != NULL && strcmp(kind, SUBJECT_ADDRESSES) != 0;
+    }
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        may |= site->place->lookup[i].source != NULL;
+    }
+    for (size_t i = 0; may && site->index > 0 && i < json_array_size(places); i++) {
+        json_int_t kept = 0, held = 0, shared = 0;
+        const char *name = "";
+        int is_verified = 0;
+        (void)json_unpack(json_array_get(places, i), "{s:s, s:b, s:I, s:I, s?I}", "place", &name,
+                          "verified", &is_verified, "kept", &kept, "held", &held, "shared",
+                          &shared);
+        may = strcmp(name, site->name) != 0 || !is_verified || held + shared > 0 ||
+              (kept > 0 && site->action != DR_SUBJECT_KEEP);
+    }
+    return may;
+}
+
+/* Of a finally erased person only hashes are left, so a search that finds nothing proves nothing.
+ */
+static void doubt_forgotten(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    const size_t *own = NULL;
+    int64_t checked = -1, doubted = -1;
+    for (size_t i = 0; own == NULL && i < s->site_count; i++) {
+        own = s->site[i]->own;
+    }
+    for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
+        const struct history *h = &p->history[n];
+        json_t *certificate = NULL;
+        if (!h->is_final || h->last_op == checked || (own != NULL && own[n] != 0)) {
+            continue;
+        }
+        checked = h->last_op;
+        s->rc = checked != 0
+                    ? dr_certificate_read(p->context->queue, checked, &certificate, &s->err)
+                    : DR_OK;
+        for (size_t i = 0; i < s->site_count; i++) {
+            if (may_have_rest(certificate, s->site[i])) {
+                s->site[i]->is_partial = true;
+                doubted = (int64_t)n;
+            }
+        }
+        json_decref(certificate);
+    }
+    if (doubted >= 0) {
+        subject_push(
+            s, s->warnings,
+            json_sprintf("an earlier erasure of person %" PRId64
+                         " is final, so the ids that lead to what it "
+                         "has left are no longer known; drover subject replay finds those items",
+                         doubted + 1));
+    }
+}
+
+/* An own item is a newcomer's, unless the map leaves it in place and it has the same key. */
+static void note_again(struct subject_search *s, size_t person, json_t *again)
+{
+    const char *key = NULL, *name;
+    json_t *value;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->is_person && site->own[person] != 0) {
+            if (site->action == DR_SUBJECT_DELETE || subject_key_lookup(site) == NULL) {
+                return;
+            }
+            key = subject_key_lookup(site)->term[0].piece[0].text;
+        }
+    }
+    json_object_foreach(json_array_get(s->people, person), name, value)
+    {
+        if (json_object_get(again, name) == NULL) {
+            subject_put(s, again, name, json_array());
+        }
+        if (key == NULL || strcmp(key, name) == 0) {
+            subject_extract(s, value, "", json_object_get(again, name));
+        }
+    }
+}
+
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
  * its people are not recorded again. */
 static json_t *record_new_people(struct preparer *p)
 {
     struct subject_search *s = p->search;
     const json_t *all = s->people;
-    json_t *people = json_array();
+    json_t *people = json_array(), *again = json_object();
     bool is_idle = true, is_repeat = json_array_size(all) > 0;
     for (size_t i = 0; i < p->erasure->step_count; i++) {
         const struct subject_step *step = &p->erasure->step[i];
@@ -250,13 +353,17 @@ static json_t *record_new_people(struct preparer *p)
             (step->site->action != DR_SUBJECT_DELETE || step->site->count == step->site->held);
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
-        const bool is_old = p->was_erased[i] && (is_idle || !s->is_found[i]);
+        const bool is_old = p->history[i].is_undoable && (is_idle || !s->is_found[i]);
+        if (p->history[i].is_undoable && !is_old) {
+            note_again(s, i, again);
+        }
         subject_push(s, people, is_old ? json_object() : json_incref(json_array_get(all, i)));
         is_repeat = is_repeat && is_old && is_idle;
     }
     s->people = people;
     json_t *record = subject_archives_record(s, &p->archives);
     s->people = all;
+    subject_put(s, record, "again", again);
     if (is_repeat) {
         (void)json_object_clear(json_object_get(record, "identifiers"));
         (void)json_object_clear(json_object_get(record, "shared"));
@@ -277,7 +384,7 @@ static void prepare(struct preparer *p, bool has_holds)
                                  .is_erasing = true,
                                  .has_holds = has_holds,
                                  .keeps_connections = true};
-    if (subject_have(s, p->was_erased != NULL && p->is_on_record != NULL) && has_queue &&
+    if (subject_have(s, p->history != NULL && p->is_on_record != NULL) && has_queue &&
         !e->is_replay) {
         s->rc = dr_erasure_each_of_people(p->context->queue, e->people, note_earlier, p, &s->err);
     }
@@ -287,6 +394,7 @@ static void prepare(struct preparer *p, bool has_holds)
     }
     subject_tables_close(s);
     if (subject_ok(s)) {
+        doubt_forgotten(p);
         add_all_steps(p);
     }
     if (subject_ok(s)) {
@@ -324,7 +432,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .context = context,
                          .warnings = json_object(),
                          .is_on_record = dr_calloc(json_array_size(e->people) + 1, sizeof(bool)),
-                         .was_erased = dr_calloc(json_array_size(e->people) + 1, sizeof(bool))};
+                         .history = dr_calloc(json_array_size(e->people) + 1, sizeof *p.history)};
     dr_sqldb_spare_use(true);
     dr_sqldb_catalog_begin();
     prepare(&p, has_holds);
@@ -333,7 +441,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     dr_sqldb_spare_close(true);
     s->is_on_record = NULL;
     dr_free(p.is_on_record);
-    dr_free(p.was_erased);
+    dr_free(p.history);
     subject_archives_fini(s, &p.archives);
     json_decref(p.warnings);
     if (!subject_ok(s) && err != NULL) {
