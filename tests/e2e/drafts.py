@@ -209,6 +209,18 @@ def one_edit_makes_an_owner_and_a_second_address_is_not_overlooked(site):
 
 
 @case("sqlite")
+def people_without_an_address_are_found_from_the_table_of_addresses(site):
+    for name, key in ("loose", ""), ("tied", "REFERENCES app_users"):
+        with contextlib.closing(sqlite3.connect(f"{site.home}/{name}.db")) as db:
+            db.executescript(f"""CREATE TABLE app_users (id int PRIMARY KEY); INSERT INTO app_users VALUES (1), (2);
+                CREATE TABLE user_emails (id int PRIMARY KEY, user_id int NOT NULL {key}, email text);
+                INSERT INTO user_emails VALUES (1, 1, 'ann@home'), (2, 1, 'ann@work'), (3, 2, 'bob@home');""")
+            draft(site.home, "map.yaml", "subject", "map", "--url", f"sqlite:{name}.db")
+            drover(site.home, "subject", "erase", "--map", "map.yaml", "email=Ann@work", "--yes")
+            assert db.execute("SELECT * FROM app_users, user_emails").fetchall() == [(2, 3, 2, "bob@home")]
+
+
+@case("sqlite")
 def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
     with contextlib.closing(sqlite3.connect(f"{site.home}/forum.db")) as db:
         db.executescript("""CREATE TABLE users (id int PRIMARY KEY, email text);

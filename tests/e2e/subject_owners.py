@@ -102,3 +102,40 @@ def a_mask_is_not_taken_for_the_persons_address(s):
     s.write_map("\n  donors: {store: db, find: [{id: id}, {email: email}], mask: {email: random}}")
     for _ in range(2):
         assert json.loads(s.subject("erase", "id=1", "--yes", "--json", "--quiet"))["verdict"]["verified"]
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def an_address_in_a_child_table_leads_to_the_account_and_back(s):
+    s.sql("""CREATE TABLE logins (id int PRIMARY KEY); INSERT INTO logins VALUES (1), (2), (3);
+        CREATE TABLE aliases (id int PRIMARY KEY, login_id int NOT NULL REFERENCES logins (id), email text);
+        CREATE TABLE flyers (id int PRIMARY KEY, email text); INSERT INTO flyers VALUES (1, 'a@work'), (2, 'both@l');
+        INSERT INTO aliases VALUES (1, 1, 'a@l'), (2, 1, 'a@work'), (3, 2, 'both@l'), (4, 3, 'both@l');""")
+    s.write_map("""
+      aliases: {store: db, find: [{login_id: logins.id}, {email: email}]}
+      logins: {store: db, find: [{id: aliases.login_id}, {id: id}]}
+      flyers: {store: db, find: {email: email}}""")
+    assert s.erase_and_undo(["email=a@l"], {"logins": "2 3", "aliases": "3 4", "flyers": "2"})["verified"]
+    assert s.counts("id=1") == s.counts("id=1", "email=a@work") == s.counts("email=a@l")
+    assert "flyers" not in s.counts("id=2")
+    for words in ["email=both@l"], ["id=2", "email=a@l"]:
+        s.subject("erase", *words, "--yes", code=REFUSED)
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def a_guest_is_somebody_else_and_a_former_address_is_not(s):
+    s.sql("""CREATE TABLE bloggers (id int PRIMARY KEY, email text); INSERT INTO bloggers VALUES (1, 'a@b');
+        CREATE TABLE sermons (id int PRIMARY KEY, blogger_id int); INSERT INTO sermons VALUES (1, 1);
+        CREATE TABLE retorts (id int PRIMARY KEY, sermon_id int, blogger_id int, email text);
+        INSERT INTO retorts VALUES (1, 1, 0, 'gus@b'), (2, 1, 1, 'former@b'), (3, 1, 0, 'a@b'), (4, 1, 0, ''),
+                                   (5, 7, 0, 'former@b');""")
+    s.write_map("""
+      bloggers: {store: db, find: [{id: id}, {email: email}]}
+      sermons: {store: db, find: {blogger_id: bloggers.id}}
+      retorts: {store: db, find: [{blogger_id: bloggers.id}, {email: email}, {sermon_id: sermons.id}]}""")
+    assert "gus@b" not in s.subject("export", "id=1")
+    assert s.erase_and_undo(["id=1", "email=former@b"], {"retorts": "1"})["others"] == 1
+    s.subject("erase", "id=1", "email=gus@b", "--yes", code=REFUSED)
+    s.drover("sql", "purge", "--url", s.url, "--table", "retorts", "--where", "id < 5", "--allow-scan", "--yes")
+    s.subject("erase", "id=1", "--yes")
+    s.drover("rollback", "1", "--yes")
+    assert s.rows("retorts", columns="id") == ["1", "5"]

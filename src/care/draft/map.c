@@ -19,8 +19,12 @@ static const char heading[] =
 struct drafter {
     const json_t *outline;
     const char *store;
-    json_t *people;         /* the main table, or NULL */
-    const char *people_key; /* its key of one column, or NULL */
+    json_t *people;          /* the main table, or NULL */
+    const char *people_key;  /* its key of one column, or NULL */
+    const json_t *addresses; /* the table with the addresses of people who have none in their own */
+    const char *addresses_key; /* its column that refers to them */
+    size_t lead_at;            /* in `places`: the end of the people's lookups */
+    struct dr_str lead;        /* the lookup from that table, which goes there */
     char people_place[NAME_BYTES + NUMBER_BYTES];
     char id_identity[DR_GUESS_WORD_BYTES + sizeof "_id"];
     json_t *used; /* names of places */
@@ -80,6 +84,24 @@ static json_t *choose_people(const json_t *tables)
         }
     }
     return best;
+}
+
+static void choose_addresses(struct drafter *d, const json_t *tables)
+{
+    for (size_t i = 0;
+         d->people_key != NULL && own_email(d->people) == NULL && i < json_array_size(tables);
+         i++) {
+        const json_t *table = json_array_get(tables, i), *email = own_email(table);
+        for (size_t k = 0; email != NULL && k < json_array_size(columns_of(table)); k++) {
+            const char *name = name_of(json_array_get(columns_of(table), k));
+            if (d->addresses == NULL &&
+                dr_guess_is_further_address(name_of(table), name_of(email)) &&
+                dr_guess_is_id_of(name, name_of(d->people)) && !dr_guess_is_mention(name)) {
+                d->addresses = table;
+                d->addresses_key = name;
+            }
+        }
+    }
 }
 
 /* Whether the table only joins others: it has several keys, and nothing else but times. */
@@ -245,11 +267,11 @@ static void add_child(struct drafter *d, const json_t *root, json_t *child, bool
     }
     add_decisions(d, indent, child, false, is_deleted, &review);
     const char *email = name_of(own_email(child));
-    if (is_deleted && root == d->people && email != NULL &&
+    if (is_deleted && root == d->people && child != d->addresses && email != NULL &&
         dr_guess_is_further_address(name_of(child), email)) {
         add_doubt(d, &review, child, email,
                   "may hold further addresses of the person, which do not lead to the account; if "
-                  "they are confirmed, find the other places from this column too");
+                  "they are confirmed, find the account from this table too (docs/erasure.md)");
     }
     add_review(&d->places, indent, &review);
 }
@@ -293,7 +315,8 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
                                       : d->people == NULL && dr_guess_refers_to(column, "user")) {
             source = d->id_identity;
             d->has_id = true;
-        } else if (!is_people && has_key && dr_guess_link(table, column) == NULL &&
+        } else if (!is_people && has_key &&
+                   (dr_guess_link(table, column) == NULL || name == d->addresses_key) &&
                    dr_guess_refers_to(column, name_of(d->people))) {
             source = by_key;
         } else {
@@ -311,6 +334,20 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
     }
     dr_free(by_key);
     return is_owned;
+}
+
+static void add_lead(struct drafter *d, const char *place, struct dr_str *review)
+{
+    char *source = dr_asprintf("%s.%s", place, d->addresses_key);
+    dr_str_add(&d->lead, "      - ");
+    draft_add_name(&d->lead, d->people_key);
+    dr_str_add(&d->lead, ": ");
+    draft_add_name(&d->lead, source != NULL ? source : "");
+    dr_str_addc(&d->lead, '\n');
+    add_doubt(d, review, d->addresses, name_of(own_email(d->addresses)),
+              "leads to the account; check that it holds only confirmed addresses");
+    d->places.is_short |= source == NULL || d->lead.is_short;
+    dr_free(source);
 }
 
 /* A child that also names a person in another way gets a second place. */
@@ -334,6 +371,10 @@ static void add_place(struct drafter *d, json_t *table)
                                : seems_people ? "    people: false\n"
                                               : "");
         dr_str_addf(&d->places, "    find:\n%s", dr_str_text(&terms));
+        d->lead_at = is_first ? d->places.len : d->lead_at;
+        if (table == d->addresses && d->people != NULL) {
+            add_lead(d, name, &review);
+        }
         add_decisions(d, "    ", table, true, true, is_first ? &d->review : &review);
         add_review(&d->places, "    ", &review);
         d->review_at = is_first ? d->places.len : d->review_at;
@@ -400,6 +441,7 @@ static void add_places(struct drafter *d, const json_t *tables)
     d->people_key = json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
     (void)snprintf(d->id_identity, sizeof d->id_identity, "%s_id",
                    d->people != NULL ? dr_guess_singular(name_of(d->people), word) : "user");
+    choose_addresses(d, tables);
     if (d->people != NULL) {
         add_place(d, d->people);
     }
@@ -439,12 +481,14 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
             draft_add_store(out, "  ", d.store, source->url);
             dr_str_addc(out, '\n');
         }
-        dr_str_addf(out, "places:\n%.*s", (int)d.review_at, dr_str_text(&d.places));
+        dr_str_addf(out, "places:\n%.*s%s%.*s", (int)d.lead_at, d.places.data, dr_str_text(&d.lead),
+                    (int)(d.review_at - d.lead_at), d.places.data + d.lead_at);
         add_review(out, "    ", &d.review);
         dr_str_add(out, dr_str_text(&d.places) + d.review_at);
     }
 out:
     dr_str_fini(&d.review);
+    dr_str_fini(&d.lead);
     dr_str_fini(&d.places);
     json_decref(d.used);
     json_decref(outline);

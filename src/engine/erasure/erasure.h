@@ -45,6 +45,7 @@
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.
+ * - guests: another value in `match` also counts against every match that is further away.
  * - sharing: "erase" or "keep", if the map decides on items with another owner.
  * - needs_parent: `match` is a foreign key to a row that is deleted.
  *

@@ -35,7 +35,10 @@ enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct er
             own = distance_of(way) < own ? distance_of(way) : own;
             is_orphan |= json_is_true(json_object_get(way, "needs_parent"));
         }
-        if ((json_is_true(owner) || json_equal(owner, json_object_get(place, "owner"))) &&
+        const bool names_guest =
+            json_is_true(json_object_get(way, "guests")) && distance_of(way) < distance_of(place);
+        if ((json_is_true(owner) || names_guest ||
+             json_equal(owner, json_object_get(place, "owner"))) &&
             distance_of(way) < distance_of(other) && erasure_item_names_other(item, list, way)) {
             other = way;
         }

@@ -440,6 +440,39 @@ bool dr_subject_place_needs(const struct dr_subject_place *place,
     return place != source && needs(place, source, is_seen);
 }
 
+static bool is_single(const struct dr_subject_lookup *l)
+{
+    return l->by == DR_SUBJECT_BY_FIELDS && l->term[0].piece_count == 1 &&
+           (l->term_count == 1 || l->term[1].is_constant);
+}
+
+/* Whether it compares `field` with one value of `source`, or with an identity. NULL: any field. */
+static bool compares(const struct dr_subject_place *p, const char *field,
+                     const struct dr_subject_place *source)
+{
+    bool does = false;
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &p->lookup[i];
+        does |= is_single(l) && l->source == source &&
+                (field == NULL || strcmp(l->term[0].field, field) == 0);
+    }
+    return does;
+}
+
+static void split_leads(struct dr_subject_place *p)
+{
+    for (uint32_t i = p->lookup_count; i-- > 0;) {
+        const struct dr_subject_lookup l = p->lookup[i];
+        if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
+            compares(p, l.term[0].field, NULL) && compares(l.source, NULL, NULL) &&
+            compares(l.source, l.term[0].piece[0].text, p)) {
+            memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
+            p->lookup[p->lookup_count] = l;
+            p->lead_count++;
+        }
+    }
+}
+
 /* ---- the map ---- */
 
 static enum dr_code read_identities(struct map_reader *r, const json_t *list)
@@ -518,6 +551,9 @@ static enum dr_code read_map(struct map_reader *r)
         if (m->place[i]->root == NULL) {
             rc = map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]);
         }
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < m->place_count; i++) {
+        split_leads(m->place[i]);
     }
     return rc == DR_OK ? sort_places(r) : rc;
 }

@@ -82,6 +82,9 @@ struct dr_subject_place {
     const struct dr_subject_place *root;
     uint32_t lookup_count; /* an item is found if any of them finds it; 0 with a root */
     struct dr_subject_lookup *lookup;
+    /* So many *leads* follow the lookups. Each takes the people's key from a place that needs this
+     * one, as "id: user_emails.user_id" does. They only complete a request's identities. */
+    uint32_t lead_count;
     enum dr_subject_action action;
     const char *reason;              /* NULL unless given; "keep" has one */
     const json_t *mask;              /* with MASK */

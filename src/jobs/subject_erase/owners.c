@@ -219,13 +219,31 @@ static struct subject_weight weigh_lookup(const struct judge *j, const struct dr
 {
     for (size_t k = 0; k < j->edge_count; k++) {
         if (j->edge[k].lookup == l && j->edge[k].rank != SUBJECT_RANK_VALUE) {
-            return (struct subject_weight){distance_of(j, &j->edge[k]), true};
+            return (struct subject_weight){.distance = distance_of(j, &j->edge[k]),
+                                           .is_owner = true};
         }
     }
     const struct dr_sql_table *t =
         l->source != NULL ? j->search->site[l->source->index]->table : NULL;
     const int depth = t != NULL ? depth_of(j, t) : l->source != NULL;
-    return (struct subject_weight){depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE, false};
+    return (struct subject_weight){.distance = depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE};
+}
+
+/* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
+ * be anybody's, such as that of a parcel's recipient. */
+static bool names_guests(const struct subject_search *s, const struct subject_site *site,
+                         const struct dr_subject_lookup *l)
+{
+    const struct dr_subject_term *t = &l->term[0];
+    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
+        !dr_outline_has_word(t->piece[0].text, "email mail")) {
+        return false;
+    }
+    bool does = dr_outline_has_word(t->field, "author guest");
+    for (size_t i = 0; !does && i < s->map->place_count; i++) {
+        does = subject_account_field(s, site, s->site[i]) != NULL;
+    }
+    return does;
 }
 
 static void store_weights(const struct judge *j)
@@ -234,13 +252,16 @@ static void store_weights(const struct judge *j)
     for (size_t i = 0; i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
             s->site[i]->values[k].weight = weigh_lookup(j, &s->map->place[i]->lookup[k]);
+            s->site[i]->values[k].weight.names_guests =
+                names_guests(s, s->site[i], &s->map->place[i]->lookup[k]);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
         struct subject_link *l = s->link[i];
         for (size_t k = 0; k < j->edge_count; k++) {
             if (j->edge[k].key == l->key && j->edge[k].is_mention == l->is_mention) {
-                l->weight = (struct subject_weight){distance_of(j, &j->edge[k]), true};
+                l->weight = (struct subject_weight){.distance = distance_of(j, &j->edge[k]),
+                                                    .is_owner = true};
             }
         }
     }
@@ -566,6 +587,43 @@ static int distance_by_lookups(const struct subject_site *site)
     return distance;
 }
 
+/* The address of a guest who has made the item, unless a lookup finds it by the people's own
+ * values. Or NULL. */
+static json_t *find_guest(struct judge *j, const struct subject_site *site, const json_t *row)
+{
+    struct subject_search *s = j->search;
+    json_t *addresses = json_array();
+    bool is_own = false;
+    for (size_t i = 0; !is_own && i < s->map->place_count; i++) {
+        const struct subject_site *root = s->site[i];
+        for (uint32_t k = 0; holder_of(root) == holder_of(site) && !root->is_mention &&
+                             k < root->place->lookup_count;
+             k++) {
+            const struct dr_subject_lookup *l = &root->place->lookup[k];
+            const bool is_address = root->values[k].weight.names_guests;
+            if (is_address) {
+                subject_extract(s, row, l->term[0].field, addresses);
+            }
+            is_own |= l->by == DR_SUBJECT_BY_FIELDS &&
+                      (is_address || l->source == NULL || s->site[l->source->index]->is_person) &&
+                      subject_values_match(s, root, k, row, NULL);
+        }
+    }
+    for (size_t i = 0; json_array_size(addresses) > 0 && i < j->edge_count; i++) {
+        struct edge *e = &j->edge[i];
+        if (e->is_mention &&
+            e->holder == holder_of(site)) { /* the account, under another address */
+            if (e->owners == NULL) {
+                note_own_parents(s, e);
+            }
+            is_own |= is_plainly_own(e, row);
+        }
+    }
+    json_t *guest = is_own ? NULL : json_incref(json_array_get(addresses, 0));
+    json_decref(addresses);
+    return guest;
+}
+
 /* A row that a link has added to the people's own site is another person. */
 static void judge_site(struct judge *j, struct subject_site *site)
 {
@@ -585,17 +643,20 @@ static void judge_site(struct judge *j, struct subject_site *site)
         const struct verdict *own = &v[n++];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
         const bool is_another = is_people && !is_looked_up;
-        if (!is_another && (own->who == NULL || own->other > distance)) {
+        const bool is_shared = own->who != NULL && own->other <= distance;
+        json_t *other = is_another                                ? json_stringn_nocheck(id, bytes)
+                        : !is_people && own->own >= SUBJECT_RANKS ? find_guest(j, site, row)
+                                                                  : NULL;
+        if (!is_another && !is_shared && other == NULL) {
             continue;
         }
-        json_t *person = is_another ? json_stringn_nocheck(id, bytes) : NULL;
         if (site->action != DR_SUBJECT_KEEP) {
-            touch(s, is_another ? person : own->who);
+            touch(s, is_shared && !is_another ? own->who : other);
         }
-        if (must_withhold(s, site, !is_another && own->other == distance)) {
+        if (must_withhold(s, site, other == NULL && own->other == distance)) {
             withhold(j, site, id, bytes);
         }
-        json_decref(person);
+        json_decref(other);
     }
     dr_free(v);
 }

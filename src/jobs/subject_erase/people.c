@@ -10,13 +10,21 @@
 
 enum { NOTE_BYTES = 300 };
 
+struct mismatch {
+    const char *identity; /* a given one that the person's item has with another value, or NULL */
+    bool is_used, is_own; /* by an item that can name an account; by one that names the person's */
+};
+
 struct resolver {
     struct subject_search *search;
     const json_t *given;
     json_t *doubted; /* as keys "POSITION IDENTITY": found values that also name somebody else */
     bool *is_refused;
-    size_t mismatches; /* lines whose item has one of their identities with another value */
+    json_t *led;               /* `given`, with the keys that leads have found */
+    struct mismatch *mismatch; /* for each person */
+    size_t mismatches;         /* lines whose item has one of their identities with another value */
     bool has_learned;
+    bool has_conflict, is_new; /* in this round */
 };
 
 /* ---- sites ---- */
@@ -48,6 +56,35 @@ const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *si
     return NULL;
 }
 
+const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
+                                  const struct subject_site *people)
+{
+    const struct dr_subject_lookup *by_key = subject_key_lookup(people);
+    const struct dr_sql_table *t = people->table;
+    const char *key = t != NULL && t->key.count == 1 ? t->column[t->key.at[0]].name : "_id";
+    if (!people->is_person || site->is_person || site->is_mention || site->root != site) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        const char *value = l->term[0].piece[0].text;
+        if (l->source == people->place ? strcasecmp(value, key) == 0
+                                       : l->source == NULL && by_key != NULL &&
+                                             strcmp(value, by_key->term[0].piece[0].text) == 0) {
+            return l->term[0].field;
+        }
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->parent == people && l->table == site->table &&
+            strcasecmp(l->key->parent_column[0], key) == 0 &&
+            !dr_guess_is_mention(l->key->child_column[0])) {
+            return l->key->child_column[0];
+        }
+    }
+    return NULL;
+}
+
 /* Orders and address books may have many items for one address, so they do not count. */
 static bool seems_people(const struct subject_site *site)
 {
@@ -72,6 +109,14 @@ void subject_people_choose_sites(struct subject_search *s)
         site->is_person = (p->kind == DR_SUBJECT_SQL || p->kind == DR_SUBJECT_MONGODB) &&
                           subject_site_starts_at_identity(site) &&
                           (p->people != NULL ? json_is_true(p->people) : seems_people(site));
+        for (uint32_t k = p->lookup_count; k < p->lookup_count + p->lead_count; k++) {
+            if (subject_key_lookup(site) == NULL || !subject_compares_key(site, &p->lookup[k])) {
+                subject_fail(s, DR_INPUT,
+                             "%s: the places form a cycle, which may only lead to the primary key "
+                             "of a place of people",
+                             p->lookup[k].term[0].where);
+            }
+        }
         for (uint32_t k = 0; site->is_person && k < p->lookup_count; k++) {
             for (uint32_t n = 0; n < p->lookup[k].term_count; n++) {
                 const struct dr_subject_term *t = &p->lookup[k].term[n];
@@ -119,13 +164,13 @@ static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t
     }
 }
 
-/* Whether the item has an identity that the person has with another value. */
-static bool contradicts(struct subject_search *s, const struct subject_site *site,
-                        const json_t *row, size_t person)
+/* An identity that the item and the person have with different values, or NULL. */
+static const char *find_contradiction(struct subject_search *s, const struct subject_site *site,
+                                      const json_t *row, size_t person)
 {
     json_t *texts = json_array();
-    bool does = false;
-    for (uint32_t i = 0; !does && i < site->place->lookup_count; i++) {
+    const char *identity = NULL;
+    for (uint32_t i = 0; identity == NULL && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         const json_t *own =
             t != NULL ? json_object_get(json_array_get(s->people, person), t->piece[0].text) : NULL;
@@ -133,10 +178,12 @@ static bool contradicts(struct subject_search *s, const struct subject_site *sit
         if (t != NULL && (json_is_string(own) || json_array_size(own) > 0)) {
             subject_extract(s, row, t->field, texts);
         }
-        does = json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, NULL);
+        if (json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, NULL)) {
+            identity = t->piece[0].text;
+        }
     }
     json_decref(texts);
-    return does;
+    return identity;
 }
 
 /* Looks at the items from `first` on. Returns whether somebody has two. */
@@ -154,7 +201,7 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
                 site->own[person] = site->own[person] == 0 ? n + 1 : site->own[person];
                 if (site->own[person] != n + 1 ||
                     (r->has_learned &&
-                     contradicts(s, site, json_array_get(site->rows, n), person))) {
+                     find_contradiction(s, site, json_array_get(site->rows, n), person) != NULL)) {
                     settle(r, &site->place->lookup[i], person);
                     has_conflict = true;
                 }
@@ -165,20 +212,162 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
     return has_conflict;
 }
 
+/* ---- items that have both a person's key and an identity ---- */
+
+/* The positions of the people whose key is `key`, as it is known so far. */
+static json_t *find_holders(struct subject_search *s, const struct subject_site *people,
+                            json_t *key)
+{
+    const struct dr_subject_lookup *l = subject_key_lookup(people);
+    json_t *item = json_pack("{s:O}", l->term[0].field, key), *holders = json_array();
+    const json_t *tuple = json_array_get(people->values[l - people->place->lookup].tuples, 0);
+    for (uint32_t i = 1; tuple != NULL && i < l->term_count; i++) { /* "when" */
+        subject_put(s, item, l->term[i].field, json_incref(json_array_get(tuple, i)));
+    }
+    (void)subject_values_match(s, people, (uint32_t)(l - people->place->lookup), item, holders);
+    (void)subject_have(s, item != NULL && holders != NULL);
+    json_decref(item);
+    return holders;
+}
+
+struct tie {
+    const struct subject_site *people;
+    const struct dr_subject_lookup *lookup; /* of the item's site, by an identity */
+    const json_t *row;
+    json_t *key; /* of the item's account; NULL for a guest */
+    size_t person;
+    bool has_key, has_identity; /* of that person; at least one is true */
+};
+
+typedef void (*tie_visit)(struct resolver *r, const struct tie *t);
+
+static bool has_position(const json_t *list, const json_t *position)
+{
+    bool has = false;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        has |= json_equal(json_array_get(list, i), position);
+    }
+    return has;
+}
+
+static void visit_row(struct resolver *r, const struct subject_site *site, struct tie t,
+                      tie_visit visit)
+{
+    json_t *holders = t.key != NULL ? find_holders(r->search, t.people, t.key) : json_array();
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        t.lookup = &site->place->lookup[i];
+        if (subject_identity_term(t.lookup) == NULL) {
+            continue;
+        }
+        json_t *all = json_copy(holders);
+        (void)subject_values_match(r->search, site, i, t.row, all);
+        for (size_t k = 0; subject_have(r->search, all != NULL) && k < json_array_size(all); k++) {
+            t.person = (size_t)json_integer_value(json_array_get(all, k));
+            t.has_key = has_position(holders, json_array_get(all, k));
+            t.has_identity = k >= json_array_size(holders);
+            visit(r, &t);
+        }
+        json_decref(all);
+    }
+    json_decref(holders);
+}
+
+/* Reads the site with what is known so far, and forgets it again. */
+static void each_tie(struct resolver *r, const struct subject_site *people,
+                     struct subject_site *site, const char *field, tie_visit visit)
+{
+    struct subject_search *s = r->search;
+    const char *id;
+    json_t *row;
+    subject_site_read(s, site);
+    json_object_foreach(site->seen, id, row)
+    {
+        json_t *keys = json_array();
+        subject_extract(s, row, field, keys);
+        json_t *key = json_array_get(keys, 0);
+        key = key != NULL && !subject_is_placeholder(json_string_value(key)) ? key : NULL;
+        visit_row(r, site, (struct tie){.people = people, .row = row, .key = key}, visit);
+        json_decref(keys);
+    }
+    subject_site_clear(s, site);
+}
+
+/* A replay has the keys on record, and an address may be a newcomer's by now. */
+static void each_lead(struct resolver *r, tie_visit visit)
+{
+    struct subject_search *s = r->search;
+    for (size_t i = 0; s->known == NULL && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->map->place[i];
+        for (uint32_t k = 0; subject_ok(s) && k < p->lead_count; k++) {
+            const struct dr_subject_lookup *l = &p->lookup[p->lookup_count + k];
+            each_tie(r, s->site[i], s->site[l->source->index], l->term[0].piece[0].text, visit);
+        }
+    }
+}
+
+/* The account of a given address counts as given too. */
+static void take_key(struct resolver *r, const struct tie *t)
+{
+    const char *identity = subject_key_lookup(t->people)->term[0].piece[0].text;
+    json_t *person = json_array_get(r->led, t->person);
+    const char *known = json_string_value(json_object_get(person, identity));
+    if (t->key != NULL && known == NULL) {
+        subject_put(r->search, person, identity, json_incref(t->key));
+    } else if (t->key != NULL) {
+        r->is_refused[t->person] |= strcasecmp(known, json_string_value(t->key)) != 0;
+    }
+}
+
+/* ---- identities that the person's item lacks ---- */
+
+static void weigh_tie(struct resolver *r, const struct tie *t)
+{
+    struct mismatch *m = &r->mismatch[t->person];
+    if (t->has_identity && m->identity != NULL &&
+        strcmp(m->identity, t->lookup->term[0].piece[0].text) == 0) {
+        m->is_own |= t->has_key;
+        m->is_used = true;
+    }
+}
+
+static void find_mismatches(struct resolver *r, const struct subject_site *people)
+{
+    struct subject_search *s = r->search;
+    bool is_any = false;
+    for (size_t n = 0; n < json_array_size(r->given); n++) {
+        const bool is_masked =
+            s->is_on_record != NULL && s->is_on_record[n] && people->action == DR_SUBJECT_MASK;
+        r->mismatch[n] = (struct mismatch){0};
+        if (people->own[n] != 0 && !is_masked &&
+            json_object_size(json_array_get(r->given, n)) > 1) {
+            r->mismatch[n].identity =
+                find_contradiction(s, people, json_array_get(people->rows, people->own[n] - 1), n);
+        }
+        is_any |= r->mismatch[n].identity != NULL && subject_key_lookup(people) != NULL;
+    }
+    for (size_t i = 0; is_any && subject_ok(s) && i < s->map->place_count; i++) {
+        const char *field = subject_account_field(s, s->site[i], people);
+        if (field != NULL && subject_site_starts_at_identity(s->site[i])) {
+            each_tie(r, people, s->site[i], field, weigh_tie);
+        }
+    }
+}
+
 /* The item of a line may have another address, because that has changed. But it is somebody else's
  * if the line also leads to a second item with several identities, or if its id was erased before
- * and may have been given out again. Returns whether a line was refused. */
+ * and may have been given out again. And the address is a guest's if it is in use, but never with
+ * this account. Returns whether a line was refused. */
 static bool check_given(struct resolver *r, const struct subject_site *site)
 {
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
     bool has_refused = false;
+    find_mismatches(r, site);
     for (size_t person = 0; person < count; person++) {
         const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
         size_t items = 0;
-        if (site->own[person] == 0 || (is_on_record && site->action == DR_SUBJECT_MASK) ||
-            json_object_size(json_array_get(r->given, person)) < 2 ||
-            !contradicts(s, site, json_array_get(site->rows, site->own[person] - 1), person)) {
+        const struct mismatch *m = &r->mismatch[person];
+        if (m->identity == NULL) {
             continue;
         }
         for (size_t i = 0; i < s->map->place_count; i++) {
@@ -186,7 +375,8 @@ static bool check_given(struct resolver *r, const struct subject_site *site)
                      s->site[i]->place->lookup_count > 1;
         }
         r->mismatches++;
-        r->is_refused[person] = r->is_refused[person] || is_on_record || items > 1;
+        r->is_refused[person] =
+            r->is_refused[person] || is_on_record || items > 1 || (m->is_used && !m->is_own);
         has_refused = has_refused || r->is_refused[person];
     }
     return has_refused;
@@ -294,6 +484,26 @@ static bool learn(struct resolver *r, struct subject_site *site)
     return is_new;
 }
 
+/* An address that was found on the way may be that of a second account too. */
+static void check_further(struct resolver *r, const struct tie *t)
+{
+    if (t->key != NULL && !t->has_key && t->people->own[t->person] != 0) {
+        settle(r, t->lookup, t->person);
+        r->has_conflict = true;
+    }
+}
+
+static void learn_further(struct resolver *r, const struct tie *t)
+{
+    const struct dr_subject_term *term = &t->lookup->term[0];
+    char note[NOTE_BYTES];
+    if (t->has_key && t->people->own[t->person] != 0 &&
+        json_object_get(r->doubted, note_of(t->person, term->piece[0].text, note)) == NULL) {
+        r->is_new |=
+            learn_term(r->search, term, t->row, json_array_get(r->search->completed, t->person));
+    }
+}
+
 /* ---- rounds ---- */
 
 /* Starts with what the request says. A refused line names nobody. */
@@ -304,7 +514,7 @@ static void begin(struct resolver *r)
     (void)json_array_clear(s->completed);
     for (size_t i = 0; i < count; i++) {
         subject_push(s, s->completed,
-                     r->is_refused[i] ? json_object() : json_copy(json_array_get(r->given, i)));
+                     r->is_refused[i] ? json_object() : json_copy(json_array_get(r->led, i)));
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
         subject_site_clear(s, s->site[i]);
@@ -352,7 +562,7 @@ static bool run_round(struct resolver *r)
 {
     struct subject_search *s = r->search;
     const size_t doubts = json_object_size(r->doubted);
-    bool has_conflict = false, is_new = false;
+    r->has_conflict = r->is_new = false;
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->is_person) {
             const size_t first = json_array_size(s->site[i]->rows);
@@ -360,24 +570,26 @@ static bool run_round(struct resolver *r)
             if (!r->has_learned) {
                 note_asked(s, s->site[i]);
             }
-            has_conflict = assign(r, s->site[i], first) || has_conflict;
+            r->has_conflict |= assign(r, s->site[i], first);
         }
     }
     for (size_t i = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
-        has_conflict = (s->site[i]->is_person && check_given(r, s->site[i])) || has_conflict;
+        r->has_conflict |= s->site[i]->is_person && check_given(r, s->site[i]);
     }
-    if (has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
+    each_lead(r, check_further);
+    if (r->has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
         subject_fail(s, DR_BUSY, "the people's own items changed during the search; try again");
     }
-    if (has_conflict) {
+    if (r->has_conflict) {
         begin(r);
         return true;
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        is_new = (s->site[i]->is_person && learn(r, s->site[i])) || is_new;
+        r->is_new |= s->site[i]->is_person && learn(r, s->site[i]);
     }
+    each_lead(r, learn_further);
     r->has_learned = true;
-    return is_new;
+    return r->is_new;
 }
 
 static void report(const struct resolver *r)
@@ -390,10 +602,10 @@ static void report(const struct resolver *r)
         }
     }
     if (json_array_size(s->refused) == count) {
-        subject_fail(
-            s, DR_REFUSED,
-            "the identifiers lead to more than one person; use an identity that only one "
-            "has, or give the place \"people: false\" if a person has several items there");
+        subject_fail(s, DR_REFUSED,
+                     "the identifiers lead to more than one person; use an identity that only one "
+                     "has, give each identifier a request of its own, or give the place \"people: "
+                     "false\" if a person has several items there");
     }
     if (json_array_size(s->refused) > 0) {
         subject_push(s, s->warnings,
@@ -436,9 +648,13 @@ void subject_people_resolve(struct subject_search *s)
     struct resolver r = {.search = s,
                          .given = s->people,
                          .doubted = json_object(),
+                         .led = json_deep_copy(s->people),
+                         .mismatch = dr_calloc(count, sizeof *r.mismatch),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
     s->people = s->completed = json_array();
-    if (subject_have(s, r.is_refused != NULL)) {
+    if (subject_have(s, r.is_refused != NULL && r.led != NULL && r.mismatch != NULL)) {
+        begin(&r);
+        each_lead(&r, take_key);
         begin(&r);
         while (subject_ok(s) && run_round(&r)) {
         }
@@ -448,5 +664,7 @@ void subject_people_resolve(struct subject_search *s)
         forget_asked(s, s->site[i]);
     }
     json_decref(r.doubted);
+    json_decref(r.led);
+    dr_free(r.mismatch);
     dr_free(r.is_refused);
 }

@@ -323,6 +323,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
     if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
         subject_put(r->search, place, "distance", json_integer(weight.distance));
+        subject_put(r->search, place, "guests", json_boolean(weight.names_guests));
         if (weight.is_owner || subject_identity_term(l) != NULL) {
             subject_put(r->search, place, "owner",
                         weight.is_owner ? json_true() : json_string(l->term[0].piece[0].text));

@@ -12,7 +12,8 @@
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
 struct subject_weight {
     int distance;
-    bool is_owner; /* another value there names another owner */
+    bool is_owner;     /* another value there names another owner */
+    bool names_guests; /* another address there names an owner who has no account */
 };
 
 /* What a lookup looks for. A tuple has a text for each term. */
@@ -227,6 +228,9 @@ void subject_people_resolve(struct subject_search *s);
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
 /* The lookup that compares the key of a person's site with an identity, or NULL. */
 const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
+/* The field in which the items of a root have the key of an item of `people`, or NULL. */
+const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
+                                  const struct subject_site *people);
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);

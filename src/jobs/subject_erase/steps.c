@@ -125,8 +125,15 @@ static bool gives_values(const struct subject_search *s, const struct subject_si
 /* A row that the identity leads to goes last, so that a stopped erasure can be asked for again. */
 static bool holds_identity(const struct subject_search *s, const struct subject_site *site)
 {
+    bool is_lead = false;
+    for (size_t i = 0; i < site->index && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->map->place[i];
+        for (uint32_t k = 0; k < p->lead_count; k++) {
+            is_lead |= p->lookup[p->lookup_count + k].source == site->place;
+        }
+    }
     return subject_site_starts_at_identity(site) && !site->is_releasing &&
-           (site->index == 0 || gives_values(s, site));
+           (site->index == 0 || is_lead || gives_values(s, site));
 }
 
 /* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
@@ -288,7 +295,9 @@ static void doubt_forgotten(struct preparer *p)
     for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
         const struct history *h = &p->history[n];
         json_t *certificate = NULL;
-        if (!h->is_final || h->last_op == checked || (own != NULL && own[n] != 0)) {
+        const bool is_forgotten =
+            h->is_final || (h->is_undoable && json_object_size(s->recalled) == 0);
+        if (!is_forgotten || h->last_op == checked || (own != NULL && own[n] != 0)) {
             continue;
         }
         checked = h->last_op;
@@ -304,12 +313,11 @@ static void doubt_forgotten(struct preparer *p)
         json_decref(certificate);
     }
     if (doubted >= 0) {
-        subject_push(
-            s, s->warnings,
-            json_sprintf("an earlier erasure of person %" PRId64
-                         " is final, so the ids that lead to what it "
-                         "has left are no longer known; drover subject replay finds those items",
-                         doubted + 1));
+        subject_push(s, s->warnings,
+                     json_sprintf("person %" PRId64
+                                  " was erased before, and the ids that lead to what was left are "
+                                  "no longer known; drover subject replay finds those items",
+                                  doubted + 1));
     }
 }
 
