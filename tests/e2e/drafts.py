@@ -226,11 +226,13 @@ def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
         db.executescript("""CREATE TABLE users (id int PRIMARY KEY, email text);
             CREATE TABLE posts (id int PRIMARY KEY, user_id int, reply_to_user_id int, last_post_user_id int);
             CREATE TABLE links (id int PRIMARY KEY, link_owner int);
+            CREATE TABLE follows (id int PRIMARY KEY, user_id int, follow_id int);
             CREATE TABLE messages (id int PRIMARY KEY, author_user_id int REFERENCES users,
                                    recipient_user_id int NOT NULL REFERENCES users);""")
     places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:forum.db")["places"]
     assert places["posts"]["find"] == [{"user_id": "users.id"}]
     assert all(name in places["users"]["review"] for name in ("reply_to_user_id", "last_post_user_id", "link_owner"))
+    assert "follow_id" in places["users"]["review"]
     assert "author_user_id" in places["users"]["children"]["messages"]["review"]
 
 

@@ -20,10 +20,12 @@ def a_nullable_key_that_the_map_does_not_name_takes_no_rows(s):
     posters = "\n  posters: {store: db, find: {email: email}%s}"
     s.write_map(posters % "")
     assert s.counts("email=a@p") == {"posters": 1, "drafts": 1, "draft_files": 1, "prints": 1}
-    assert "last_draft_id" in s.subject("erase", "email=a@p", "--yes", code=REFUSED)
+    assert "last_draft_id" in s.subject("erase", "email=a@p", "--dry-run")
+    assert s.erase_and_undo(["email=a@p"], {"drafts": "2", "boards": "1", "prints": ""})["references_cleared"] == 1
     posters %= ", children: {drafts: {owners: poster_id}%s}"
     s.write_map(posters % "")
     assert [text.split()[0] for text in s.find("email=a@p")["warnings"]] == ["boards", "prints"]
+    s.subject("erase", "email=a@p", "--yes", code=REFUSED)
     s.erase_and_undo(["email=b@p"], {"drafts": "1", "boards": "1", "prints": "1"})
     posters %= ", boards: {mentions: last_draft_id}, prints: {mentions: draft_id}"
     s.write_map(posters)

@@ -154,8 +154,7 @@ static const char *doubt_about_role(const struct drafter *d, const json_t *table
                "an owner";
     }
     return is_marked(link, "is_reset") || dr_guess_is_mention(column) ||
-                   (is_marked(table, "is_owned") &&
-                    !dr_outline_has_word(column, "author sender")) ||
+                   (is_marked(table, "is_owned") && !dr_guess_is_maker(column)) ||
                    draft_parent(d->outline, link) == table
                ? NULL
                : "is taken as a mention, so the rows stay; make it an owner if they are the "

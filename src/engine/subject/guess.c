@@ -9,6 +9,13 @@
 
 #include "store/outline.h"
 
+/* The roles that a person can have in a row. */
+#define MAKERS "author sender "
+#define OWNERS MAKERS "owner recipient receiver "
+#define HELPERS                                                                                    \
+    "creator editor approver reviewer assignee manager supervisor moderator referrer inviter "
+#define PEERS "poster actor follow follower followee followed following friend blocker blocked "
+
 static const char *name_of(const json_t *column)
 {
     return json_string_value(json_object_get(column, "name"));
@@ -48,11 +55,26 @@ bool dr_guess_is_id_of(const char *name, const char *table)
 
 bool dr_guess_is_mention(const char *name)
 {
-    return dr_outline_has_word(name, "by creator editor approver reviewer assignee assigned "
-                                     "manager supervisor moderator agent rep referrer inviter "
-                                     "reply_to replied_to") ||
+    return dr_outline_has_word(name, HELPERS "by assigned agent rep reply_to replied_to") ||
            (dr_outline_has_word(name, "last latest") &&
             dr_outline_has_word(name, "user_id poster author"));
+}
+
+bool dr_guess_is_maker(const char *name)
+{
+    return dr_outline_has_word(name, MAKERS);
+}
+
+bool dr_guess_is_owner(const char *name, const char *people)
+{
+    return !dr_guess_is_mention(name) &&
+           (dr_guess_is_id_of(name, people) || dr_outline_has_word(name, OWNERS DR_GUESS_PEOPLE));
+}
+
+bool dr_guess_is_weak_id(const char *name)
+{
+    return dr_guess_is_mention(name) ||
+           dr_outline_has_word(name, "anonymous device session visitor cookie external legacy");
 }
 
 bool dr_guess_is_about_value(const char *name)
@@ -139,13 +161,26 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
     return NULL;
 }
 
+static bool is_id_of_role(const char *name)
+{
+    char form[DR_GUESS_WORD_BYTES];
+    bool is_so = false;
+    for (const char *role = OWNERS HELPERS PEERS "by "; !is_so && *role != '\0';
+         role = strchr(role, ' ') + 1) {
+        (void)snprintf(form, sizeof form, "%.*s_id", (int)strcspn(role, " "), role);
+        is_so = dr_outline_has_word(name, form);
+    }
+    return is_so;
+}
+
 bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column)
 {
     char last[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column);
     bool is_role =
-        dr_outline_has_word(name, "author_id owner_id poster_id creator_id assignee_id assigned_to "
-                                  "created_by updated_by modified_by deleted_by approved_by") ||
+        is_id_of_role(name) ||
+        dr_outline_has_word(
+            name, "assigned_to created_by updated_by modified_by deleted_by approved_by") ||
         (dr_outline_has_word(dr_guess_singular(name, last), "author owner poster creator") &&
          dr_outline_has_word(name, last) && !dr_outline_has_word(name, "is has show notify")) ||
         (dr_guess_is_mention(name) && dr_guess_is_id_of(name, "user"));
@@ -153,7 +188,8 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
               dr_guess_type_column(table, column) == NULL;
     for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
         const char *other = name_of(json_array_get(tables, i));
-        is_role = dr_guess_holds_people(other) || !dr_guess_refers_to(column, other);
+        is_role = json_array_get(tables, i) == table || dr_guess_holds_people(other) ||
+                  !dr_guess_refers_to(column, other);
     }
     return is_role;
 }

@@ -19,6 +19,12 @@ bool dr_guess_holds_people(const char *table);
 bool dr_guess_is_id_of(const char *name, const char *table);
 /* Whether `name` is like "edited_by": a row that a person has only worked on is not theirs. */
 bool dr_guess_is_mention(const char *name);
+/* Like "author_id": the person has made the row. */
+bool dr_guess_is_maker(const char *name);
+/* That, or like "recipient", or an id of `people`; but not a mention. */
+bool dr_guess_is_owner(const char *name, const char *people);
+/* A mention, or like "anonymous_id", which says less than "user_id". */
+bool dr_guess_is_weak_id(const char *name);
 /* Whether `name` is like "email_verified", which holds no address. */
 bool dr_guess_is_about_value(const char *name);
 /* Such as "user_emails.email", where a person may have several. */

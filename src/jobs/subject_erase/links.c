@@ -284,7 +284,7 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
 static void doubt_role(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_reference r = {l->parent->table, l->table, l->key, l->is_declared};
-    if (l->is_unclear && !l->is_repeated && !s->is_erasing) {
+    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, NULL))) {
         subject_push(s, s->warnings,
                      json_sprintf("%s is left out, because %s may be NULL and is taken as a "
                                   "mention; list it under \"owners\" or \"mentions\"",
@@ -357,14 +357,15 @@ static void count_stranger(void *arg, DR_UNUSED json_t *row, const char *id, siz
 }
 
 /* Whether rows that were left out would be deleted with their parent, or keep it. */
-static bool may_be_in_the_way(const struct subject_link *l)
+static bool may_be_in_the_way(const struct subject_search *s, const struct subject_link *l)
 {
     if (l->is_repeated || l->parent->action != DR_SUBJECT_DELETE) {
         return false;
     }
-    return l->child == NULL ? l->rule == SUBJECT_GONE_BEFORE || l->is_unclear
-                            : json_object_size(l->child->withheld) > 0 &&
-                                  (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
+    return l->child == NULL
+               ? l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL))
+               : json_object_size(l->child->withheld) > 0 &&
+                     (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
 }
 
 void subject_links_check(struct subject_search *s)
@@ -374,7 +375,7 @@ void subject_links_check(struct subject_search *s)
         const struct dr_sql_foreign_key *k = l->key;
         const char *column = k->child_column[k->columns.count - 1];
         struct check c = {.search = s, .link = l};
-        if (may_be_in_the_way(l)) {
+        if (may_be_in_the_way(s, l)) {
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
             subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples,

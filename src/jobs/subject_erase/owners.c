@@ -239,7 +239,7 @@ static bool names_guests(const struct subject_search *s, const struct subject_si
         !dr_outline_has_word(t->piece[0].text, "email mail")) {
         return false;
     }
-    bool does = dr_outline_has_word(t->field, "author guest");
+    bool does = dr_guess_is_maker(t->field);
     for (size_t i = 0; !does && i < s->map->place_count; i++) {
         does = subject_account_field(s, site, s->site[i]) != NULL;
     }

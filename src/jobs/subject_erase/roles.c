@@ -84,8 +84,7 @@ static const struct subject_site *find_caller(const struct subject_search *s,
     return NULL;
 }
 
-/* For the table, or with NULL for any. */
-static bool names_owners(const struct subject_search *s, const struct dr_sql_table *t)
+bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->place->owners != NULL && (t == NULL || s->site[i]->table == t)) {
@@ -100,7 +99,7 @@ enum subject_role subject_role_given(const struct subject_search *s,
 {
     return find_caller(s, r, SUBJECT_MENTION) != NULL ? SUBJECT_MENTION
            : find_caller(s, r, SUBJECT_OWNER) != NULL ? SUBJECT_OWNER
-           : names_owners(s, r->table)                ? SUBJECT_MENTION
+           : subject_names_owners(s, r->table)        ? SUBJECT_MENTION
                                                       : SUBJECT_NO_ROLE;
 }
 
@@ -119,21 +118,9 @@ void subject_role_check(struct subject_search *s, const struct subject_reference
 
 /* ---- names ---- */
 
-static bool names_owner(const char *column, const char *people)
-{
-    return !dr_guess_is_mention(column) &&
-           (dr_guess_is_id_of(column, people) ||
-            dr_outline_has_word(column, "author owner sender recipient receiver " DR_GUESS_PEOPLE));
-}
-
-/* user_id says more than anonymous_id. */
 int subject_field_rank(const char *name)
 {
-    return dr_guess_is_mention(name) ||
-                   dr_outline_has_word(name,
-                                       "anonymous device session visitor cookie external legacy")
-               ? SUBJECT_RANK_WEAK
-               : SUBJECT_RANK_PLAIN;
+    return dr_guess_is_weak_id(name) ? SUBJECT_RANK_WEAK : SUBJECT_RANK_PLAIN;
 }
 
 /* order_items belong to their order, not to their product. */
@@ -149,7 +136,7 @@ int subject_role_rank(const struct subject_search *s, const struct subject_refer
         if (dr_guess_is_mention(column)) {
             return SUBJECT_RANK_WEAK;
         }
-        is_named = is_named || (is_direct && names_owner(column, r->parent->listed_name));
+        is_named = is_named || (is_direct && dr_guess_is_owner(column, r->parent->listed_name));
     }
     return is_named ? SUBJECT_RANK_NAMED : SUBJECT_RANK_PLAIN;
 }
@@ -179,7 +166,7 @@ static bool is_aside(const struct subject_search *s, const struct subject_refere
            subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
            !subject_is_anchor(s, r->parent) && !is_chosen &&
            (dr_outline_has_word(column, "first last latest") ||
-            (names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
+            (subject_names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
 /* These never own, even as a table's only key: a reply is not its parent's, nor a customer the
@@ -296,7 +283,8 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
         is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
                                 (is_called_so || !subject_role_owns(s, r)));
     }
-    return is_found && !has_text(p->owners, name) && (is_called_so || !names_owner(name, people));
+    return is_found && !has_text(p->owners, name) &&
+           (is_called_so || !dr_guess_is_owner(name, people));
 }
 
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)

@@ -101,7 +101,7 @@ struct subject_link {
     bool is_declared;
     enum subject_rule rule;
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
-    bool is_unclear;  /* a mention only as long as it has no rows; then the map must decide */
+    bool is_unclear;  /* a guessed mention; once it has rows, a map with owners must decide */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
     struct subject_weight weight;
@@ -284,6 +284,8 @@ enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
 /* What the map says of the reference. */
 enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r);
+/* Whether the map has "owners" for the table, or with NULL for any. */
+bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);
 /* Whether it is a nullable key, not to the people, that only the map could make an owner. */
