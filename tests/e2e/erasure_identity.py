@@ -171,6 +171,16 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
 
 
 @case("sqlite")
+def the_same_id_in_another_database_does_not_end_an_undo(site):
+    shop, other = open_shop(site), open_shop(site)
+    first = erase(shop, "id=3")
+    shop.map.write_text(json.dumps({"identities": ["id"], "places": {
+        "users": {"store": other.db.url, "find": {"id": "id"}, "mask": {"email": None}}}}))
+    erase_finally(shop, "id=3")
+    assert roll_back(shop, first) == [0]
+
+
+@case("sqlite")
 def an_id_that_nobody_has_does_not_own_an_archived_row(site):
     shop = forum(site, """INSERT INTO users (id, email) VALUES (3, 'cy@x');
         DROP TABLE orders; CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT, email TEXT);

@@ -85,22 +85,6 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
     return false;
 }
 
-bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
-{
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *ignored = NULL;
-    bool does = false;
-    json_object_foreach(m->again, name, set)
-    {
-        json_object_foreach(set, hash, ignored)
-        {
-            does |= erasure_sets_have(earlier->sets, name, hash) &&
-                    erasure_sets_have(m->sets, name, hash);
-        }
-    }
-    return does && m->stored.record.id > earlier->stored.record.id;
-}
-
 /* ---- storing ---- */
 
 /* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL when memory is short. */
@@ -406,4 +390,31 @@ enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q
     const struct erasure_origin origin = {op->store_url, facts.store.database, op->created_at};
     json_decref(facts.fit);
     return rc == DR_OK ? erasure_marks_aim(list, &origin, is_any_out, err) : rc;
+}
+
+/* Both must start at the same table, and agree on every identity that both have. */
+bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
+{
+    const json_t *own = json_array_get(m->places, 0), *first = json_array_get(earlier->places, 0);
+    const json_t *table = json_object_get(own, "table"),
+                 *first_table = json_object_get(first, "table");
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(own, "store")),
+        .database_id = json_string_value(json_object_get(own, "database_id"))};
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *ignored = NULL;
+    size_t compared = 0, agreed = 0;
+    json_object_foreach(m->again, name, set)
+    {
+        bool agrees = false;
+        json_object_foreach(set, hash, ignored)
+        {
+            agrees |= erasure_sets_have(earlier->sets, name, hash) &&
+                      erasure_sets_have(m->sets, name, hash);
+        }
+        compared += json_object_get(earlier->sets, name) != NULL;
+        agreed += agrees;
+    }
+    return agreed > 0 && agreed == compared && m->stored.record.id > earlier->stored.record.id &&
+           is_nearby(first, &origin) && (table == first_table || json_equal(table, first_table));
 }
