@@ -384,6 +384,11 @@ static void find_missing_owners(struct subject_search *s, struct edge *e, json_t
             const char *name =
                 dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, s->site[i]), e->to[0]);
             claim_missing(s, e, json_object_get(s->recalled, name), values);
+            const struct dr_subject_lookup *l = subject_key_lookup(s->site[i]);
+            if (l != NULL && is_key(e->parent, e->to, e->count)) {
+                claim_missing(s, e, s->site[i]->values[l - s->site[i]->place->lookup].tuples,
+                              values);
+            }
             subject_pick_undoable(s, s->site[i], e->to, e->count, false, values, erased);
         }
     }
