@@ -181,6 +181,18 @@ def the_same_id_in_another_database_does_not_end_an_undo(site):
 
 
 @case("sqlite")
+def a_person_whose_row_is_gone_does_not_share_with_her_earlier_erasure(site):
+    shop = open_shop(site, "CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
+                           "INSERT INTO notes VALUES (1, 9, 'dan@x');")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["notes"]["find"] = [{"user_id": "users.id"}, {"email": "email"}]
+    shop.map.write_text(json.dumps(the_map))
+    erase(shop, "id=9")
+    erase(shop, "id=9", "email=dan@x")
+    assert not ids(shop, "notes")
+
+
+@case("sqlite")
 def an_id_that_nobody_has_does_not_own_an_archived_row(site):
     shop = forum(site, """INSERT INTO users (id, email) VALUES (3, 'cy@x');
         DROP TABLE orders; CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT, email TEXT);

@@ -118,6 +118,7 @@ def an_address_in_a_child_table_leads_to_the_account_and_back(s):
       flyers: {store: db, find: {email: email}}""")
     assert s.erase_and_undo(["email=a@l"], {"logins": "2 3", "aliases": "3 4", "flyers": "2"})["verified"]
     assert s.counts("id=1") == s.counts("id=1", "email=a@work") == s.counts("email=a@l")
+    assert [len(s.find("id=1", f"email={email}")["warnings"]) for email in ("a@work", "gus@l")] == [0, 1]
     assert "flyers" not in s.counts("id=2")
     for words in ["email=both@l"], ["id=2", "email=a@l"]:
         s.subject("erase", *words, "--yes", code=REFUSED)

@@ -229,23 +229,6 @@ static struct subject_weight weigh_lookup(const struct judge *j, const struct dr
     return (struct subject_weight){.distance = depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE};
 }
 
-/* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
- * be anybody's, such as that of a parcel's recipient. */
-static bool names_guests(const struct subject_search *s, const struct subject_site *site,
-                         const struct dr_subject_lookup *l)
-{
-    const struct dr_subject_term *t = &l->term[0];
-    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
-        !dr_outline_has_word(t->piece[0].text, "email mail")) {
-        return false;
-    }
-    bool does = dr_guess_is_maker(t->field);
-    for (size_t i = 0; !does && i < s->map->place_count; i++) {
-        does = subject_account_field(s, site, s->site[i]) != NULL;
-    }
-    return does;
-}
-
 static void store_weights(const struct judge *j)
 {
     const struct subject_search *s = j->search;
@@ -253,7 +236,7 @@ static void store_weights(const struct judge *j)
         for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
             s->site[i]->values[k].weight = weigh_lookup(j, &s->map->place[i]->lookup[k]);
             s->site[i]->values[k].weight.names_guests =
-                names_guests(s, s->site[i], &s->map->place[i]->lookup[k]);
+                subject_names_guests(s, s->site[i], &s->map->place[i]->lookup[k]);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
@@ -523,31 +506,6 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
 
 /* ---- sites ---- */
 
-static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
-{
-    for (uint32_t i = 0; i < key->count; i++) {
-        if (key->at[i] == column) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Such as followers or likes. Nothing of the other person is lost with such a row. */
-static bool only_joins(const struct dr_sql_table *t)
-{
-    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
-    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
-        const struct dr_sql_column *c = &t->column[i];
-        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
-                (t->key.count == 1 && t->key.at[0] == i);
-        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
-            is_so = is_in_key(&t->foreign_key[k].columns, i);
-        }
-    }
-    return is_so;
-}
-
 /* Another site of the same table must not take the row either. */
 static void withhold(struct judge *j, const struct subject_site *site, const char *id, size_t bytes)
 {
@@ -573,7 +531,7 @@ static void touch(struct subject_search *s, const json_t *who)
 static bool must_withhold(const struct subject_search *s, const struct subject_site *site,
                           bool is_also_own)
 {
-    const bool is_join = only_joins(site->table);
+    const bool is_join = subject_only_joins(site->table);
     if (s->wants_items) {
         return !is_also_own || (site->sharing == DR_SUBJECT_UNDECIDED && !is_join);
     }

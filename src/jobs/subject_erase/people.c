@@ -330,6 +330,21 @@ static void weigh_tie(struct resolver *r, const struct tie *t)
     }
 }
 
+/* One of the person's identities that a lead compares, or NULL. */
+static const char *find_led_identity(const struct dr_subject_place *p, const json_t *person)
+{
+    for (uint32_t k = 0; k < p->lead_count; k++) {
+        const struct dr_subject_place *source = p->lookup[p->lookup_count + k].source;
+        for (uint32_t i = 0; i < source->lookup_count; i++) {
+            const struct dr_subject_term *t = subject_identity_term(&source->lookup[i]);
+            if (t != NULL && json_object_get(person, t->piece[0].text) != NULL) {
+                return t->piece[0].text;
+            }
+        }
+    }
+    return NULL;
+}
+
 static void find_mismatches(struct resolver *r, const struct subject_site *people)
 {
     struct subject_search *s = r->search;
@@ -342,6 +357,10 @@ static void find_mismatches(struct resolver *r, const struct subject_site *peopl
             json_object_size(json_array_get(r->given, n)) > 1) {
             r->mismatch[n].identity =
                 find_contradiction(s, people, json_array_get(people->rows, people->own[n] - 1), n);
+            if (people->place->lookup_count == 1) { /* the item has nothing but its key */
+                r->mismatch[n].identity =
+                    find_led_identity(people->place, json_array_get(r->given, n));
+            }
         }
         is_any |= r->mismatch[n].identity != NULL && subject_key_lookup(people) != NULL;
     }
@@ -367,7 +386,7 @@ static bool check_given(struct resolver *r, const struct subject_site *site)
         const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
         size_t items = 0;
         const struct mismatch *m = &r->mismatch[person];
-        if (m->identity == NULL) {
+        if (m->identity == NULL || (m->is_own && site->place->lead_count > 0)) {
             continue;
         }
         for (size_t i = 0; i < s->map->place_count; i++) {

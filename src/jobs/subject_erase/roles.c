@@ -244,6 +244,48 @@ bool subject_role_owns(const struct subject_search *s, const struct subject_refe
     return may_own(s, r) && !subject_role_is_unclear(s, r);
 }
 
+static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
+{
+    for (uint32_t i = 0; i < key->count; i++) {
+        if (key->at[i] == column) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such as followers or likes. Nothing of the other person is lost with such a row. */
+bool subject_only_joins(const struct dr_sql_table *t)
+{
+    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
+    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
+                (t->key.count == 1 && t->key.at[0] == i);
+        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
+            is_so = is_in_key(&t->foreign_key[k].columns, i);
+        }
+    }
+    return is_so;
+}
+
+/* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
+ * be anybody's, such as that of a parcel's recipient. */
+bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
+                          const struct dr_subject_lookup *l)
+{
+    const struct dr_subject_term *t = &l->term[0];
+    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
+        !dr_outline_has_word(t->piece[0].text, "email mail")) {
+        return false;
+    }
+    bool does = dr_guess_is_maker(t->field);
+    for (size_t i = 0; !does && i < s->map->place_count; i++) {
+        does = subject_account_field(s, site, s->site[i]) != NULL;
+    }
+    return does;
+}
+
 /* ---- masks that only clear mentions ---- */
 
 static bool has_text(const json_t *list, const char *text)

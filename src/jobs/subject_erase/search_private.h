@@ -301,7 +301,10 @@ enum {
     SUBJECT_RANKS
 };
 int subject_role_rank(const struct subject_search *s, const struct subject_reference *r);
-int subject_field_rank(const char *name); /* the same where the people have no table */
+int subject_field_rank(const char *name);              /* the same where the people have no table */
+bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
+bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
+                          const struct dr_subject_lookup *l);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_key_resets(const struct dr_sql_foreign_key *k);

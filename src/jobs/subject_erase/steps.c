@@ -260,7 +260,7 @@ static bool may_have_rest(const json_t *certificate, const struct subject_site *
     const json_t *places = json_object_get(certificate, "places");
     const json_t *found = json_object_get(certificate, "still_found");
     bool may = site->root != site ||
-               (site->index == 0 &&
+               (site->index == 0 && site->is_person &&
                 json_integer_value(json_object_get(certificate, "places_not_searched")) > 0);
     for (size_t i = 0; site->index == 0 && i < json_array_size(found); i++) {
         const char *kind = json_string_value(json_object_get(json_array_get(found, i), "holds"));
@@ -283,7 +283,7 @@ static bool may_have_rest(const json_t *certificate, const struct subject_site *
 }
 
 /* Of a finally erased person only hashes are left, so a search that finds nothing proves nothing.
- */
+ * The same holds at once for an address that only a lead connected with the account. */
 static void doubt_forgotten(struct preparer *p)
 {
     struct subject_search *s = p->search;
@@ -296,7 +296,8 @@ static void doubt_forgotten(struct preparer *p)
         const struct history *h = &p->history[n];
         json_t *certificate = NULL;
         const bool is_forgotten =
-            h->is_final || (h->is_undoable && json_object_size(s->recalled) == 0);
+            h->is_final || (h->is_undoable && s->map->place[0]->lead_count > 0 &&
+                            json_object_size(s->recalled) == 0);
         if (!is_forgotten || h->last_op == checked || (own != NULL && own[n] != 0)) {
             continue;
         }

@@ -27,7 +27,6 @@
 
 enum {
     NARROWED_VALUES_MAX = 20,
-    LOCAL_PART_BYTES_MAX = 256,
     SAMPLE_ROWS = 10000,
     TABLES_PER_SAMPLE = 16,
 };
@@ -79,42 +78,6 @@ static json_t *of_kind(const struct verifier *v, const json_t *probe, const char
 
 /* ---- deciding ---- */
 
-static bool is_letter(char c)
-{
-    return isalnum((unsigned char)c) || !isascii(c);
-}
-
-/* Whether the character at `i` would belong to an address that goes on after it. */
-static bool continues_address(const char *text, size_t i)
-{
-    return is_letter(text[i]) || strchr("_+", text[i]) != NULL ||
-           (strchr(".-'", text[i]) != NULL && i > 0 && is_letter(text[i - 1]));
-}
-
-static bool has_address(const json_t *set, const char *text)
-{
-    for (const char *sign = strchr(text, '@'); sign != NULL; sign = strchr(sign + 1, '@')) {
-        const size_t at = (size_t)(sign - text);
-        size_t upto = at + 1;
-        while (is_letter(text[upto]) || text[upto] == '-' ||
-               (text[upto] == '.' && is_letter(text[upto + 1]))) {
-            upto++;
-        }
-        size_t plain = at + 1; /* some scripts put no blanks around an address */
-        while (plain < upto && isascii(text[plain])) {
-            plain++;
-        }
-        for (size_t from = at; from-- > 0 && at - from < LOCAL_PART_BYTES_MAX;) {
-            if ((from == 0 || !isascii(text[from - 1]) || !continues_address(text, from - 1)) &&
-                (json_object_getn(set, text + from, upto - from) != NULL ||
-                 json_object_getn(set, text + from, plain - from) != NULL)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
     json_t *set = of_kind(v, probe, "set");
@@ -125,7 +88,8 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
         (void)json_object_del(set, text);
     }
     return json_object_get(set, text) != NULL ||
-           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 && has_address(set, text));
+           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
+            subject_has_address(set, text));
 }
 
 /* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +. */

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds e-mail addresses inside a longer text. Pure. */
+#include <ctype.h>
+#include <string.h>
+
+#include "jobs/subject_erase/kind_private.h"
+
+enum { LOCAL_PART_BYTES_MAX = 256 };
+
+static bool is_letter(char c)
+{
+    return isalnum((unsigned char)c) || !isascii(c);
+}
+
+/* Whether the character at `i` would belong to an address that goes on after it. */
+static bool continues_address(const char *text, size_t i)
+{
+    return is_letter(text[i]) || strchr("_+", text[i]) != NULL ||
+           (strchr(".-'", text[i]) != NULL && i > 0 && is_letter(text[i - 1]));
+}
+
+bool subject_has_address(const json_t *set, const char *text)
+{
+    for (const char *sign = strchr(text, '@'); sign != NULL; sign = strchr(sign + 1, '@')) {
+        const size_t at = (size_t)(sign - text);
+        size_t upto = at + 1;
+        while (is_letter(text[upto]) || text[upto] == '-' ||
+               (text[upto] == '.' && is_letter(text[upto + 1]))) {
+            upto++;
+        }
+        size_t plain = at + 1; /* some scripts put no blanks around an address */
+        while (plain < upto && isascii(text[plain])) {
+            plain++;
+        }
+        for (size_t from = at; from-- > 0 && at - from < LOCAL_PART_BYTES_MAX;) {
+            if ((from == 0 || !isascii(text[from - 1]) || !continues_address(text, from - 1)) &&
+                (json_object_getn(set, text + from, upto - from) != NULL ||
+                 json_object_getn(set, text + from, plain - from) != NULL)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
