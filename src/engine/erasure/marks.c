@@ -150,7 +150,8 @@ static char *hash_identifiers(const json_t *erasure, const char *key)
 {
     const char *name = NULL;
     json_t *sets = json_object(), *part = NULL;
-    json_t *others = json_pack("{s:{}, s:{}, s:{}}", "shared", "reused", "bound");
+    json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "shared", "reused", "bound",
+                               "again", "unowned");
     bool is_fine =
         others != NULL && hash_values(json_object_get(erasure, "identifiers"), key, sets);
     json_object_foreach(others, name, part)
@@ -262,8 +263,8 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
 {
     struct erasure_marks *m = dr_malloc(sizeof *m);
     if (m != NULL) {
-        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen", "reused",
-                                   "shared", "bound");
+        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
+                                   "reused", "shared", "bound", "again", "unowned");
         *m = (struct erasure_marks){.sets = json_object(),
                                     .others = others,
                                     .former = json_object_get(others, "former"),
@@ -271,6 +272,8 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
                                     .reused = json_object_get(others, "reused"),
                                     .shared = json_object_get(others, "shared"),
                                     .bound = json_object_get(others, "bound"),
+                                    .again = json_object_get(others, "again"),
+                                    .unowned = json_object_get(others, "unowned"),
                                     .until = until};
     }
     return m;
@@ -281,7 +284,8 @@ static bool can_merge(const struct erasure_marks *a, const struct erasure_marks 
 {
     return json_object_size(a->former) + json_object_size(b->former) == 0 &&
            json_object_size(a->reused) + json_object_size(b->reused) == 0 &&
-           strcmp(a->stored.key, b->stored.key) == 0 &&
+           json_object_size(a->again) + json_object_size(b->again) == 0 &&
+           json_equal(a->unowned, b->unowned) && strcmp(a->stored.key, b->stored.key) == 0 &&
            strcmp(a->stored.places, b->stored.places) == 0;
 }
 
@@ -386,4 +390,31 @@ enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q
     const struct erasure_origin origin = {op->store_url, facts.store.database, op->created_at};
     json_decref(facts.fit);
     return rc == DR_OK ? erasure_marks_aim(list, &origin, is_any_out, err) : rc;
+}
+
+/* Both must start at the same table, and agree on every identity that both have. */
+bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
+{
+    const json_t *own = json_array_get(m->places, 0), *first = json_array_get(earlier->places, 0);
+    const json_t *table = json_object_get(own, "table"),
+                 *first_table = json_object_get(first, "table");
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(own, "store")),
+        .database_id = json_string_value(json_object_get(own, "database_id"))};
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *ignored = NULL;
+    size_t compared = 0, agreed = 0;
+    json_object_foreach(m->again, name, set)
+    {
+        bool agrees = false;
+        json_object_foreach(set, hash, ignored)
+        {
+            agrees |= erasure_sets_have(earlier->sets, name, hash) &&
+                      erasure_sets_have(m->sets, name, hash);
+        }
+        compared += json_object_get(earlier->sets, name) != NULL;
+        agreed += agrees;
+    }
+    return agreed > 0 && agreed == compared && m->stored.record.id > earlier->stored.record.id &&
+           is_nearby(first, &origin) && (table == first_table || json_equal(table, first_table));
 }

@@ -46,10 +46,14 @@ struct subject_archives {
     json_t *databases; /* their ids, by URL */
     json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
     json_t *reused;    /* the same, of unique values that were given out again */
+    json_t *unowned;   /* the same, of ids in archived items that no person has */
     json_t *recalled;  /* for subject_search.recalled */
+    struct dr_recall *undoable; /* the erasures that can still be rolled back */
 };
-/* Repeats a search that has succeeded and kept its connections, if archives know more. */
-void subject_archives_ask(struct subject_search *s, struct dr_queue *q, struct subject_archives *a);
+/* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
+ */
+void subject_archives_search(struct subject_search *s, struct dr_queue *q,
+                             struct subject_archives *a);
 /* subject_record, with the ids of the databases. */
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a);
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
@@ -67,6 +71,8 @@ json_t *subject_verify_commands(struct subject_search *s);
 /* verify.c: runs such a command, and changes it. *out has the certificate's lists "still_found" and
  * "not_searched"; release it also after a failure. Only reads; blocks. */
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
+/* address.c: whether the text contains an address that is a key of `set`. */
+bool subject_has_address(const json_t *set, const char *text);
 
 extern const struct dr_runner subject_runner;
 extern const struct dr_form subject_form;

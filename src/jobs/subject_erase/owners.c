@@ -20,6 +20,7 @@ struct edge {
     const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
     const struct dr_subject_lookup *lookup; /* or NULL */
     const struct dr_sql_foreign_key *key;   /* of a link */
+    const json_t *tuples;                   /* that the lookup asks for */
     int rank;
     bool is_mention; /* named like an owner; it only counts against a lookup */
     json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
@@ -178,6 +179,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
         if (read_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
             (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
             e.holder = holder_of(site);
+            e.tuples = site->values[i].tuples;
             e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             add_edge(j, e, site->table != NULL ? site->table : &named);
         } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
@@ -217,13 +219,14 @@ static struct subject_weight weigh_lookup(const struct judge *j, const struct dr
 {
     for (size_t k = 0; k < j->edge_count; k++) {
         if (j->edge[k].lookup == l && j->edge[k].rank != SUBJECT_RANK_VALUE) {
-            return (struct subject_weight){distance_of(j, &j->edge[k]), true};
+            return (struct subject_weight){.distance = distance_of(j, &j->edge[k]),
+                                           .is_owner = true};
         }
     }
     const struct dr_sql_table *t =
         l->source != NULL ? j->search->site[l->source->index]->table : NULL;
     const int depth = t != NULL ? depth_of(j, t) : l->source != NULL;
-    return (struct subject_weight){depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE, false};
+    return (struct subject_weight){.distance = depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE};
 }
 
 static void store_weights(const struct judge *j)
@@ -232,13 +235,16 @@ static void store_weights(const struct judge *j)
     for (size_t i = 0; i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->map->place[i]->lookup_count; k++) {
             s->site[i]->values[k].weight = weigh_lookup(j, &s->map->place[i]->lookup[k]);
+            s->site[i]->values[k].weight.names_guests =
+                subject_names_guests(s, s->site[i], &s->map->place[i]->lookup[k]);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
         struct subject_link *l = s->link[i];
         for (size_t k = 0; k < j->edge_count; k++) {
             if (j->edge[k].key == l->key && j->edge[k].is_mention == l->is_mention) {
-                l->weight = (struct subject_weight){distance_of(j, &j->edge[k]), true};
+                l->weight = (struct subject_weight){.distance = distance_of(j, &j->edge[k]),
+                                                    .is_owner = true};
             }
         }
     }
@@ -323,6 +329,59 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
     return who;
 }
 
+/* `own` has tuples or single values. */
+static void claim_missing(struct subject_search *s, struct edge *e, const json_t *own,
+                          json_t *missing)
+{
+    struct dr_str id = {0};
+    for (size_t n = 0; json_object_size(missing) > 0 && n < json_array_size(own); n++) {
+        const json_t *tuple = json_array_get(own, n);
+        dr_str_clear(&id);
+        for (uint32_t i = 0; i < e->count; i++) {
+            dr_str_addf(&id, "%s%s", i > 0 ? "\n" : "",
+                        json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple));
+        }
+        if (subject_have(s, !id.is_short) && json_object_del(missing, dr_str_text(&id)) == 0) {
+            subject_put(s, e->owners, dr_str_text(&id), json_true());
+        }
+    }
+    dr_str_fini(&id);
+}
+
+/* A parent that is gone was the people's if they are searched by its key. It is still somebody
+ * else's while a rollback of their erasure can bring it back. Changes `values`. */
+static void find_missing_owners(struct subject_search *s, struct edge *e, json_t *values)
+{
+    json_t *erased = json_object(), *ignored;
+    const char *value;
+    void *next;
+    json_object_foreach_safe(values, next, value, ignored)
+    {
+        if (!json_is_null(json_object_get(e->owners, value))) {
+            (void)json_object_del(values, value);
+        }
+    }
+    claim_missing(s, e, e->tuples, values);
+    for (size_t i = 0; json_object_size(values) > 0 && i < s->site_count; i++) {
+        if (s->site[i]->table == e->parent) {
+            const char *name =
+                dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, s->site[i]), e->to[0]);
+            claim_missing(s, e, json_object_get(s->recalled, name), values);
+            const struct dr_subject_lookup *l = subject_key_lookup(s->site[i]);
+            if (l != NULL && is_key(e->parent, e->to, e->count)) {
+                claim_missing(s, e, s->site[i]->values[l - s->site[i]->place->lookup].tuples,
+                              values);
+            }
+            subject_pick_undoable(s, s->site[i], e->to, e->count, false, values, erased);
+        }
+    }
+    json_object_foreach(erased, value, ignored)
+    {
+        subject_put(s, e->owners, value, json_string_nocheck(value));
+    }
+    json_decref(erased);
+}
+
 /* Calls itself for the parents' parents, which are nearer to the people each time. */
 // NOLINTNEXTLINE(misc-no-recursion)
 static void find_owners(struct judge *j, struct edge *e, json_t *values)
@@ -348,6 +407,7 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
         note_owner(s, e, item, who);
         json_decref(who);
     }
+    find_missing_owners(s, e, values);
     dr_free(v);
     json_decref(tuples);
     json_decref(parents.rows);
@@ -446,31 +506,6 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
 
 /* ---- sites ---- */
 
-static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
-{
-    for (uint32_t i = 0; i < key->count; i++) {
-        if (key->at[i] == column) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Such as followers or likes. Nothing of the other person is lost with such a row. */
-static bool only_joins(const struct dr_sql_table *t)
-{
-    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
-    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
-        const struct dr_sql_column *c = &t->column[i];
-        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
-                (t->key.count == 1 && t->key.at[0] == i);
-        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
-            is_so = is_in_key(&t->foreign_key[k].columns, i);
-        }
-    }
-    return is_so;
-}
-
 /* Another site of the same table must not take the row either. */
 static void withhold(struct judge *j, const struct subject_site *site, const char *id, size_t bytes)
 {
@@ -496,7 +531,7 @@ static void touch(struct subject_search *s, const json_t *who)
 static bool must_withhold(const struct subject_search *s, const struct subject_site *site,
                           bool is_also_own)
 {
-    const bool is_join = only_joins(site->table);
+    const bool is_join = subject_only_joins(site->table);
     if (s->wants_items) {
         return !is_also_own || (site->sharing == DR_SUBJECT_UNDECIDED && !is_join);
     }
@@ -513,6 +548,43 @@ static int distance_by_lookups(const struct subject_site *site)
         distance = w.distance < distance && !w.is_owner ? w.distance : distance;
     }
     return distance;
+}
+
+/* The address of a guest who has made the item, unless a lookup finds it by the people's own
+ * values. Or NULL. */
+static json_t *find_guest(struct judge *j, const struct subject_site *site, const json_t *row)
+{
+    struct subject_search *s = j->search;
+    json_t *addresses = json_array();
+    bool is_own = false;
+    for (size_t i = 0; !is_own && i < s->map->place_count; i++) {
+        const struct subject_site *root = s->site[i];
+        for (uint32_t k = 0; holder_of(root) == holder_of(site) && !root->is_mention &&
+                             k < root->place->lookup_count;
+             k++) {
+            const struct dr_subject_lookup *l = &root->place->lookup[k];
+            const bool is_address = root->values[k].weight.names_guests;
+            if (is_address) {
+                subject_extract(s, row, l->term[0].field, addresses);
+            }
+            is_own |= l->by == DR_SUBJECT_BY_FIELDS &&
+                      (is_address || l->source == NULL || s->site[l->source->index]->is_person) &&
+                      subject_values_match(s, root, k, row, NULL);
+        }
+    }
+    for (size_t i = 0; json_array_size(addresses) > 0 && i < j->edge_count; i++) {
+        struct edge *e = &j->edge[i];
+        if (e->is_mention &&
+            e->holder == holder_of(site)) { /* the account, under another address */
+            if (e->owners == NULL) {
+                note_own_parents(s, e);
+            }
+            is_own |= is_plainly_own(e, row);
+        }
+    }
+    json_t *guest = is_own ? NULL : json_incref(json_array_get(addresses, 0));
+    json_decref(addresses);
+    return guest;
 }
 
 /* A row that a link has added to the people's own site is another person. */
@@ -534,17 +606,20 @@ static void judge_site(struct judge *j, struct subject_site *site)
         const struct verdict *own = &v[n++];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
         const bool is_another = is_people && !is_looked_up;
-        if (!is_another && (own->who == NULL || own->other > distance)) {
+        const bool is_shared = own->who != NULL && own->other <= distance;
+        json_t *other = is_another                                ? json_stringn_nocheck(id, bytes)
+                        : !is_people && own->own >= SUBJECT_RANKS ? find_guest(j, site, row)
+                                                                  : NULL;
+        if (!is_another && !is_shared && other == NULL) {
             continue;
         }
-        json_t *person = is_another ? json_stringn_nocheck(id, bytes) : NULL;
         if (site->action != DR_SUBJECT_KEEP) {
-            touch(s, is_another ? person : own->who);
+            touch(s, is_shared && !is_another ? own->who : other);
         }
-        if (must_withhold(s, site, !is_another && own->other == distance)) {
+        if (must_withhold(s, site, other == NULL && own->other == distance)) {
             withhold(j, site, id, bytes);
         }
-        json_decref(person);
+        json_decref(other);
     }
     dr_free(v);
 }

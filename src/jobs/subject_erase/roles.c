@@ -84,8 +84,7 @@ static const struct subject_site *find_caller(const struct subject_search *s,
     return NULL;
 }
 
-/* For the table, or with NULL for any. */
-static bool names_owners(const struct subject_search *s, const struct dr_sql_table *t)
+bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->place->owners != NULL && (t == NULL || s->site[i]->table == t)) {
@@ -100,7 +99,7 @@ enum subject_role subject_role_given(const struct subject_search *s,
 {
     return find_caller(s, r, SUBJECT_MENTION) != NULL ? SUBJECT_MENTION
            : find_caller(s, r, SUBJECT_OWNER) != NULL ? SUBJECT_OWNER
-           : names_owners(s, r->table)                ? SUBJECT_MENTION
+           : subject_names_owners(s, r->table)        ? SUBJECT_MENTION
                                                       : SUBJECT_NO_ROLE;
 }
 
@@ -119,21 +118,9 @@ void subject_role_check(struct subject_search *s, const struct subject_reference
 
 /* ---- names ---- */
 
-static bool names_owner(const char *column, const char *people)
-{
-    return !dr_guess_is_mention(column) &&
-           (dr_guess_is_id_of(column, people) ||
-            dr_outline_has_word(column, "author owner sender recipient receiver " DR_GUESS_PEOPLE));
-}
-
-/* user_id says more than anonymous_id. */
 int subject_field_rank(const char *name)
 {
-    return dr_guess_is_mention(name) ||
-                   dr_outline_has_word(name,
-                                       "anonymous device session visitor cookie external legacy")
-               ? SUBJECT_RANK_WEAK
-               : SUBJECT_RANK_PLAIN;
+    return dr_guess_is_weak_id(name) ? SUBJECT_RANK_WEAK : SUBJECT_RANK_PLAIN;
 }
 
 /* order_items belong to their order, not to their product. */
@@ -149,7 +136,7 @@ int subject_role_rank(const struct subject_search *s, const struct subject_refer
         if (dr_guess_is_mention(column)) {
             return SUBJECT_RANK_WEAK;
         }
-        is_named = is_named || (is_direct && names_owner(column, r->parent->listed_name));
+        is_named = is_named || (is_direct && dr_guess_is_owner(column, r->parent->listed_name));
     }
     return is_named ? SUBJECT_RANK_NAMED : SUBJECT_RANK_PLAIN;
 }
@@ -179,7 +166,7 @@ static bool is_aside(const struct subject_search *s, const struct subject_refere
            subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
            !subject_is_anchor(s, r->parent) && !is_chosen &&
            (dr_outline_has_word(column, "first last latest") ||
-            (names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
+            (subject_names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
 /* These never own, even as a table's only key: a reply is not its parent's, nor a customer the
@@ -257,6 +244,48 @@ bool subject_role_owns(const struct subject_search *s, const struct subject_refe
     return may_own(s, r) && !subject_role_is_unclear(s, r);
 }
 
+static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
+{
+    for (uint32_t i = 0; i < key->count; i++) {
+        if (key->at[i] == column) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such as followers or likes. Nothing of the other person is lost with such a row. */
+bool subject_only_joins(const struct dr_sql_table *t)
+{
+    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
+    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
+                (t->key.count == 1 && t->key.at[0] == i);
+        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
+            is_so = is_in_key(&t->foreign_key[k].columns, i);
+        }
+    }
+    return is_so;
+}
+
+/* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
+ * be anybody's, such as that of a parcel's recipient. */
+bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
+                          const struct dr_subject_lookup *l)
+{
+    const struct dr_subject_term *t = &l->term[0];
+    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
+        !dr_outline_has_word(t->piece[0].text, "email mail")) {
+        return false;
+    }
+    bool does = dr_guess_is_maker(t->field);
+    for (size_t i = 0; !does && i < s->map->place_count; i++) {
+        does = subject_account_field(s, site, s->site[i]) != NULL;
+    }
+    return does;
+}
+
 /* ---- masks that only clear mentions ---- */
 
 static bool has_text(const json_t *list, const char *text)
@@ -296,7 +325,8 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
         is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
                                 (is_called_so || !subject_role_owns(s, r)));
     }
-    return is_found && !has_text(p->owners, name) && (is_called_so || !names_owner(name, people));
+    return is_found && !has_text(p->owners, name) &&
+           (is_called_so || !dr_guess_is_owner(name, people));
 }
 
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)

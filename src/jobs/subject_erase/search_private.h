@@ -12,7 +12,8 @@
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
 struct subject_weight {
     int distance;
-    bool is_owner; /* another value there names another owner */
+    bool is_owner;     /* another value there names another owner */
+    bool names_guests; /* another address there names an owner who has no account */
 };
 
 /* What a lookup looks for. A tuple has a text for each term. */
@@ -44,6 +45,7 @@ struct subject_site {
 
     json_t *asked;    /* a person's site: the tuples of each lookup that compares its key, from the
                          request */
+    size_t *own;      /* a person's site: for each person, the number of their item from 1, or 0 */
     json_t *wanted;   /* as keys: the paths that other places take values from */
     json_t *seen;     /* the items that were read by their ids: the row, or else true */
     json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
@@ -99,7 +101,7 @@ struct subject_link {
     bool is_declared;
     enum subject_rule rule;
     bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
-    bool is_unclear;  /* a mention only as long as it has no rows; then the map must decide */
+    bool is_unclear;  /* a guessed mention; once it has rows, a map with owners must decide */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
     struct subject_weight weight;
@@ -120,6 +122,7 @@ struct subject_search {
     const json_t *known; /* {IDENTIFIER: [VALUE]} that count as found, or NULL */
     const json_t *recalled;   /* the same from archives; they count unless somebody else has them */
     const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
+    struct subject_archives *archives; /* see kind_private.h; or NULL */
     bool is_erasing, wants_items;
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
@@ -223,6 +226,11 @@ void subject_people_choose_sites(struct subject_search *s);
 void subject_people_resolve(struct subject_search *s);
 /* The term that compares a field with one identity, if the lookup has nothing else that varies. */
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
+/* The lookup that compares the key of a person's site with an identity, or NULL. */
+const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
+/* The field in which the items of a root have the key of an item of `people`, or NULL. */
+const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
+                                  const struct subject_site *people);
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
@@ -239,6 +247,9 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
  * those that somebody else has now. Borrowed; NULL if there are none. */
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
                                       const char *path);
+/* Removes the values that an item of somebody else has in that field. */
+void subject_drop_taken(struct subject_search *s, const struct subject_site *source,
+                        const char *field, json_t *values);
 /* Whether a site of the table takes the row for the people's. */
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
                     size_t bytes);
@@ -273,6 +284,8 @@ enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
 /* What the map says of the reference. */
 enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r);
+/* Whether the map has "owners" for the table, or with NULL for any. */
+bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);
 /* Whether it is a nullable key, not to the people, that only the map could make an owner. */
@@ -288,7 +301,10 @@ enum {
     SUBJECT_RANKS
 };
 int subject_role_rank(const struct subject_search *s, const struct subject_reference *r);
-int subject_field_rank(const char *name); /* the same where the people have no table */
+int subject_field_rank(const char *name);              /* the same where the people have no table */
+bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
+bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
+                          const struct dr_subject_lookup *l);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
@@ -330,8 +346,16 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
 const char *subject_shown_name(struct subject_search *s, const struct subject_site *head,
                                const struct dr_sql_table *t);
 
+/* ---- archives.c ---- */
+
+/* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. */
+void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,
+                           const char *const *path, uint32_t count, bool is_shared, json_t *values,
+                           json_t *picked);
+
 /* ---- record.c ---- */
 
+json_t *subject_record_table(const struct subject_site *site); /* NULL for keys and objects */
 /* What the names of the site's identifiers begin with. */
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
 /* For dr_request.erasure. NULL after a failure. */

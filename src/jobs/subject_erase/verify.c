@@ -12,6 +12,7 @@
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -26,7 +27,6 @@
 
 enum {
     NARROWED_VALUES_MAX = 20,
-    LOCAL_PART_BYTES_MAX = 256,
     SAMPLE_ROWS = 10000,
     TABLES_PER_SAMPLE = 16,
 };
@@ -78,42 +78,6 @@ static json_t *of_kind(const struct verifier *v, const json_t *probe, const char
 
 /* ---- deciding ---- */
 
-static bool is_letter(char c)
-{
-    return isalnum((unsigned char)c) || !isascii(c);
-}
-
-/* Whether the character at `i` would belong to an address that goes on after it. */
-static bool continues_address(const char *text, size_t i)
-{
-    return is_letter(text[i]) || strchr("_+", text[i]) != NULL ||
-           (strchr(".-'", text[i]) != NULL && i > 0 && is_letter(text[i - 1]));
-}
-
-static bool has_address(const json_t *set, const char *text)
-{
-    for (const char *sign = strchr(text, '@'); sign != NULL; sign = strchr(sign + 1, '@')) {
-        const size_t at = (size_t)(sign - text);
-        size_t upto = at + 1;
-        while (is_letter(text[upto]) || text[upto] == '-' ||
-               (text[upto] == '.' && is_letter(text[upto + 1]))) {
-            upto++;
-        }
-        size_t plain = at + 1; /* some scripts put no blanks around an address */
-        while (plain < upto && isascii(text[plain])) {
-            plain++;
-        }
-        for (size_t from = at; from-- > 0 && at - from < LOCAL_PART_BYTES_MAX;) {
-            if ((from == 0 || !isascii(text[from - 1]) || !continues_address(text, from - 1)) &&
-                (json_object_getn(set, text + from, upto - from) != NULL ||
-                 json_object_getn(set, text + from, plain - from) != NULL)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
     json_t *set = of_kind(v, probe, "set");
@@ -124,13 +88,38 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
         (void)json_object_del(set, text);
     }
     return json_object_get(set, text) != NULL ||
-           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 && has_address(set, text));
+           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
+            subject_has_address(set, text));
+}
+
+/* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +. */
+static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
+                          char plus)
+{
+    struct dr_str plain = {0};
+    if (bytes == 0 || memchr(data, '%', bytes) == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        char c = (char)(data[i] == '+' ? plus : data[i]);
+        for (; c == '%' && i + 2 < bytes && isxdigit((unsigned char)data[i + 1]) &&
+               isxdigit((unsigned char)data[i + 2]);
+             i += 2) {
+            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, NULL, 16);
+        }
+        dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
+    }
+    const bool is_found =
+        subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
+    dr_str_fini(&plain);
+    return is_found;
 }
 
 /* JSON may write any character as an escape. */
 static bool holds_escaped(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
-    bool is_found = holds(v, probe, data, bytes);
+    bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
+                    holds_encoded(v, probe, data, bytes, ' ');
     const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
     for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
         for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
@@ -275,8 +264,9 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
         const bool needs_sign = is_anybody || is_set(probe, "is_free");
         if (needs_sign) {
             add_column(" OR ", text_in(probe, "column"), dialect_of(v)->is_text, sql);
-            add_column(" AND ", text_in(probe, "column"), dialect_of(v)->lower, sql);
-            dr_str_add(sql, " LIKE '%_@_%'");
+            add_column(" AND replace(replace(", text_in(probe, "column"), dialect_of(v)->lower,
+                       sql);
+            dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
         }
         if (!is_anybody) {
             dr_str_add(sql, needs_sign ? " AND (1 = 0" : " OR (1 = 0");
