@@ -6,6 +6,10 @@
 #include <dlfcn.h>
 #include <mysql.h>
 
+#include "store/connection/sqldb_catalog.h"
+#include "store/connection/sqldb_spare.h"
+#include "store/sql_table.h"
+
 /* Makes every version of the library behave like Connector/C 3.3.19, which sets the lengths to 0
  * when it binds. Reading rows must not depend on them then. */
 my_bool mysql_stmt_bind_result(MYSQL_STMT *stmt, MYSQL_BIND *bind)
@@ -623,6 +627,133 @@ static void short_memory_while_opening_leaves_nothing_behind(void **state)
     }
 }
 
+/* ---- the catalog ---- */
+
+static void add_description(struct dr_sqldb *db, const char *name, struct dr_str *out)
+{
+    struct dr_sql_table *t = NULL;
+    sql_must(dr_sql_table_read(db, dr_sqldb_info(db)->schema, name,
+                               DR_SQL_FOR_GUARDS | DR_SQL_PRIVILEGES, &t, &err),
+             &err);
+    dr_str_addf(out, "%s %u %u %u %u %u %u %d %d %d", name, t->column_count, t->index_count,
+                t->foreign_key_count, t->trigger_count, t->partitions.count, t->heirs.count,
+                t->has_unreadable_column, t->has_row_security, t->privileges.may_insert);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        dr_str_addf(out, " %s:%d:%d", t->child[i].child_table, (int)t->child[i].on_delete,
+                    t->child[i].is_readable);
+    }
+    dr_str_addc(out, '\n');
+    dr_sql_table_destroy(t);
+}
+
+static void tables_are_described_together_as_they_are_alone(void **state)
+{
+    static const char *const names[] = {"tw", "TW", "t-w?", "cut"};
+    struct dr_sqldb *db = conn[DR_SQL_MARIADB];
+    struct dr_str alone = {0}, together = {0};
+    (void)state;
+    sql_do(db, "CREATE TABLE tw (id int PRIMARY KEY)");
+    sql_do(db, "CREATE TABLE TW (a int, b int) PARTITION BY HASH (a) PARTITIONS 3");
+    sql_do(db, "CREATE TABLE \"t-w?\" (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES tw (id))");
+    sql_do(db, "CREATE TABLE cut (a int, b int, FOREIGN KEY (a) REFERENCES \"t-w?\" (id) ON DELETE "
+               "CASCADE)");
+    for (size_t i = 0; i < 4; i++) {
+        add_description(db, names[i], &alone);
+    }
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; i < 5; i++) {
+        dr_sqldb_catalog_expect(db, "drover", i < 4 ? names[i] : "missing");
+    }
+    for (size_t i = 0; i < 4; i++) {
+        add_description(db, names[i], &together);
+    }
+    dr_sqldb_catalog_end();
+    assert_non_null(strstr(alone.data, " cut:1:1"));
+    assert_string_equal(together.data, alone.data);
+    dr_str_fini(&alone);
+    dr_str_fini(&together);
+}
+
+static void one_forbidden_column_is_found_among_many_tables(void **state)
+{
+    struct dr_sqldb *db = conn[DR_SQL_MARIADB], *admin = sql_open(server[DR_SQL_MARIADB].admin_url);
+    static const char *const names[] = {"whole", "part"};
+    (void)state;
+    sql_do(admin, "CREATE DATABASE closed");
+    sql_do(admin, "CREATE TABLE closed.whole (a int, b int)");
+    sql_do(admin, "CREATE TABLE closed.part (a int, b int)");
+    sql_do(admin, "GRANT SELECT, DELETE ON closed.whole TO drover");
+    sql_do(admin, "GRANT SELECT (a), DELETE ON closed.part TO drover");
+    dr_sqldb_catalog_begin();
+    dr_sqldb_catalog_expect(db, "closed", names[0]);
+    dr_sqldb_catalog_expect(db, "closed", names[1]);
+    for (size_t i = 0; i < 2; i++) {
+        struct dr_sql_table *t = NULL;
+        sql_must(dr_sql_table_read(db, "closed", names[i], DR_SQL_FOR_GUARDS, &t, &err), &err);
+        assert_int_equal(t->has_unreadable_column, i);
+        dr_sql_table_destroy(t);
+    }
+    dr_sqldb_catalog_end();
+    dr_sqldb_close(admin);
+}
+
+static void a_later_part_notices_every_migration(void **state)
+{
+    static const char *const changes[] = {
+        "CREATE TABLE kept (id int PRIMARY KEY, a int)",
+        "ALTER TABLE kept DROP a",
+        "CREATE INDEX ON kept (id)",
+        "CREATE TABLE kept_child (id int REFERENCES kept)",
+        "ALTER TABLE kept_child RENAME TO kept_other",
+        "CREATE TRIGGER t BEFORE UPDATE ON kept EXECUTE FUNCTION "
+        "suppress_redundant_updates_trigger()",
+        "DROP TRIGGER t ON kept",
+        "CREATE TABLE kept_heir () INHERITS (kept)",
+        "REVOKE INSERT ON kept FROM drover",
+        "ALTER TABLE kept ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
+        "ALTER TABLE kept DISABLE ROW LEVEL SECURITY"};
+    struct dr_str seen[2] = {{0}};
+    (void)state;
+    dr_sqldb_spare_use(true);
+    for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+        sql_do(conn[DR_SQL_POSTGRES], changes[i]);
+        dr_str_clear(&seen[i % 2]);
+        add_description(conn[DR_SQL_POSTGRES], "kept", &seen[i % 2]);
+        assert_string_not_equal(dr_str_text(&seen[0]), dr_str_text(&seen[1]));
+    }
+    dr_sqldb_spare_use(false);
+    dr_str_fini(&seen[0]);
+    dr_str_fini(&seen[1]);
+}
+
+/* The table is first described by an earlier part, or together with another table. */
+static void a_stamp_is_never_newer_than_the_description(void **state)
+{
+    (void)state;
+    dr_sqldb_spare_use(true);
+    for (int d = 0; d < 2; d++) {
+        const char *schema = dr_sqldb_info(conn[d])->schema;
+        struct dr_str seen = {0};
+        uint64_t stamp = 0, now = 0;
+        sql_do(conn[d], "CREATE TABLE early (a int)");
+        sql_do(conn[d], "CREATE TABLE late (a int)");
+        add_description(conn[d], "late", &seen);
+        dr_sqldb_catalog_begin();
+        dr_sqldb_catalog_expect(conn[d], schema, "early");
+        sql_must(dr_sql_table_stamp(conn[d], schema, "early", &stamp, &err), &err);
+        dr_sqldb_catalog_expect(conn[d], schema, "late");
+        add_description(conn[d], "early", &seen);
+        sql_do(conn[d], "ALTER TABLE late ADD b int");
+        sql_must(dr_sql_table_stamp(conn[d], schema, "late", &stamp, &err), &err);
+        add_description(conn[d], "late", &seen);
+        dr_sqldb_catalog_end();
+        sql_must(dr_sql_table_stamp(conn[d], schema, "late", &now, &err), &err);
+        assert_true(stamp != now || strstr(seen.data, "late 2 ") != NULL);
+        dr_str_fini(&seen);
+    }
+    dr_sqldb_spare_use(false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -639,6 +770,10 @@ int main(void)
         cmocka_unit_test(one_value_is_the_first_of_the_first_row),
         cmocka_unit_test(the_session_says_what_it_is),
         cmocka_unit_test(a_file_of_the_client_is_not_given_to_the_server),
+        cmocka_unit_test(tables_are_described_together_as_they_are_alone),
+        cmocka_unit_test(one_forbidden_column_is_found_among_many_tables),
+        cmocka_unit_test(a_later_part_notices_every_migration),
+        cmocka_unit_test(a_stamp_is_never_newer_than_the_description),
         cmocka_unit_test(short_memory_is_said_and_survived),
         cmocka_unit_test(short_memory_while_opening_leaves_nothing_behind),
     };

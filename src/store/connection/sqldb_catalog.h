@@ -3,17 +3,26 @@
 #ifndef DR_STORE_CONNECTION_SQLDB_CATALOG_H
 #define DR_STORE_CONNECTION_SQLDB_CATALOG_H
 
+#include "base/json.h"
 #include "store/connection/sqldb.h"
 
 /* Between these two, the calling thread remembers the answers of dr_sqldb_catalog_query for each
  * URL, and so misses migrations. Commit no change meanwhile. They may be nested. */
 void dr_sqldb_catalog_begin(void);
 void dr_sqldb_catalog_end(void);
-/* Says that the table will be asked about. PostgreSQL then answers each query for all such tables
- * at once. For every table, no answer is older than that to the first query since the beginning. */
+/* Says that the table will be asked about. The server then answers each query for all such tables
+ * at once. For every table, no answer is older than that to the first query since the beginning,
+ * unless the catalog has not changed in between. May run a statement. */
 void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char *name);
+/* The same for the tables that the first two columns name, in the remembered answers to `sql`. */
+void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql);
+/* No longer expects the tables whose remembered answer to `sql` has no row. */
+void dr_sqldb_catalog_drop_missing(struct dr_sqldb *db, const char *sql);
+/* A borrowed object that lasts as long as the answers, or NULL. Keep nothing in it that a guard
+ * needs fresh. */
+json_t *dr_sqldb_catalog_notes(struct dr_sqldb *db);
 /* As dr_sqldb_query. The first two parameters are the texts that name a schema and a table, and
- * `sql` has no other question mark before them. */
+ * `sql` has no other question mark before them. README.md shows the forms for MariaDB and MySQL. */
 DR_MUST enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
                                             const struct dr_value *param, uint32_t param_count,
                                             dr_sqldb_row_fn row, void *arg, struct dr_err *err);

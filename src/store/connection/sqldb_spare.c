@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "store/connection/sqldb_memory_private.h"
 
 /* After AGE_MS_MAX, the address and the password are looked up again. */
 enum { SPARES_MAX = 4, AGE_MS_MAX = 5000 };
@@ -22,6 +23,11 @@ void dr_sqldb_spare_use(bool is_on)
     is_used = is_on;
 }
 
+bool sqldb_spare_is_used(void)
+{
+    return is_used;
+}
+
 static bool is_young(const struct sqldb_spare *spare)
 {
     return dr_mono_now() - spare->opened_at < AGE_MS_MAX;
@@ -35,6 +41,7 @@ static void free_slot(size_t i)
 
 void dr_sqldb_spare_close(bool takes_all)
 {
+    sqldb_memory_sweep();
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < SPARES_MAX; i++) {
         if (slots[i].url != NULL && (takes_all || !is_young(&slots[i].spare))) {

@@ -7,7 +7,8 @@
 #include "base/clock.h"
 #include "store/connection/sqldb.h"
 
-/* Whether the calling thread keeps and takes spare connections. */
+/* Whether the calling thread keeps and takes spare connections, and spare answers of the catalog.
+ */
 void dr_sqldb_spare_use(bool is_on);
 /* Closes those that are too old to be taken, or all. */
 void dr_sqldb_spare_close(bool takes_all);

@@ -10,6 +10,7 @@
 #include <text/store/sql_table/catalog/mysql_referrers.sql.h>
 
 #include "base/array.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
 enum { INNODB_CASCADES = 1, INNODB_SETS_NULL = 2 };
@@ -145,16 +146,18 @@ static void take_referrer(struct sql_reading *r, const struct dr_value *v)
 static void read_referrers(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
+    const char *sql = dr_sqldb_info(r->db)->is_mysql ? mysql_referrers_sql : mariadb_referrers_sql;
     if (!t->may_miss_children) {
-        sql_table_ask(r,
-                      dr_sqldb_info(r->db)->is_mysql ? mysql_referrers_sql : mariadb_referrers_sql,
-                      take_referrer);
+        sql_table_ask(r, sql, take_referrer);
         t->may_miss_children = sql_table_forgive(r);
     }
     if (t->may_miss_children) {
         r->room = 0;
-        sql_table_ask_about(r, mariadb_visible_referrers_sql, t->schema, t->listed_name,
-                            take_referrer);
+        sql = mariadb_visible_referrers_sql;
+        sql_table_ask_about(r, sql, t->schema, t->listed_name, take_referrer);
+    }
+    if (t->child_count > 0) {
+        dr_sqldb_catalog_expect_answers(r->db, sql);
     }
 }
 
@@ -194,7 +197,8 @@ static void reveal(struct sql_reading *r, const struct dr_sql_foreign_key *hidde
         struct dr_sql_foreign_key *k = &t->child[i];
         k->on_delete = k->on_delete == DR_SQL_UNKNOWN_ACTION ? any.on_delete : k->on_delete;
         k->is_indexed = true; /* InnoDB insists on it */
-        k->is_readable = can_read(r, k);
+        k->is_readable =
+            sql_table_is_readable(r, k->child_schema, k->child_table) || can_read(r, k);
     }
     while (r->rc == DR_OK && t->child_count < first + count) {
         (void)add_key(r, &t->child, &t->child_count, any);

@@ -5,6 +5,7 @@
 #include <text/store/sql_table/catalog/mariadb_zoned_index.sql.h>
 
 #include "base/array.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 #include "store/sql_walk/sql_promise.h"
 
@@ -112,6 +113,21 @@ bool dr_sql_table_may_derive_times(const struct dr_sql_table *t)
     return has_generated && has_instant;
 }
 
+static void take_readable(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
+{
+    r->is_readable = true;
+}
+
+bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name)
+{
+    sql_table_ask_about(r, r->sql->table, schema, name, NULL);
+    dr_sqldb_catalog_drop_missing(r->db, r->sql->table); /* one would fail the query for all */
+    r->is_readable = false;
+    sql_table_ask_about(r, "SELECT count(*) FROM (SELECT * FROM ?.? LIMIT 0) t", schema, name,
+                        take_readable);
+    return r->is_readable;
+}
+
 void sql_table_read_storage(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
@@ -122,8 +138,7 @@ void sql_table_read_storage(struct sql_reading *r)
     }
     /* The catalog omits columns that the login may not read, and so would the archive. */
     if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
-        run(r, "SELECT * FROM", t->quoted, "LIMIT 0");
-        t->has_unreadable_column = sql_table_forgive(r);
+        t->has_unreadable_column = !sql_table_is_readable(r, t->schema, t->name);
     }
     if (dr_sql_table_may_derive_times(t)) {
         sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);

@@ -4,6 +4,7 @@
 #include <text/store/sql_table/catalog/postgres_size.sql.h>
 #include <text/store/sql_table/catalog/sqlite_size.sql.h>
 
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table.h"
 #include "store/store.h"
 
@@ -11,8 +12,8 @@ static const struct {
     const char *query, *remedy;
 } dialects[] = {
     [DR_SQL_MARIADB] = {"SELECT CAST(DATA_LENGTH + INDEX_LENGTH AS SIGNED), CAST(TABLE_ROWS AS "
-                        "SIGNED), 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND "
-                        "TABLE_NAME = ?",
+                        "SIGNED), 1, TABLE_NAME FROM information_schema.TABLES WHERE "
+                        "TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?)",
                         "OPTIMIZE TABLE gives it back to the disk, and needs room for a copy"},
     [DR_SQL_POSTGRES] =
         {postgres_size_sql,
@@ -42,7 +43,8 @@ enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *siz
     size->remedy = dialects[dialect].remedy;
     size->is_sample = dialect == DR_SQL_SQLITE;
     size->may_analyze = true;
-    enum dr_code rc = dr_sqldb_query(db, dialects[dialect].query, names, 2, take_size, size, err);
+    enum dr_code rc =
+        dr_sqldb_catalog_query(db, dialects[dialect].query, names, 2, take_size, size, err);
     if (rc != DR_OK && rc != DR_NOMEM && dialect == DR_SQL_SQLITE) { /* built without dbstat */
         dr_err_clear(err);
         return DR_OK;

@@ -22,7 +22,7 @@ struct sql_reading {
     enum dr_code rc;
     struct dr_err *err;
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
-    bool has_publications, has_shard_ledger;
+    bool has_publications, has_shard_ledger, is_readable;
     int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 
@@ -56,6 +56,8 @@ void sql_table_read_triggers(struct sql_reading *r);
 const char *sql_table_find_keyword(const char *statement, const char *words);
 void sql_table_read_parents(struct sql_reading *r);
 void sql_table_read_children(struct sql_reading *r);
+/* MariaDB: whether the login may read every column. */
+bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name);
 void sql_table_read_storage(struct sql_reading *r);
 void sql_table_read_shard(struct sql_reading *r); /* shard.c */
 void sql_table_read_privileges(struct sql_reading *r);

@@ -62,12 +62,8 @@ enum dr_code dr_sql_table_stamp(struct dr_sqldb *db, const char *schema, const c
     if (dialect == DR_SQL_POSTGRES) {
         return ask(db, postgres_stamp_sql, schema, name, add_to_stamp, out, err);
     }
-    enum dr_code rc = show_create(db, schema, name, add_to_stamp, out, err);
-    if (rc == DR_NOT_FOUND || rc == DR_DENIED) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc == DR_OK
+    const enum dr_code rc = ask(db, "SHOW CREATE TABLE ?.?", schema, name, add_to_stamp, out, err);
+    return rc == DR_OK && *out != 0
                ? ask(db, sql_table_catalog(dialect)->triggers, schema, name, add_to_stamp, out, err)
                : rc;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a table from the catalog. Runs on the thread of the connection. */
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
 enum { BLOCK_BYTES = 8192 };
@@ -69,7 +70,9 @@ static enum dr_code read_table(struct sql_reading *r, const char *schema, const 
     r->sql = sql_table_catalog(t->dialect);
     t->quoted = sql_table_quote(r, schema, name);
     if (sql_table_have(r, t->schema != NULL && t->name != NULL)) {
+        dr_sqldb_catalog_begin();
         read_facts(r, facts, needs_rows);
+        dr_sqldb_catalog_end();
     }
     if (r->rc != DR_OK) {
         dr_arena_destroy(a);

@@ -132,10 +132,11 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
         out->remedy = "correct the rows or drop the constraint";
     } else if (rc == DR_OK) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
-        rc = dr_sqldb_query(
+        rc = dr_sqldb_catalog_query(
             t->db,
-            "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED) FROM "
-            "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND "
+            "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), TABLE_NAME FROM "
+            "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?) "
+            "AND "
             "COALESCE(GENERATION_EXPRESSION, '') = '' AND (DATA_TYPE REGEXP "
             "'json|geom|polygon|linestring|multipoint' OR CHARACTER_OCTET_LENGTH + 1024 > "
             "@@global.max_allowed_packet) ORDER BY ORDINAL_POSITION",
@@ -189,6 +190,7 @@ enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
 
 /* ---- privileges and obstacles ---- */
 
+/* The statement stays prepared until the next one replaces it. */
 enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
                                         struct dr_err *err)
 {
@@ -204,10 +206,7 @@ enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *stateme
                           : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
     dr_str_fini(&sql);
     *may_out = rc != DR_DENIED;
-    if (rc == DR_OK) {
-        return dr_sqldb_exec(db, "DEALLOCATE PREPARE drover_check", NULL, 0, NULL, err);
-    }
-    if (rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
+    if (rc == DR_OK || rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
         return rc;
     }
     dr_err_clear(err); /* any other failure says nothing about privileges */
