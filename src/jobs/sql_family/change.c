@@ -67,7 +67,9 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
     if (count == 0) {
         return;
     }
-    check_definition(&r->db, t);
+    if (r->lease != NULL) { /* not in a rehearsal */
+        check_definition(&r->db, t);
+    }
     size_t entry = 0;
     while (entry < json_array_size(r->frame.tables) &&
            json_array_get(r->frame.tables, entry) != what->layout->entry) {

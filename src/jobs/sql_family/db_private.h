@@ -29,6 +29,7 @@ struct family_db {
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
     bool may_skip_checks;               /* PostgreSQL: this login may switch its foreign keys off */
+    bool commits_nothing;               /* so its model needs no stamps */
     bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
     struct dr_arena *arena;             /* of family_alloc and family_text; reset for each batch */

@@ -52,6 +52,7 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
               : l->kind == DR_STEP_VERIFY ? FAMILY_VERIFY
                                           : FAMILY_COLLECT;
     family_db_open(db, l->store_url);
+    db->commits_nothing = r->step != FAMILY_ERASE;
     db->holds = dr_store_legal_holds(env->session.store);
     if (family_ok(db)) {
         db->rc = env->request(env->arg, &request, &db->err);

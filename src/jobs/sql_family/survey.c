@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "jobs/sql_family/run_private.h"
 #include "jobs/sql_purge/kind.h"
+#include "store/connection/sqldb_catalog.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -234,6 +235,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     struct family_run r = {.job = job, .step = FAMILY_ERASE, .is_rehearsed = request->is_rehearsed};
     struct family_db *db = &r.db;
     family_db_open(db, request->store_url);
+    db->commits_nothing = true;
     db->holds = dr_store_legal_holds(store);
     r.model = family_model_create(db, job);
     if (r.model != NULL) {
@@ -267,7 +269,9 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
                                                 : survey_table(store, job, out, err);
     if (rc == DR_OK) {
+        dr_sqldb_catalog_begin();
         rc = survey_family(r, store, job, *out, err);
+        dr_sqldb_catalog_end();
     }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);

@@ -200,7 +200,8 @@ struct family_table *family_table_find(struct family_model *m, const char *schem
     if (t != NULL) {
         return family_ok(db) ? t : NULL;
     }
-    uint64_t stamp = family_table_stamp(db, schema, name); /* first, so that it is never too new */
+    /* The stamp comes first, so that it is never too new. */
+    const uint64_t stamp = db->commits_nothing ? 0 : family_table_stamp(db, schema, name);
     struct dr_sql_table *described = family_describe(db, schema, name, DR_SQL_FOR_GUARDS);
     t = described == NULL ? NULL : family_table_known(m, schema, described->listed_name);
     if (described != NULL && t == NULL) {

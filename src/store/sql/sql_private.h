@@ -459,9 +459,9 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
 enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                                    struct dr_err *err);
 /* Facts of one table into a zeroed collection; `warning` collects what a person should know. */
-enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
-                                struct dr_collection *out, struct dr_str *warning,
-                                struct dr_err *err);
+enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
+                                struct dr_arena *a, struct dr_collection *out,
+                                struct dr_str *warning, struct dr_err *err);
 void sql_store_warn(struct dr_str *warning, const char *text);
 struct sql_store_explained {
     char plan[160];

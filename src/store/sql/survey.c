@@ -60,9 +60,9 @@ static void warn_of_table(const struct sql_store_table *t, struct dr_str *warnin
     }
 }
 
-enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
-                                struct dr_collection *out, struct dr_str *warning,
-                                struct dr_err *err)
+enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
+                                struct dr_arena *a, struct dr_collection *out,
+                                struct dr_str *warning, struct dr_err *err)
 {
     struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
     out->name = dr_arena_strdup(a, t->shown);
@@ -92,7 +92,7 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
         rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
-        rc = sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err);
+        rc = may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
         const struct dr_store_command drop = {
             .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
         out->drop_text = dr_store_command_text(&drop, a);
@@ -328,7 +328,7 @@ static enum dr_code survey_table(struct sql_store *s, const char *name,
     sql_store_table_forget(s, name);
     enum dr_code rc = sql_store_table_get(s, name, &t, err);
     if (rc == DR_OK) {
-        rc = sql_store_describe(s, t, survey->arena, c, &warning, err);
+        rc = sql_store_describe(s, t, true, survey->arena, c, &warning, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system && survey->only == NULL) {
         rc = sql_store_create_text(s, t, survey->arena, &c->create_text, &warning, err);

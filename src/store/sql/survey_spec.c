@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql/sql_private.h"
 #include "store/sql_text/sqltext.h"
 #include "store/sql_walk/sql_tree.h"
@@ -557,6 +558,27 @@ static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *er
     }
 }
 
+/* A plan only warns of the brakes, so the parts of an operation share one reading. */
+static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *out,
+                                  struct dr_err *err)
+{
+    json_t *notes = dr_sqldb_catalog_notes(s->db);
+    const json_t *note = json_object_get(notes, "vitals");
+    if (note != NULL) {
+        memcpy(out, json_string_value(json_array_get(note, 0)), sizeof *out);
+        s->blind |= (unsigned)json_integer_value(json_array_get(note, 1));
+        return DR_OK;
+    }
+    const enum dr_code rc = sql_store_read_vitals(s, out, err);
+    if (rc == DR_OK && notes != NULL) {
+        (void)json_object_set_new(notes, "vitals",
+                                  json_pack("[o, i]",
+                                            json_stringn_nocheck((const char *)out, sizeof *out),
+                                            (int)s->blind));
+    }
+    return rc;
+}
+
 static void warn_of_brake(const struct sql_store *s, const struct sql_store_vitals *vitals,
                           struct dr_str *warning)
 {
@@ -592,10 +614,10 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     sql_store_table_forget(s, r.collection);
     rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
     if (rc == DR_OK) {
-        rc = sql_store_read_vitals(s, &vitals, err);
+        rc = recall_vitals(s, &vitals, err);
     }
     if (rc == DR_OK) {
-        rc = sql_store_describe(s, f->walk.table, a, c, &f->warning, err);
+        rc = sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err);
     }
     survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
     if (rc == DR_OK && survey->database == NULL) {

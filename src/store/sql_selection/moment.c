@@ -100,7 +100,7 @@ static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *
                        "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
                        m->clock.zone);
     }
-    rc = dr_sql_query_in(m->db, m->clock.zone, NULL,
+    rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL,
                          is_postgres(m)
                              ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
                                "extract(timezone FROM now())::int"

@@ -193,6 +193,8 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
             dr_wrap(err, "last_key");
         }
     }
+    const char *mode = json_string_value(json_object_get(job, "mode"));
+    out->drops_table = mode != NULL && strcmp(mode, "drop") == 0;
     out->drops_partitions = json_is_true(json_object_get(job, "drop_partitions"));
     out->allow_no_key = json_is_true(json_object_get(job, "allow_no_key"));
     return rc;

@@ -21,7 +21,7 @@ struct dr_purge_spec {
     const char *listed_index; /* finds the rows, but not in the key's order (key_list.h) */
     bool allow_no_key;
     bool is_slice; /* `where` lists fixed keys, so it is costly to send */
-    bool drops_partitions;
+    bool drops_partitions, drops_table;
     bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
 };
 
