@@ -637,7 +637,8 @@ static void add_description(struct dr_sqldb *db, const char *name, struct dr_str
              &err);
     dr_str_addf(out, "%s %u %u %u %u %u %u %d %d %d", name, t->column_count, t->index_count,
                 t->foreign_key_count, t->trigger_count, t->partitions.count, t->heirs.count,
-                t->has_unreadable_column, t->has_row_security, t->privileges.may_insert);
+                t->has_unreadable_column, t->has_row_security + (int)t->sight,
+                t->privileges.may_insert);
     for (uint32_t i = 0; i < t->child_count; i++) {
         dr_str_addf(out, " %s:%d:%d", t->child[i].child_table, (int)t->child[i].on_delete,
                     t->child[i].is_readable);
@@ -700,20 +701,22 @@ static void one_forbidden_column_is_found_among_many_tables(void **state)
 static void a_later_part_notices_every_migration(void **state)
 {
     static const char *const changes[] = {
-        "CREATE TABLE kept (id int PRIMARY KEY, a int)",
+        "ALTER TABLE kept ADD a int",
         "ALTER TABLE kept DROP a",
         "CREATE INDEX ON kept (id)",
         "CREATE TABLE kept_child (id int REFERENCES kept)",
         "ALTER TABLE kept_child RENAME TO kept_other",
-        "CREATE TRIGGER t BEFORE UPDATE ON kept EXECUTE FUNCTION "
-        "suppress_redundant_updates_trigger()",
+        "CREATE TRIGGER t BEFORE UPDATE ON kept EXECUTE FUNCTION tsvector_update_trigger()",
         "DROP TRIGGER t ON kept",
+        "ALTER TABLE kept ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
+        "INSERT INTO kept VALUES (1)",
         "CREATE TABLE kept_heir () INHERITS (kept)",
         "REVOKE INSERT ON kept FROM drover",
-        "ALTER TABLE kept ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
         "ALTER TABLE kept DISABLE ROW LEVEL SECURITY"};
     struct dr_str seen[2] = {{0}};
     (void)state;
+    sql_do(conn[DR_SQL_POSTGRES], "CREATE TABLE kept (id int PRIMARY KEY)");
+    sql_do(conn[DR_SQL_POSTGRES], "CREATE POLICY p ON kept FOR INSERT WITH CHECK (true)");
     dr_sqldb_spare_use(true);
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         sql_do(conn[DR_SQL_POSTGRES], changes[i]);

@@ -333,9 +333,10 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
         sqldb_memory(db, "answers") == NULL) {
         return ask_one(db, sql, param, param_count, row, arg, err);
     }
-    struct dr_value query[1 + OTHER_PARAMS_MAX] = {statement_value(sql)};
+    struct dr_value query[1 + OTHER_PARAMS_MAX] = {0};
     const uint32_t count = form_of(db, sql) == LISTED ? 1 : param_count - 1;
     memcpy(query + 1, param + 2, (count - 1) * sizeof *param);
+    query[0] = statement_value(sql);
     json_t *answers = member(sqldb_memory(db, "answers"), query, count, json_object);
     if (answers != NULL && member(answers, param, 2, NULL) == NULL) {
         const enum dr_code rc = ask(db, query, count, param, answers, err);

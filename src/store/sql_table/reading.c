@@ -93,7 +93,9 @@ void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *sch
         const char *text = count % 2 == 0 ? schema : name;
         param[count++] = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     }
-    r->rc = dr_sqldb_catalog_query(r->db, sql, param, count, take_row, &asking, r->err);
+    r->rc = r->needs_fresh
+                ? dr_sqldb_query(r->db, sql, param, count, take_row, &asking, r->err)
+                : dr_sqldb_catalog_query(r->db, sql, param, count, take_row, &asking, r->err);
 }
 
 void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)

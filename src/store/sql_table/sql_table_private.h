@@ -23,6 +23,7 @@ struct sql_reading {
     struct dr_err *err;
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
     bool has_publications, has_shard_ledger, is_readable;
+    bool needs_fresh;      /* a remembered answer will not do */
     int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 

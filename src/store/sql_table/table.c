@@ -39,6 +39,11 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
+    if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
+        r->needs_fresh = true;
+        sql_table_ask(r, r->sql->table, take_table);
+        r->needs_fresh = false;
+    }
     bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;
     bool has_rows = !t->is_view && (!t->is_special || is_virtual);
     if (r->rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
