@@ -16,7 +16,7 @@ from typing import Any
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
 import wide_site  # type: ignore[import]  # noqa: E402
 from shop import Shop, email  # type: ignore[import]  # noqa: E402
-from sql_database import Database  # type: ignore[import]  # noqa: E402
+from sql_database import Database, why_missing  # type: ignore[import]  # noqa: E402
 
 EACH = 3
 OBJECTS_MAX = 6000
@@ -59,7 +59,8 @@ def one_user(drover: str, db: Database) -> None:
 
     db.sql(wide_site.script(db.dialect))
     path = pathlib.Path(f"{db.folder}-map.yaml")
-    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": run("subject", "map", "--url", db.url)}
+    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": run("subject", "map", "--url", db.url),
+            "seven-place": wide_site.PLACES_MAP.format(url=db.url)}
     for user, (title, text) in enumerate(maps.items(), 1):
         path.write_text(text.replace(db.url.replace(f":{db.password_url}@", "@"), db.url))
         begin = time.monotonic()
@@ -99,6 +100,9 @@ def many_people(shop: Shop, count: int) -> None:
 def main() -> None:
     drover, people = os.path.abspath(sys.argv[1]), int(sys.argv[2])
     for kind, options in wide_site.SERVER_OPTIONS.items():
+        if why_missing(kind):
+            print(f"{kind} is left out: {why_missing(kind)}")
+            continue
         with tempfile.TemporaryDirectory() as folder:
             os.chmod(folder, 0o755)  # the server runs as another user
             db = Database(kind, f"{folder}/{kind}", options)

@@ -11,7 +11,11 @@ TABLES, DIRECT, REACHED, ROWS = 142, 40, 72, 39
 USERS = range(1, 21)
 FILLED = {0: 3, 1: 3, 2: 3, 3: 3, 4: 3, 5: 3, 6: 2, 7: 2, 8: 2, 9: 2, 40: 3, 41: 3, 42: 3, 58: 3}  # a user's rows
 PLAIN_MAP = "identities: [email]\nplaces:\n  auth_user:\n    store: {url}\n    find: {{email: email}}\n"
+PLACES = range(3, 9)  # the tables that PLACES_MAP erases by jobs of their own
+PLACES_MAP = PLAIN_MAP + "".join(f"  app_model{n:03}:\n    store: {{url}}\n    find: {{{{user_id: auth_user.id}}}}\n"
+                                 for n in PLACES)
 SERVER_OPTIONS = {"postgres": ["-c", "log_statement=all"], "mariadb": ["--general-log", "--general-log-file=queries"]}
+SERVER_OPTIONS["mysql"] = SERVER_OPTIONS["mariadb"]
 
 
 def email(user):
