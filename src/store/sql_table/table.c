@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a table from the catalog. Runs on the thread of the connection. */
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_table/sql_table_private.h"
 
 enum { BLOCK_BYTES = 8192 };
@@ -38,6 +39,11 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
+    if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
+        r->needs_fresh = true;
+        sql_table_ask(r, r->sql->table, take_table);
+        r->needs_fresh = false;
+    }
     bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;
     bool has_rows = !t->is_view && (!t->is_special || is_virtual);
     if (r->rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
@@ -69,7 +75,9 @@ static enum dr_code read_table(struct sql_reading *r, const char *schema, const 
     r->sql = sql_table_catalog(t->dialect);
     t->quoted = sql_table_quote(r, schema, name);
     if (sql_table_have(r, t->schema != NULL && t->name != NULL)) {
+        dr_sqldb_catalog_begin();
         read_facts(r, facts, needs_rows);
+        dr_sqldb_catalog_end();
     }
     if (r->rc != DR_OK) {
         dr_arena_destroy(a);
