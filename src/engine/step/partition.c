@@ -324,25 +324,13 @@ static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
-static uint64_t read_run_time_ms(const struct dr_step_run *run)
-{
-    json_t *job = json_loads(run->spec.range.spec, 0, NULL);
-    struct dr_err ignored = {0};
-    struct dr_jr jr;
-    uint64_t seconds = 0;
-    dr_jr_init(&jr, job, "job", &ignored);
-    (void)dr_jr_span(&jr, "run_time", false, DR_SECOND_MS, 1, UINT32_MAX, &seconds);
-    json_decref(job);
-    return seconds * DR_SECOND_MS;
-}
-
 /* Each operation archives a partition from its start, so one that outlasts the run time would never
  * go. DR_REFUSED if nothing is deleted at half time, and the archiving will not end in time. */
 static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
 {
     const uint64_t frames = dr_archive_frames(run->writer);
     const bool is_due = frames % (frames / 16 + 1) == 0; /* summing up looks at every frame */
-    const uint64_t run_time_ms = is_due ? read_run_time_ms(run) : 0;
+    const uint64_t run_time_ms = is_due ? run->env->run_time_ms : 0;
     struct frame_sums sums = {0};
     struct dr_op op = {0};
     if (run_time_ms == 0) {

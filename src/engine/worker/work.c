@@ -401,7 +401,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
 {
     struct dr_step_run *run = NULL;
     struct ask ask = {.worker = w, .lease = l};
-    struct op_control o;
+    struct op_control o = {0};
     bool is_done = false;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
     if (rc == DR_OK) {
@@ -420,6 +420,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                               .queue = w->pool->config->queue,
                               .archive = dr_custody_step_place(w->pool->config->queue, l),
                               .undo = undo,
+                              .run_time_ms = o.run_time_ms,
                               .request = request_of,
                               .slice = slice_of,
                               .still_mine = still_mine,
