@@ -44,6 +44,9 @@ struct dr_archive_known {
 
 enum dr_archive_outcome { DR_ARCHIVE_UNKNOWN, DR_ARCHIVE_DELETED, DR_ARCHIVE_STAYED };
 enum dr_archive_certainty { DR_ARCHIVE_CERTAIN, DR_ARCHIVE_PROBABLE };
+/* On a frame whose commit nobody saw. VOID: it was never committed, so all its items have stayed.
+ * UNDECIDABLE: the items that are in the store from now on prove nothing. */
+enum dr_archive_verdict { DR_ARCHIVE_UNJUDGED, DR_ARCHIVE_VOID, DR_ARCHIVE_UNDECIDABLE };
 
 struct dr_archive_item { /* the archive looks at bytes only */
     const void *key;
@@ -80,6 +83,9 @@ void dr_archive_note(struct dr_archive_writer *w, uint64_t n, enum dr_archive_ce
 /* The same with one outcome for the whole frame: DELETED if it committed, STAYED if it is void. */
 void dr_archive_note_all(struct dr_archive_writer *w, uint64_t n,
                          enum dr_archive_certainty certainty, enum dr_archive_outcome outcome);
+/* Unlike a note, a verdict is durable at once. */
+DR_MUST enum dr_code dr_archive_put_verdict(struct dr_archive_writer *w, uint64_t n,
+                                            enum dr_archive_verdict verdict, struct dr_err *err);
 /* Appends the segment's totals and makes the notes durable, if it can. Call it when a step ends,
  * before saving the length. More frames may follow. */
 void dr_archive_seal(struct dr_archive_writer *w);
@@ -98,6 +104,7 @@ struct dr_archive_frame {
     uint64_t stayed;        /* and to have stayed; known of a damaged frame too */
     bool has_returned;      /* a probable note follows the certain one: its items were seen again */
     bool is_damaged;        /* as far as is known: reading may find more */
+    enum dr_archive_verdict verdict;
 };
 struct dr_archive_summary {
     uint64_t frames, items;  /* damaged ones included, as far as they are known */
@@ -118,6 +125,7 @@ DR_MUST enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
                                           struct dr_archive_reader **out, struct dr_err *err);
 uint64_t dr_archive_frame_count(const struct dr_archive_reader *r);
 struct dr_archive_frame dr_archive_frame_at(const struct dr_archive_reader *r, uint64_t n);
+void dr_archive_assume_void(struct dr_archive_reader *r, uint64_t n); /* for this reader only */
 struct dr_archive_summary dr_archive_summary(const struct dr_archive_reader *r);
 const char *dr_archive_context(const struct dr_archive_reader *r); /* "" if it is lost */
 /* Checks and unpacks frame `n`, with its outcomes. Items are borrowed until the next call or close.

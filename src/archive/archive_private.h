@@ -36,7 +36,13 @@ DR_MUST enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, str
 
 /* --- codec.c: bytes and nothing else --- */
 
-enum archive_type { ARCHIVE_FRAME = 1, ARCHIVE_OUTCOMES, ARCHIVE_GUESSES, ARCHIVE_SEAL };
+enum archive_type {
+    ARCHIVE_FRAME = 1,
+    ARCHIVE_OUTCOMES,
+    ARCHIVE_GUESSES,
+    ARCHIVE_SEAL,
+    ARCHIVE_VERDICT
+};
 
 struct archive_record {
     uint8_t version, type;

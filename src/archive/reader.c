@@ -271,9 +271,20 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
         r->has_schema = false;
         return rc == DR_CORRUPT ? refuse_frame(s, n, err) : rc;
     }
+    for (uint64_t i = 0;
+         s->entry[n].frame.verdict == DR_ARCHIVE_VOID && i < s->entry[n].frame.count; i++) {
+        items_of(r)[i].outcome = DR_ARCHIVE_STAYED;
+    }
     *item_out = items_of(r);
     *count_out = s->entry[n].frame.count;
     return DR_OK;
+}
+
+void dr_archive_assume_void(struct dr_archive_reader *r, uint64_t n)
+{
+    struct dr_archive_frame *frame = &r->segment.entry[n].frame;
+    frame->verdict = DR_ARCHIVE_VOID;
+    frame->stayed = frame->count;
 }
 
 void dr_archive_read_close(struct dr_archive_reader *r)

@@ -97,6 +97,12 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     if (e->frame.count == 0) {
         e->frame.count = record->count;
     }
+    if (record->type == ARCHIVE_VERDICT) {
+        const bool is_void = w->s->payload.bytes == 1 && *w->s->payload.data == DR_ARCHIVE_VOID &&
+                             e->frame.stayed == e->frame.count;
+        e->frame.verdict = is_void ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE;
+        return DR_OK;
+    }
     e->frame.has_returned = e->is_note_certain && record->type == ARCHIVE_GUESSES;
     if (record->type == ARCHIVE_OUTCOMES) {
         e->is_note_certain = true;
@@ -118,7 +124,8 @@ static enum dr_code take_record(struct walk *w, uint64_t at, const struct archiv
         archive_note_damage(s, at, archive_record_bytes(record)); /* out of order */
     } else if (record->type == ARCHIVE_FRAME) {
         rc = take_frame(w, at, record, false, err);
-    } else if (record->type == ARCHIVE_OUTCOMES || record->type == ARCHIVE_GUESSES) {
+    } else if (record->type == ARCHIVE_OUTCOMES || record->type == ARCHIVE_GUESSES ||
+               record->type == ARCHIVE_VERDICT) {
         rc = take_note(w, at, record, err);
     } else if (record->type == ARCHIVE_SEAL) {
         rc = extend(w, record->sequence, err);

@@ -185,7 +185,7 @@ static enum dr_code write_frame(struct dr_archive_writer *w, size_t bytes, struc
 static enum dr_code append_record(struct dr_archive_writer *w, struct archive_record *record,
                                   struct dr_err *err)
 {
-    const bool is_synced = record->type == ARCHIVE_FRAME || record->type == ARCHIVE_SEAL;
+    const bool is_synced = record->type != ARCHIVE_OUTCOMES && record->type != ARCHIVE_GUESSES;
     enum dr_code rc = cut_leftover(w, err);
     if (rc != DR_OK) {
         return rc;
@@ -324,6 +324,21 @@ void dr_archive_note_all(struct dr_archive_writer *w, uint64_t n,
         run[4] = (uint8_t)outcome;
         append_note(w, n, certainty, n + 1 == w->frames ? w->last_count : 0, 1);
     }
+}
+
+enum dr_code dr_archive_put_verdict(struct dr_archive_writer *w, uint64_t n,
+                                    enum dr_archive_verdict verdict, struct dr_err *err)
+{
+    struct archive_record record = {.type = ARCHIVE_VERDICT, .sequence = n, .payload_bytes = 1};
+    if (verdict == DR_ARCHIVE_VOID) {
+        dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
+    }
+    uint8_t *body = reserve_body(w, 1);
+    if (body == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *body = (uint8_t)verdict;
+    return append_record(w, &record, err);
 }
 
 void dr_archive_seal(struct dr_archive_writer *w)

@@ -37,6 +37,7 @@ enum dr_store_can {
     DR_CAN_COUNT = 1 << 9,        /* exact counts of a range */
     DR_CAN_ROUTE = 1 << 10,       /* ranges are reached through a router: wherever their chunks
                                      live now, and in however many parts */
+    DR_CAN_WITNESS = 1 << 11,     /* a probe counts dr_tally.witnesses */
 };
 
 enum dr_sharding { DR_UNSHARDED, DR_SHARDED_RANGE, DR_SHARDED_HASHED };
@@ -109,6 +110,7 @@ struct dr_collection {
     struct dr_sql_obstacle *obstacles; /* store/sql_guard.h */
     bool has_reference;                /* other collections refer to it: erase them first */
     const char *schema, *table;        /* how commands name it; table is NULL if they cannot */
+    const char *shard_of;              /* the sharded table of which it is a piece, or NULL */
     const char *create_text;           /* encoded commands that create it again, or NULL */
     const char *drop_text;             /* encoded command that drops it when empty, or NULL */
     const char *warning;               /* something a person should know, or NULL */
@@ -175,8 +177,8 @@ struct dr_range {
     const char *mask;
     const struct dr_mask_keys *mask_keys; /* set by the step */
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
-     * as it will be then. */
-    void (*before_partial_commit)(void *arg);
+     * as it will be then. After a failure it rolls back. */
+    enum dr_code (*before_partial_commit)(void *arg, struct dr_err *err);
     /* Optional. An SQL store then erases the whole batch in one quick transaction, which it commits
      * if this returns true. Otherwise, or if it has no such way, all items count as changed. */
     bool (*may_commit)(void *arg);
@@ -261,6 +263,7 @@ struct dr_tally {
     uint64_t same;      /* restore/probe: there already, identical */
     uint64_t conflicts; /* restore: something else is there now, left alone */
     uint64_t misfits;   /* restore: rejected for any other cause */
+    uint64_t witnesses; /* probe: those of `same` that speak against a commit of their batch */
 };
 
 enum { DR_STORE_IDENTITY_BYTES = 2048 };

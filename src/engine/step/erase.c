@@ -108,14 +108,52 @@ static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
     report->items = tally->erased;
 }
 
+/* No lock waits for a bucket: the store rolls back, and erase_secured tries again. */
+static enum dr_code allow_partial(void *arg, struct dr_err *err)
+{
+    struct dr_step_run *run = arg;
+    const struct dr_batch *b = run->env->batch;
+    uint64_t stayers = 0;
+    for (uint64_t i = 0; i < b->count; i++) {
+        stayers += b->item[i].has_stayed;
+    }
+    if (stayers == 0 || stayers == b->count) {
+        return DR_OK;
+    }
+    run->is_commit_put_off = is_remote(run);
+    return is_remote(run) ? dr_fail(err, DR_BUSY, "some rows of the batch are in use")
+                          : dr_step_note_partial(run, DR_REMOTE_PATIENTLY, err);
+}
+
+static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tally,
+                                  struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    struct dr_range range = run->spec.range;
+    range.before_partial_commit =
+        run->spec.with_archive && range.mask == NULL ? allow_partial : NULL;
+    range.arg = run;
+    run->is_commit_put_off = false;
+    enum dr_code rc = dr_store_erase(store, &range, run->env->batch, tally, err);
+    if (!run->is_commit_put_off) {
+        return rc;
+    }
+    dr_err_clear(err);
+    dr_ahead_join(run);
+    rc = dr_step_note_partial(run, DR_REMOTE_PATIENTLY, err);
+    if (rc == DR_OK) {
+        rc = run->env->still_mine(run->env->arg, err);
+    }
+    return rc == DR_OK ? dr_store_erase(store, &run->spec.range, run->env->batch, tally, err) : rc;
+}
+
 static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *report,
                                 struct dr_err *err)
 {
     struct dr_tally tally = {0};
     enum dr_code rc = secure_batch(run, err);
     if (rc == DR_OK) {
-        rc =
-            dr_store_erase(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
+        rc = erase_secured(run, &tally, err);
     }
     dr_ahead_join(run);
     /* Generated keys need not have been there: their absence says nothing. */

@@ -7,9 +7,16 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/step/step_private.h"
+#include "engine/step/verdict.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 1024, COMMAND_BYTES_MAX = 16 * 1024 };
+
+static bool deletes_in_transactions(const struct dr_step_run *run)
+{
+    return (dr_store_can(run->env->session.store) & DR_CAN_WITNESS) != 0 &&
+           run->spec.range.mask == NULL && run->spec.range.partition == NULL;
+}
 
 /* Where the items come from; dr_free it. For an operation without a uid, this is exactly the text
  * that its segments of format 1 begin with. */
@@ -23,6 +30,9 @@ static char *make_context(const struct dr_step_run *run)
                           "codec", 1);
     if (l->op_uid[0] != '\0' && strlen(l->query) <= COMMAND_BYTES_MAX) {
         dr_json_put(&j, "command", json_string(l->query));
+    }
+    if (l->op_uid[0] != '\0' && deletes_in_transactions(run)) {
+        dr_json_put(&j, "verdicts", json_true());
     }
     char *text = j == NULL ? NULL : dr_json_text(j);
     json_decref(j);
@@ -116,6 +126,46 @@ void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_cer
     }
 }
 
+struct probing {
+    struct dr_step_run *run;
+    struct dr_archive_reader *reader;
+};
+
+static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, struct dr_err *err)
+{
+    const struct probing *p = arg;
+    const struct dr_step_env *env = p->run->env;
+    const enum dr_code rc = dr_step_load_frame(p->reader, n, env->batch, err);
+    return rc == DR_OK && env->batch->count > 0
+               ? dr_store_probe(env->session.store, &p->run->spec.range, env->batch, tally, err)
+               : rc;
+}
+
+enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                 struct dr_err *err)
+{
+    json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
+    const bool has_verdicts = json_is_true(json_object_get(context, "verdicts"));
+    struct probing p = {run, reader};
+    const struct dr_step_doubt doubt = {run->env, run->lease, reader, run->writer, probe_frame, &p};
+    json_decref(context);
+    return has_verdicts ? dr_step_judge_frames(&doubt, err) : DR_OK;
+}
+
+enum dr_code dr_step_note_partial(struct dr_step_run *run, enum dr_remote_wait wait,
+                                  struct dr_err *err)
+{
+    if (run->frame.is_partial) {
+        return DR_OK;
+    }
+    dr_remote_set_wait(run->writer, wait);
+    const enum dr_code rc =
+        dr_archive_put_verdict(run->writer, run->frame.number, DR_ARCHIVE_UNDECIDABLE, err);
+    dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
+    run->frame.is_partial = rc == DR_OK;
+    return rc;
+}
+
 /* The count comes from the store even if the archive has outcomes, since a partial rollback may
  * have put the items back. It proves nothing: a delete may land late, and a failover may undo one.
  */
@@ -126,10 +176,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
     struct dr_batch *batch = run->env->batch;
     struct dr_tally tally = {0};
     const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
-    enum dr_code rc = dr_step_load_frame(reader, n, batch, err);
-    if (rc == DR_OK && batch->count > 0) {
-        rc = dr_store_probe(run->env->session.store, &run->spec.range, batch, &tally, err);
-    }
+    enum dr_code rc = probe_frame(&(struct probing){run, reader}, n, &tally, err);
     if (rc == DR_OK && run->move != NULL) {
         rc = dr_move_settle(run, reader, n, &tally, err);
     }
@@ -159,6 +206,9 @@ enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err 
     enum dr_code rc = m->archive_frames < dr_archive_frames(run->writer)
                           ? dr_step_open_reader(run, &reader, err)
                           : DR_OK;
+    if (rc == DR_OK && reader != NULL) {
+        rc = dr_step_judge_range(run, reader, err);
+    }
     while (rc == DR_OK && reader != NULL && m->archive_frames < dr_archive_frame_count(reader)) {
         rc = dr_step_resolve_frame(run, reader, m->archive_frames, err);
     }
@@ -196,7 +246,7 @@ enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batc
         return rc;
     }
     run->has_open_frame = true;
-    run->frame.number = dr_archive_frames(run->writer);
+    run->frame = (struct open_frame){.number = dr_archive_frames(run->writer)};
     rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);
     run->frame.upto = dr_archive_length(run->writer);
     return rc == DR_OK ? dr_fault_pass("erase.archived", err) : rc;

@@ -150,7 +150,7 @@ static uint64_t mark_stayers(const struct dr_step_run *run)
 
 /* After a crash, this note tells a row that changed under its batch from a new row that has taken
  * the key of a deleted one. */
-static void note_stayers(void *arg)
+static enum dr_code note_stayers(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
     const uint64_t stayers = mark_stayers(run);
@@ -160,6 +160,7 @@ static void note_stayers(void *arg)
                            run->env->batch->count - stayers);
         dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
     }
+    return stayers > 0 ? dr_step_note_partial(run, DR_REMOTE_BRIEFLY, err) : DR_OK;
 }
 
 static void count_refused(struct move *m, const struct dr_reject *reject)
@@ -193,7 +194,9 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
         }
     }
     m->is_noted = false;
-    note_stayers(run);
+    if ((rc = note_stayers(run, err)) != DR_OK) {
+        return rc;
+    }
     range.before_partial_commit = note_stayers;
     range.arg = run;
     rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);

@@ -159,6 +159,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
         rc = choice != NULL && choice->aim.is_copy ? DR_OK : check_layout(run, err);
+        if (rc == DR_OK) {
+            rc = dr_step_judge_range(run, run->reader, err);
+        }
         if (rc == DR_OK && !is_partial(run) && run->spec.range.partition == NULL) {
             rc = resolve_last_frames(run, err);
         }

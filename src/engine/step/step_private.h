@@ -64,7 +64,8 @@ struct slices {
 
 struct open_frame {
     uint64_t number;
-    uint64_t upto; /* the segment's length with it */
+    uint64_t upto;   /* the segment's length with it */
+    bool is_partial; /* the archive knows that only some of its items may be erased */
 };
 
 struct dr_step_run {
@@ -84,6 +85,7 @@ struct dr_step_run {
     struct passes passes;
     struct slices slices;
     bool has_open_frame;     /* archived, outcome not known */
+    bool is_commit_put_off;  /* until the bucket knows that the frame is partial */
     struct open_frame frame; /* that of the environment's batch */
     struct ahead *early;     /* NULL unless the archive is in a bucket */
     /* restore */
@@ -209,6 +211,12 @@ void dr_ahead_end(struct dr_step_run *run);
 /* Sets run->writer, and resolves the frames that the queue has not recorded. */
 DR_MUST enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err);
 DR_MUST enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err);
+/* dr_step_judge_frames for the step's range. */
+DR_MUST enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                         struct dr_err *err);
+/* Must succeed before a commit that erases only some items of the environment's batch. */
+DR_MUST enum dr_code dr_step_note_partial(struct dr_step_run *run, enum dr_remote_wait wait,
+                                          struct dr_err *err);
 /* Makes the batch durable as an open frame. */
 DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
                                            struct dr_err *err);

@@ -216,9 +216,9 @@ static void put_frame(struct family_run *r, json_t *twins)
     struct dr_archive_item alone = {.value = ""};
     struct dr_archive_item *item = f->item_count == 0 ? &alone : f->item;
     json_t *schema = family_frame_schema(r);
-    json_t *manifest =
-        json_pack("{s:O, s:o, s:O, s:I, s:O*}", "before", r->before, "after", family_state_json(r),
-                  "witnesses", f->witnesses, "history", r->history, "twins", twins);
+    json_t *manifest = json_pack("{s:O, s:o, s:O, s:I, s:O*, s:b}", "before", r->before, "after",
+                                 family_state_json(r), "witnesses", f->witnesses, "history",
+                                 r->history, "twins", twins, "verdicts", true);
     char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
     char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {
@@ -326,9 +326,13 @@ static bool is_in_doubt(const struct family_run *r)
 
 bool family_journal_is_last_void(struct family_run *r)
 {
+    if (is_in_doubt(r)) {
+        family_witness_judge(r);
+    }
     struct family_entry e =
         is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){0};
-    bool is_void = !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
+    bool is_void = (e.manifest != NULL && family_witness_has_voided(r, e.number)) ||
+                   !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
     if (is_void) {
         load_state(r, json_object_get(e.manifest, "before"));
     }

@@ -154,6 +154,9 @@ void family_witness_offer(struct family_run *r, const struct family_table *t,
 void family_witness_complete(struct family_run *r);
 /* Uses a transaction of its own. */
 bool family_witness_says_committed(struct family_db *db, const json_t *witnesses);
+/* Looks at all rows of the frames in doubt (engine/step/verdict.h), and asks for one result. */
+void family_witness_judge(struct family_run *r);
+bool family_witness_has_voided(const struct family_run *r, uint64_t n);
 
 /* ---- keys.c ---- */
 

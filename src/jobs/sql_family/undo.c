@@ -409,7 +409,7 @@ static uint64_t step(struct family_run *r, bool is_done_already)
         return 0;
     }
     reach(r, &e);
-    if (!family_is_frame_chosen(r, n)) {
+    if (!family_is_frame_chosen(r, n) || (r->restorer.is_void && family_witness_has_voided(r, n))) {
         e.item_count = 0;
     } else if (json_array_size(json_object_get(e.manifest, "sections")) > 0) {
         all = is_done_already ? all : put_back(r, n, &e);

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "engine/step/verdict.h"
+#include "store/sql_walk/sql_batch.h"
 
 enum { VALUE_BYTES_MAX = 256, SPACING = 8 };
 
@@ -109,4 +111,59 @@ bool family_witness_says_committed(struct family_db *db, const json_t *witnesses
         family_rollback(db);
     }
     return is_gone;
+}
+
+static void probe_section(struct family_restorer *x, const struct family_section *s,
+                          struct dr_tally *tally)
+{
+    struct family_db *db = x->db;
+    const struct dr_sql_part part = {&s->shape, s->row, s->count};
+    family_look(x, &part);
+    for (size_t i = 0; i < s->count; i++) {
+        const struct dr_sql_row *row = &s->row[i];
+        const bool is_changed =
+            row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_KEY_TAKEN;
+        tally->same += row->outcome == DR_ROW_SAME;
+        tally->changed += is_changed;
+        tally->absent += row->outcome != DR_ROW_SAME && !is_changed;
+    }
+    if (family_ok(db)) {
+        db->rc = dr_sql_batch_add_witnesses(db->server, &part, db->arena, tally, &db->err);
+    }
+}
+
+static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, struct dr_err *err)
+{
+    struct family_run *r = arg;
+    struct family_restorer x;
+    const struct family_entry e = family_journal_read(r, n);
+    struct family_sections all = family_sections_parse(&r->db, e.manifest);
+    family_sections_fill(&r->db, &all, e.item, e.item_count);
+    family_restorer_init(&x, &r->db, &(struct dr_restore){0});
+    family_begin(&r->db);
+    for (size_t i = 0; family_flag(e.manifest, "verdicts") && i < all.count; i++) {
+        if (all.at[i].reset == NULL) {
+            probe_section(&x, &all.at[i], tally);
+        }
+    }
+    family_rollback(&r->db);
+    family_restorer_fini(&x);
+    json_decref(e.manifest);
+    return family_result(&r->db, err);
+}
+
+void family_witness_judge(struct family_run *r)
+{
+    const struct dr_step_doubt doubt = {r->env, r->lease, r->reader, r->writer, probe_frame, r};
+    struct dr_err err = {0};
+    const enum dr_code rc = family_ok(&r->db) ? dr_step_judge_frames(&doubt, &err) : DR_OK;
+    if (rc != DR_OK) {
+        family_fail(&r->db, rc, "%s", err.msg);
+    }
+}
+
+bool family_witness_has_voided(const struct family_run *r, uint64_t n)
+{
+    return family_ok(&r->db) && n < dr_archive_frame_count(r->reader) &&
+           dr_archive_frame_at(r->reader, n).verdict == DR_ARCHIVE_VOID;
 }

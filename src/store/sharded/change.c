@@ -40,6 +40,7 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
 
 struct erasure {
     struct sharded_store *store;
+    const struct dr_range *range;
     const struct dr_batch *batch;
     uint32_t shard;
     struct rows rows;
@@ -120,10 +121,16 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     return rc == DR_OK ? dr_fault_pass("store.sharded.copies_erased", err) : rc;
 }
 
+static enum dr_code tell_stayers(void *arg, struct dr_err *err)
+{
+    const struct dr_range *range = ((const struct erasure *)arg)->range;
+    return range->before_partial_commit(range->arg, err);
+}
+
 static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
                           const struct dr_batch *batch, struct dr_tally *tally, struct dr_err *err)
 {
-    struct erasure e = {.store = s, .batch = batch};
+    struct erasure e = {.store = s, .range = range, .batch = batch};
     struct sharded_copy first;
     const bool is_known = sharded_origin(s, batch, &e.shard);
     const bool has_copies = is_known && sharded_copies(s, e.shard) > 1;
@@ -140,6 +147,7 @@ static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
     struct dr_batch own = *batch;
     own.read_mark = 0; /* it may be that of a copy which has been replaced since */
     first.range.before_commit = erase_copies;
+    first.range.before_partial_commit = range->before_partial_commit == NULL ? NULL : tell_stayers;
     first.range.arg = &e;
     return dr_store_erase(first.node->store, &first.range, &own, tally, err);
 }
@@ -203,6 +211,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
         tally->same += one.same;
         tally->conflicts += one.conflicts;
         tally->misfits += one.misfits;
+        tally->witnesses += one.witnesses;
     }
     /* A copy that was added meanwhile lacks what was written here. All of it can be repeated. */
     return rc == DR_OK ? sharded_check_map(s, err) : rc;

@@ -62,7 +62,7 @@ const struct dr_store_ops *dr_store_sharded_ops(void)
 {
     static const struct dr_store_ops ops = {
         .scheme = DR_SHARDED_SCHEME,
-        .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_COUNT,
+        .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_WITNESS | DR_CAN_COUNT,
         .open = open_store,
         .close = close_store,
         .survey = refuse_survey,

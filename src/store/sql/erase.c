@@ -321,12 +321,14 @@ static void mark_stayers(const struct sql_store_change *c)
     }
 }
 
-static void tell_stayers(const struct sql_store_change *c)
+static enum dr_code tell_stayers(const struct sql_store_change *c, struct dr_err *err)
 {
-    if (c->range->before_partial_commit != NULL) {
-        mark_stayers(c);
-        c->range->before_partial_commit(c->range->arg);
+    if (c->range->before_partial_commit == NULL ||
+        (!c->table->is_transactional && !c->range->is_moved)) {
+        return DR_OK;
     }
+    mark_stayers(c);
+    return c->range->before_partial_commit(c->range->arg, err);
 }
 
 static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
@@ -350,7 +352,7 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
             rc = delete_same(c, pick, count, err);
         }
         if (rc == DR_OK) {
-            tell_stayers(c);
+            rc = tell_stayers(c, err);
         }
     }
     if (rc == DR_OK && c->range->before_commit != NULL) {

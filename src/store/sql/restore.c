@@ -195,7 +195,7 @@ enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *ra
         rc = dr_sqldb_begin(s->db, err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_batch_probe(&b, tally, err);
+        rc = dr_sql_batch_probe(&b, s->db, tally, err);
     }
     dr_sqldb_rollback(s->db);
     sql_store_batch_fini(&b);

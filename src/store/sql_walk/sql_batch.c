@@ -204,9 +204,67 @@ enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally
     return rc;
 }
 
+/* SQLite gives the highest ids out again, in order, after their rows were deleted. */
+static bool may_be_refilled(const struct dr_sql_part *part)
+{
+    int64_t last_there = INT64_MIN;
+    int64_t first_missing = INT64_MAX;
+    for (size_t i = 0; part->shape->key.count == 1 && i < part->row_count; i++) {
+        const struct dr_sql_row *row = &part->row[i];
+        const struct dr_value *id = row->value == NULL ? NULL : &row->value[part->shape->key.at[0]];
+        if (id == NULL || id->type != DR_V_INT) {
+            return false;
+        }
+        if (row->outcome == DR_ROW_PENDING) {
+            first_missing = id->i < first_missing ? id->i : first_missing;
+        } else {
+            last_there = id->i > last_there ? id->i : last_there;
+        }
+    }
+    return first_missing != INT64_MAX && last_there < first_missing;
+}
+
+/* A front commits on each shard by itself. */
+static enum dr_code ask_atomic(struct dr_sqldb *db, const struct dr_sql_shape *shape,
+                               struct dr_arena *a, bool *out, struct dr_err *err)
+{
+    static const char *const sql[] = {
+        [DR_SQL_MARIADB] = "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND "
+                           "TABLE_NAME = ? AND ENGINE = 'InnoDB'",
+        [DR_SQL_POSTGRES] = "WITH RECURSIVE t(id) AS (SELECT to_regclass(format('%I.%I', ?::text, "
+                            "?::text))::oid UNION SELECT inhrelid FROM pg_catalog.pg_inherits, t "
+                            "WHERE inhparent = id) SELECT 1 FROM t, pg_catalog.pg_class c WHERE "
+                            "c.oid = id HAVING bool_and(relkind IN ('r', 'p'))"};
+    const struct dr_value name[] = {
+        {.type = DR_V_TEXT, .data = shape->schema, .len = strlen(shape->schema)},
+        {.type = DR_V_TEXT, .data = shape->table, .len = strlen(shape->table)}};
+    return dr_sqldb_value(db, sql[dr_sqldb_info(db)->dialect], name, 2, a, &(struct dr_value){0},
+                          out, err);
+}
+
+enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql_part *part,
+                                        struct dr_arena *a, struct dr_tally *tally,
+                                        struct dr_err *err)
+{
+    const struct dr_sql_shape *shape = part->shape;
+    bool is_atomic = dr_sqldb_info(db)->dialect == DR_SQL_SQLITE;
+    uint64_t count = 0;
+    if (shape->key.count == 0 || (is_atomic && may_be_refilled(part)) ||
+        shape->key.count + shape->column[shape->column_count - 1].is_rowid == shape->column_count) {
+        return DR_OK;
+    }
+    for (size_t i = 0; i < part->row_count; i++) {
+        count += part->row[i].outcome == DR_ROW_SAME && part->row[i].copies == 0;
+    }
+    const enum dr_code rc =
+        is_atomic || count == 0 ? DR_OK : ask_atomic(db, shape, a, &is_atomic, err);
+    tally->witnesses += is_atomic ? count : 0;
+    return rc;
+}
+
 /* A row that cannot be looked for counts as absent, so that a rollback does not leave it out. */
-enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_tally *tally_out,
-                                struct dr_err *err)
+enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
+                                struct dr_tally *tally_out, struct dr_err *err)
 {
     const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
     enum dr_code rc = run_loader(b, load, true, err);
@@ -225,7 +283,10 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_tally *tally_o
         tally_out->changed += is_changed;
         tally_out->absent += !is_same && !is_changed;
     }
-    return rc;
+    const struct dr_sql_part part = {&b->shape, b->row, b->batch->count};
+    return rc == DR_OK && tally_out->absent > 0
+               ? dr_sql_batch_add_witnesses(db, &part, b->arena, tally_out, err)
+               : rc;
 }
 
 enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,

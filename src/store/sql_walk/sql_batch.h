@@ -38,8 +38,13 @@ enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b);
 DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,
                                           struct dr_err *err);
 /* As dr_store_probe, inside the caller's transaction. */
-DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_tally *tally_out,
-                                        struct dr_err *err);
+DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
+                                        struct dr_tally *tally_out, struct dr_err *err);
+/* After dr_sql_look: counts the unchanged rows as witnesses, if their table commits as a whole.
+ * Rows without a key, or with nothing but a key, are too easily inserted again. */
+DR_MUST enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql_part *part,
+                                                struct dr_arena *a, struct dr_tally *tally,
+                                                struct dr_err *err);
 /* In a transaction that has deleted the items without has_stayed: restores them, reads them again
  * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back. */
 DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,

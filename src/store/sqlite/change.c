@@ -456,7 +456,7 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
         rc = dr_sqldb_watch(c->node->db, true, err);
     }
     if (rc == DR_OK && c->range->before_partial_commit != NULL) {
-        c->range->before_partial_commit(c->range->arg);
+        rc = c->range->before_partial_commit(c->range->arg, err);
     }
     if (rc == DR_OK && c->range->before_commit != NULL) {
         rc = c->range->before_commit(c->range->arg, err);

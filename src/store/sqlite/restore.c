@@ -86,7 +86,7 @@ enum dr_code sqlite_probe_rows(struct sqlite_store *s, struct sqlite_node *n,
     struct dr_sql_batch b;
     enum dr_code rc = init_batch(&b, s, n, r, batch, err);
     if (rc == DR_OK) {
-        rc = dr_sql_batch_probe(&b, tally, err);
+        rc = dr_sql_batch_probe(&b, n->db, tally, err);
     }
     fini_batch(&b);
     return rc;

@@ -212,7 +212,8 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
 static const struct dr_store_ops ops = {
     .scheme = "sqlite",
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
-           DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT,
+           DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_WITNESS |
+           DR_CAN_COUNT,
     .open = open_store,
     .close = close_store,
     .survey = sqlite_survey,

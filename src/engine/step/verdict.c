@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether a missing row of an interrupted batch was deleted by somebody else. Runs on the
+ * step's thread. */
+#include "engine/step/verdict.h"
+
+/* The application may have inserted a few deleted rows again, exactly as they were. */
+enum { WITNESSES_MIN = 3, SURVIVORS_PER_LOSS = 2 };
+
+static bool has_survived(const struct dr_tally *t)
+{
+    return t->witnesses >= WITNESSES_MIN && t->same > SURVIVORS_PER_LOSS * (t->absent + t->changed);
+}
+
+/* With a new URL the database may be an older copy, and an imported or damaged archive may lack
+ * verdicts. */
+static bool is_original(const struct dr_step_doubt *d)
+{
+    const bool is_restore = d->writer == NULL && d->env->undo->choice != NULL;
+    return d->lease->origin.op_id == 0 && dr_archive_summary(d->reader).damaged_bytes == 0 &&
+           (is_restore || !d->lease->has_new_url);
+}
+
+/* A commit may land between the statements of a probe, so a second probe must agree. */
+static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
+                                 enum dr_archive_verdict *out, struct dr_err *err)
+{
+    struct dr_tally first = {0};
+    struct dr_tally second = {0};
+    enum dr_code rc = d->probe(d->arg, n, &first, err);
+    if (rc == DR_OK && first.absent == 0) {
+        return DR_OK;
+    }
+    if (rc == DR_OK && has_survived(&first) && is_original(d)) {
+        rc = d->probe(d->arg, n, &second, err);
+    }
+    *out = rc == DR_OK && has_survived(&second) ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE;
+    return dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc; /* the table may have been renamed */
+}
+
+static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
+                                 enum dr_archive_verdict verdict, struct dr_err *err)
+{
+    const struct dr_archive_known known = {.frames = d->lease->mark.archive_frames,
+                                           .bytes = d->lease->mark.archive_bytes};
+    struct dr_archive_writer *own = NULL;
+    if (d->writer != NULL) {
+        return dr_archive_put_verdict(d->writer, n, verdict, err);
+    }
+    if (d->env->undo->restore.mode != DR_RESTORE_WRITE || d->lease->origin.op_id != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        dr_archive_open(&d->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &own, err);
+    if (rc == DR_OK) {
+        rc = dr_archive_put_verdict(own, n, verdict, err);
+    }
+    dr_archive_close(own);
+    return rc;
+}
+
+/* A void frame may follow earlier tries with the same rows, which the queue has recorded. */
+enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *err)
+{
+    const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
+    bool follows_void = false;
+    if (undo != NULL && (undo->restore.mode == DR_RESTORE_COMPARE ||
+                         (undo->choice != NULL && undo->choice->aim.is_copy))) {
+        return DR_OK;
+    }
+    for (uint64_t n = dr_archive_frame_count(d->reader);
+         n-- > 0 && (follows_void || n >= d->lease->mark.archive_frames);) {
+        const struct dr_archive_frame f = dr_archive_frame_at(d->reader, n);
+        enum dr_archive_verdict verdict = f.verdict;
+        enum dr_code rc = DR_OK;
+        if (verdict == DR_ARCHIVE_UNJUDGED && f.deleted + f.stayed == 0) {
+            rc = find_verdict(d, n, &verdict, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+        rc = verdict == f.verdict ? DR_OK : save_verdict(d, n, verdict, err);
+        /* An undo goes on with an archive that is damaged, full or read-only. */
+        if (rc != DR_OK && (undo == NULL || rc == DR_BUSY || rc == DR_UNREACHABLE)) {
+            return rc;
+        }
+        dr_err_clear(err);
+        if (rc == DR_OK && verdict == DR_ARCHIVE_VOID) {
+            dr_archive_assume_void(d->reader, n);
+        }
+        follows_void = verdict == DR_ARCHIVE_VOID || (follows_void && f.stayed == f.count);
+    }
+    return DR_OK;
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the interrupted SQL batches that were never committed (README.md). */
+#ifndef DR_ENGINE_STEP_VERDICT_H
+#define DR_ENGINE_STEP_VERDICT_H
+
+#include "engine/step/step.h"
+
+struct dr_step_doubt {
+    const struct dr_step_env *env;
+    const struct dr_lease *lease;
+    struct dr_archive_reader *reader; /* learns the verdicts too */
+    struct dr_archive_writer *writer; /* NULL in an undo */
+    /* Probes the rows that frame `n` was to delete, and adds them to a zeroed tally. */
+    enum dr_code (*probe)(void *arg, uint64_t n, struct dr_tally *tally, struct dr_err *err);
+    void *arg;
+};
+/* Gives a verdict on each open frame that has a missing row. Call it before any row is put back.
+ * The verdicts are durable, except in a dry run. Blocks. */
+DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, struct dr_err *err);
+
+#endif
