@@ -92,6 +92,8 @@ void dr_archive_seal(struct dr_archive_writer *w);
 /* What is durable. Save both with the cursor. */
 uint64_t dr_archive_length(const struct dr_archive_writer *w);
 uint64_t dr_archive_frames(const struct dr_archive_writer *w);
+/* Whether the last frame had neither certain outcomes nor a verdict when the writer was opened. */
+bool dr_archive_ended_in_doubt(const struct dr_archive_writer *w);
 void dr_archive_close(struct dr_archive_writer *w); /* seals; accepts NULL */
 
 /* --- reading ---------------------------------------------------------------------------------- */

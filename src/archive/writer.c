@@ -27,6 +27,7 @@ struct dr_archive_writer {
     uint64_t frames, items;
     uint64_t last_count; /* items of the last frame */
     bool needs_seal;
+    bool ended_in_doubt;
     bool has_leftover; /* a failed write could not be cut off */
     ZSTD_CCtx *packer;
     struct dr_indexer *indexer;
@@ -64,7 +65,10 @@ static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segm
     w->checksum = found->checksum;
     w->frames = found->frames;
     w->items = found->items;
-    w->last_count = found->frames == 0 ? 0 : s->entry[found->frames - 1].frame.count;
+    const struct archive_entry *last = found->frames == 0 ? NULL : &s->entry[found->frames - 1];
+    w->last_count = last == NULL ? 0 : last->frame.count;
+    w->ended_in_doubt =
+        last != NULL && !last->is_note_certain && last->frame.verdict == DR_ARCHIVE_UNJUDGED;
     if (found->torn_bytes > 0) {
         rc = w->ops->resize(w->appender, w->length, err);
     }
@@ -368,6 +372,11 @@ struct dr_appender *dr_archive_appender(struct dr_archive_writer *w,
 uint64_t dr_archive_frames(const struct dr_archive_writer *w)
 {
     return w->frames;
+}
+
+bool dr_archive_ended_in_doubt(const struct dr_archive_writer *w)
+{
+    return w->ended_in_doubt;
 }
 
 void dr_archive_close(struct dr_archive_writer *w)

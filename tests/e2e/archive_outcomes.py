@@ -10,7 +10,7 @@ import subprocess
 import sys
 import zlib
 
-from sql_site import DROVER, KILLED, SUPPORT, Site, open_site
+from sql_site import DROVER, KILLED, NOT_FOUND, SUPPORT, Site, open_site
 from sql_cases import ALL, IS_LONG, SERVERS, case, run_cases
 
 PUT = ("archive.put.half", "archive.put.synced")
@@ -94,38 +94,40 @@ def killed_purges_with_children_give_each_row_once(db):
 
 
 def interrupt(db, kind, is_committed=False, columns="id int PRIMARY KEY, due int", after=""):
-    """Kills a purge of rows 1 to 20 in its only batch. Returns its tables."""
+    """Kills a purge of rows 1 to 16 in its only batch. Returns its tables."""
     name = f"{kind}{next(numbers)}"
-    db.fill(name, columns, "n, 1", rows=20)
+    db.fill(name, columns, "n, 1", rows=16)
     if kind == "family":
-        db.fill(f"{name}_to", f"id int PRIMARY KEY, n int, FOREIGN KEY (id) REFERENCES {name} (id)", "n, 0", rows=20)
+        db.fill(f"{name}_to", f"id int PRIMARY KEY, n int, FOREIGN KEY (id) REFERENCES {name} (id)", "n, 0", rows=16)
     db.sql(after.format(name))
     options = {"family": ("--with-children",), "moved": ("--dest", db.url, "--dest-table", f"{name}_old")}
     point = (("erase.before", "erase.after"), ("archive.put.synced@2", "family.committed"))[kind == "family"]
-    db.purge(name, "due > 0", "--whole-table", "--allow-no-key", "--batch-min", "100", *options.get(kind, ()),
+    db.purge(name, "due > 0", "--whole-table", "--batch-min", "100", *options.get(kind, ("--allow-no-key",)),
              fault=point[is_committed] + "=kill", code=KILLED)
-    assert len(db.rows(name)) == (0 if is_committed else 20)
+    assert len(db.rows(name)) == (0 if is_committed else 16)
     return [f"{name}_to", name] if kind == "family" else [name]
 
 
 @case("sqlite", long=ALL)
 def a_row_that_the_application_deleted_after_a_kill_stays_deleted(db):
-    for kind, way in itertools.product(("plain", "moved", "family"), ("run", "rollback", "restore", "twice")):
+    ways = ("rollback", "twice", "stopped", *(("run", "restore", "stopped rollback") if IS_LONG else ()))
+    for kind, way in itertools.product(("plain", "moved", "family"), ways):
         tables = interrupt(db, kind)
         if way == "twice":
             db.drover("run", "1", "--yes", code=KILLED,
                       fault="archive.put.synced@2=kill" if kind == "family" else "erase.before=kill")
+        if "stopped" in way or way == "restore":
+            db.drover("stop", "1")
+            db.drover("work")
         db.sql("".join(f"DELETE FROM {table} WHERE id = 3;" for table in tables))
         expected = contents(db, tables)
         if way == "restore":
-            db.drover("stop", "1")
-            db.drover("run", "--yes")
-            db.drover("restore", "1", "--yes")
-        elif way != "rollback":
+            db.drover("restore", "1", "--yes", code=NOT_FOUND)
+        elif "rollback" not in way:
             db.drover("run", "1", "--yes")
             assert_exact(db, tables, expected)
             assert db.items()["done"] == expected.total()
-            assert kind != "moved" or len(db.rows(tables[0] + "_old")) == 19
+            assert kind != "moved" or len(db.rows(tables[0] + "_old")) == 15
         for _ in range(2):
             db.drover("rollback", "1", "--yes")
             assert contents(db, tables) == expected, (kind, way)
@@ -134,23 +136,23 @@ def a_row_that_the_application_deleted_after_a_kill_stays_deleted(db):
 
 @case("sqlite", long=ALL)
 def rows_that_came_back_do_not_void_a_committed_batch(db):
-    keyed, most = "id integer PRIMARY KEY, due int", range(2, 21)
-    again = [(keyed, "", (2, 9, 15, 20)), ("id int, due int", "", most),
+    keyed, most = "id integer PRIMARY KEY, due int", range(2, 17)
+    again = [(keyed, "", (2, 9, 15, 16)), ("id int, due int", "", most),
              ("id int, due int, PRIMARY KEY (id, due)", "", most)]
-    again += {"sqlite": [(keyed, "", range(1, 19))], "postgres": [],
+    again += {"sqlite": [(keyed, "", range(1, 15))], "postgres": [],
               "mariadb": [(keyed, "ALTER TABLE {} ENGINE=MyISAM;", most)]}[db.dialect]
     for columns, after, ids in again:
         table, = interrupt(db, "plain", True, columns, after)
         db.sql(f"INSERT INTO {table} VALUES " + ", ".join(f"({n}, 1)" for n in ids) + ";")
         db.drover("rollback", "1", "--yes")
-        assert len(db.rows(table)) == 20, (columns, after)
+        assert len(db.rows(table)) == 16, (columns, after)
     for kind in "plain", "family":
         tables = interrupt(db, kind, True)
-        db.drover("stop", "1")
-        db.drover("run", "--yes")
+        db.drover("pause", "1")
+        db.drover("work")
         db.drover("restore", "1", "--yes", "--table", tables[-1], "--filter", '{"id": {"gt": 1}}')
         db.drover("rollback", "1", "--yes")
-        assert contents(db, tables).total() == 20 * len(tables)
+        assert contents(db, tables).total() == 16 * len(tables)
 
 
 @case("postgres", long=SERVERS)

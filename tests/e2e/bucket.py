@@ -269,6 +269,18 @@ def a_row_that_changes_after_it_was_sent_comes_back_changed(db):
     assert db.rows(table) == whole
 
 
+@case("postgres", long=SERVERS)
+def a_batch_with_locked_rows_commits_only_when_the_bucket_knows(db):
+    table, whole = begin(db)
+    with db.transaction(f"SELECT count(*) FROM (SELECT id FROM {table} WHERE id > 3 FOR UPDATE) locked"):
+        db.purge(table, "id <= 500", "--batch-min", "100", fault="store.sql.erase.committed=kill", code=KILLED)
+    assert len(db.rows(table)) == len(whole) - 3
+    db.sql(f"DELETE FROM {table} WHERE id = 150;")  # of a batch that may have been sent ahead
+    db.drover("rollback", "1", "--yes")
+    db.drover("archive", "verify", "1")
+    assert db.rows(table) == [row for row in whole if not row.startswith("150")]
+
+
 @case("sqlite")
 def an_import_follows_an_archive_to_another_prefix(db):
     table, whole = begin(db)

@@ -203,9 +203,10 @@ enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err 
 {
     const struct dr_progress_mark *m = &run->lease->mark;
     struct dr_archive_reader *reader = NULL;
-    enum dr_code rc = m->archive_frames < dr_archive_frames(run->writer)
-                          ? dr_step_open_reader(run, &reader, err)
-                          : DR_OK;
+    enum dr_code rc =
+        m->archive_frames < dr_archive_frames(run->writer) || dr_archive_ended_in_doubt(run->writer)
+            ? dr_step_open_reader(run, &reader, err)
+            : DR_OK;
     if (rc == DR_OK && reader != NULL) {
         rc = dr_step_judge_range(run, reader, err);
     }

@@ -11,13 +11,17 @@ static bool has_survived(const struct dr_tally *t)
     return t->witnesses >= WITNESSES_MIN && t->same > SURVIVORS_PER_LOSS * (t->absent + t->changed);
 }
 
-/* With a new URL the database may be an older copy, and an imported or damaged archive may lack
- * verdicts. */
-static bool is_original(const struct dr_step_doubt *d)
+/* With a new URL the database may be an older copy. An archive may lack verdicts if it is imported
+ * or damaged, or if an earlier part of the rollback could not write to it. */
+static bool can_judge(const struct dr_step_doubt *d)
 {
-    const bool is_restore = d->writer == NULL && d->env->undo->choice != NULL;
-    return d->lease->origin.op_id == 0 && dr_archive_summary(d->reader).damaged_bytes == 0 &&
-           (is_restore || !d->lease->has_new_url);
+    const struct dr_lease *l = d->lease;
+    const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
+    const bool is_restore = undo != NULL && undo->choice != NULL;
+    const bool is_peeked = is_restore || (undo != NULL && undo->restore.mode != DR_RESTORE_WRITE);
+    return l->origin.op_id == 0 && dr_archive_summary(d->reader).damaged_bytes == 0 &&
+           (is_restore || !l->has_new_url) && l->mark.undo_position == 0 &&
+           l->undo_round <= (is_peeked ? 1U : 0U);
 }
 
 /* A commit may land between the statements of a probe, so a second probe must agree. */
@@ -30,7 +34,7 @@ static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
     if (rc == DR_OK && first.absent == 0) {
         return DR_OK;
     }
-    if (rc == DR_OK && has_survived(&first) && is_original(d)) {
+    if (rc == DR_OK && has_survived(&first) && can_judge(d)) {
         rc = d->probe(d->arg, n, &second, err);
     }
     *out = rc == DR_OK && has_survived(&second) ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE;
@@ -58,17 +62,17 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
     return rc;
 }
 
-/* A void frame may follow earlier tries with the same rows, which the queue has recorded. */
+/* The last tries are judged even if the queue has recorded them, as it has after a stop. */
 enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *err)
 {
     const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
-    bool follows_void = false;
+    bool is_last_try = true;
     if (undo != NULL && (undo->restore.mode == DR_RESTORE_COMPARE ||
                          (undo->choice != NULL && undo->choice->aim.is_copy))) {
         return DR_OK;
     }
     for (uint64_t n = dr_archive_frame_count(d->reader);
-         n-- > 0 && (follows_void || n >= d->lease->mark.archive_frames);) {
+         n-- > 0 && (is_last_try || n >= d->lease->mark.archive_frames);) {
         const struct dr_archive_frame f = dr_archive_frame_at(d->reader, n);
         enum dr_archive_verdict verdict = f.verdict;
         enum dr_code rc = DR_OK;
@@ -87,7 +91,7 @@ enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *
         if (rc == DR_OK && verdict == DR_ARCHIVE_VOID) {
             dr_archive_assume_void(d->reader, n);
         }
-        follows_void = verdict == DR_ARCHIVE_VOID || (follows_void && f.stayed == f.count);
+        is_last_try = verdict == DR_ARCHIVE_VOID || (is_last_try && f.stayed == f.count);
     }
     return DR_OK;
 }

@@ -14,8 +14,8 @@ struct dr_step_doubt {
     enum dr_code (*probe)(void *arg, uint64_t n, struct dr_tally *tally, struct dr_err *err);
     void *arg;
 };
-/* Gives a verdict on each open frame that has a missing row. Call it before any row is put back.
- * The verdicts are durable, except in a dry run. Blocks. */
+/* Gives a verdict on each frame in doubt that has a missing row. Call it before any row is put
+ * back. The verdicts are durable, except in a dry run. Blocks. */
 DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, struct dr_err *err);
 
 #endif

@@ -326,9 +326,7 @@ static bool is_in_doubt(const struct family_run *r)
 
 bool family_journal_is_last_void(struct family_run *r)
 {
-    if (is_in_doubt(r)) {
-        family_witness_judge(r);
-    }
+    family_witness_judge(r);
     struct family_entry e =
         is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){0};
     bool is_void = (e.manifest != NULL && family_witness_has_voided(r, e.number)) ||
