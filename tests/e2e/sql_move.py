@@ -477,6 +477,16 @@ def settings_of_the_server_change_no_job(db):
     assert len(db.rows("pets")) == 20
 
 
+@case("mariadb", long=("mysql",))
+def a_table_that_a_restore_creates_has_a_primary_key(db):
+    db.fill("keyless", "n int", "n % 4", rows=20)
+    db.purge("keyless", "n > 0", "--allow-no-key", batch=4)
+    for _ in range(2):
+        db.drover("restore", "1", "--into", "keyless_copy", "--yes")
+        assert len(db.rows("keyless_copy")) == 15
+    assert "PRIMARY KEY" in db.sql("SHOW CREATE TABLE keyless_copy;")
+
+
 @case("postgres")
 def a_new_history_table_gets_no_new_readers(db):
     db.admin("CREATE ROLE analyst; CREATE ROLE outsider;")
@@ -486,8 +496,10 @@ def a_new_history_table_gets_no_new_readers(db):
         db.sql(f"REVOKE ALL ON {move.table} FROM outsider, PUBLIC;"
                f"ALTER TABLE {move.table} {security} ROW LEVEL SECURITY;")
         move.run()
-        assert db.admin(f"SELECT has_table_privilege('outsider', '{move.history}', 'SELECT');"
-                        f"SET ROLE analyst; SELECT count(*) FROM {move.history};").split() == ["f", seen]
+        db.drover("restore", "1", "--into", f"{move.table}_copy", "--yes")
+        for table in move.history, f"{move.table}_copy":
+            assert db.admin(f"SELECT has_table_privilege('outsider', '{table}', 'SELECT');"
+                            f"SET ROLE analyst; SELECT count(*) FROM {table};").split() == ["f", seen]
     db.sql("ALTER DEFAULT PRIVILEGES REVOKE SELECT ON TABLES FROM analyst, outsider, PUBLIC;")
     move.roll_back()
     move.check_back()
@@ -499,13 +511,20 @@ def no_table_is_created_that_a_subscriber_lacks(plain):
         move = Move(db, "twins")
         db.admin("SELECT pg_create_logical_replication_slot('reports', 'pgoutput'); CREATE PUBLICATION p;"
                  + "".join(f"ALTER TABLE {t} REPLICA IDENTITY FULL;" for t in (move.table, move.history)))
+        subscribe = ("SET client_min_messages = error;"
+                     "CREATE SUBSCRIPTION reports CONNECTION '' PUBLICATION p WITH (connect = false);")
+        db.admin(subscribe)
         for tables in "ALL TABLES", "TABLES IN SCHEMA public":
             db.admin(f"DROP PUBLICATION p; CREATE PUBLICATION p FOR {tables};")
             assert "drover_moves" in move.run(code=REFUSED)
-        db.admin(f"SELECT pg_drop_replication_slot('reports'); DROP TABLE {move.history};")
+        # A slot without a subscriber may feed a consumer that accepts new tables.
+        db.admin("ALTER SUBSCRIPTION reports SET (slot_name = NONE); DROP SUBSCRIPTION reports;"
+                 f"DROP TABLE {move.history};")
         move.old = []
         assert "drover_moves" in move.run("--dry-run")
         move.run()
+        db.admin(subscribe)
+        db.drover("restore", "1", "--into", "copied", "--yes", code=REFUSED)
         move.roll_back()
         move.check_back()
 

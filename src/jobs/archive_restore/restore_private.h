@@ -74,8 +74,10 @@ bool restore_is_named(const struct dr_archived_table *t, const char *collection)
 /* The database that the items go to. */
 struct restore_target { /* zeroed it is closed */
     struct dr_store *store;
-    struct dr_sqldb *db; /* NULL unless it is an SQL database */
-    bool is_other;       /* than the source's */
+    struct dr_sqldb *db;     /* NULL unless it is an SQL database */
+    bool is_other;           /* than the source's */
+    struct dr_sqldb *origin; /* the purged PostgreSQL database, if it is another one and answers */
+    bool has_tried_origin;
     const char *warning; /* static, or NULL */
 };
 /* Finds out where the items go, and sets the choice's aim. Close *t in any case. */
@@ -85,9 +87,9 @@ DR_MUST enum dr_code restore_aim(const struct dr_request *r, struct dr_store *st
 /* Sets *name_out to where a table's items go, and *command_out to the command that creates that
  * table, or to NULL if none is needed. Both are in the selection's arena. */
 DR_MUST enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
-                                   const struct restore_target *t,
-                                   const struct dr_archived_table *table, const char **name_out,
-                                   const char **command_out, struct dr_err *err);
+                                   struct restore_target *t, const struct dr_archived_table *table,
+                                   const char **name_out, const char **command_out,
+                                   struct dr_err *err);
 /* Appends {"table", "node", "command"} for each table that the source has dropped, and that the
  * differences of a preview report as missing. */
 DR_MUST enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,

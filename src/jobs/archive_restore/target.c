@@ -9,6 +9,7 @@
 #include "base/url.h"
 #include "engine/queue/archives.h"
 #include "engine/undo/address.h"
+#include "store/dest.h"
 #include "store/sharded.h"
 #include "store/sql_text/sql_create.h"
 
@@ -235,6 +236,7 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
 void restore_target_close(struct restore_target *t)
 {
     dr_sqldb_close(t->db);
+    dr_sqldb_close(t->origin);
     *t = (struct restore_target){0};
 }
 
@@ -249,7 +251,21 @@ static const char *engine_of(const struct dr_sqldb *db)
                                             : "mariadb";
 }
 
-static enum dr_code create_table(const struct restore_selection *s, const struct restore_target *t,
+/* Where the readers of the purged tables can be looked up, or NULL. An imported URL is not tried.
+ */
+static struct dr_sqldb *find_origin(const struct restore_selection *s, struct restore_target *t)
+{
+    struct dr_err ignored = {0};
+    if (t->is_other && !t->has_tried_origin && s->source.origin.op_id == 0 &&
+        is_engine(s->source.store_url, "postgres") &&
+        dr_sqldb_info(t->db)->dialect == DR_SQL_POSTGRES) {
+        t->has_tried_origin = true;
+        return dr_sqldb_open(s->source.store_url, &t->origin, &ignored) == DR_OK ? t->origin : NULL;
+    }
+    return t->is_other ? t->origin : t->db;
+}
+
+static enum dr_code create_table(const struct restore_selection *s, struct restore_target *t,
                                  const struct dr_archived_table *table,
                                  struct dr_store_command *command, struct dr_str *text,
                                  struct dr_err *err)
@@ -274,7 +290,12 @@ static enum dr_code create_table(const struct restore_selection *s, const struct
                        command->table, table->shown);
     }
     dr_err_clear(err);
-    rc = dr_sql_add_create(&create, text, err);
+    const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
+    const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
+    rc = dr_dest_check_subscribers(t->db, to.schema, to.table, s->arena, &t->warning, err);
+    if (rc == DR_OK && (rc = dr_sql_add_create(&create, text, err)) == DR_OK) {
+        rc = dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err);
+    }
     command->statement = dr_str_text(text);
     return rc;
 }
@@ -313,7 +334,7 @@ static const char *short_name(const struct restore_selection *s, const struct dr
 }
 
 enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
-                           const struct restore_target *t, const struct dr_archived_table *table,
+                           struct restore_target *t, const struct dr_archived_table *table,
                            const char **name_out, const char **command_out, struct dr_err *err)
 {
     const struct dr_aim *aim = &s->choice.aim;

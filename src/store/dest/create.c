@@ -114,8 +114,7 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
                                    .to_engine = json_string_value(json_object_get(own, "engine")),
                                    .schema = shape->schema,
                                    .table = shape->table,
-                                   .has_key = true,
-                                   .needs_key = true};
+                                   .has_key = true};
     enum dr_code rc =
         own == NULL ? dr_fail_nomem(err) : knows_types(db, shape, &create.has_user_types, err);
     if (rc == DR_OK) {
@@ -125,51 +124,68 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
     return rc;
 }
 
-enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
-                             const struct dr_sql_shape *shape, struct dr_str *sql,
-                             struct dr_err *err)
+enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, const char *table,
+                                       struct dr_arena *a, const char **warning_out,
+                                       struct dr_err *err)
 {
     const struct dr_value name = dest_text(schema);
-    bool is_subscribed = false;
-    enum dr_code rc = DR_OK;
-    if (shape == NULL) {
-        dest_add_ledger_create(db, schema, sql);
-    } else {
-        rc = add_history_create(db, shape, sql, err);
+    struct dr_value is_subscribed = {0};
+    bool is_published = false;
+    const enum dr_code rc =
+        dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES
+            ? DR_OK
+            : dr_sqldb_value(db, subscribed_sql, &name, 1, a, &is_subscribed, &is_published, err);
+    if (rc != DR_OK || !is_published) {
+        return rc;
     }
-    if (rc == DR_OK && dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
-        rc = dest_ask(db, subscribed_sql, &name, 1, &is_subscribed, err);
-    }
-    if (rc == DR_OK && is_subscribed) {
+    if (is_subscribed.i != 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the new table %s.%s would be published, and would stop a subscriber that lacks it; "
             "create it on each subscriber and then here, as docs/sql-purge.md describes",
-            schema, shape == NULL ? DEST_LEDGER : shape->table);
+            schema, table);
     }
-    return rc == DR_OK && sql->is_short ? dr_fail_nomem(err) : rc;
+    *warning_out = "new tables are published; if a replication slot feeds a PostgreSQL subscriber, "
+                   "create them there first";
+    return DR_OK;
 }
 
-enum dr_code dest_find_readers(const struct dr_dest_table *from, struct dr_arena *a,
-                               struct dr_value *out, struct dr_err *err)
+enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
+                             const struct dr_sql_shape *shape, struct dr_str *sql,
+                             struct dr_err *err)
 {
-    const struct dr_value name[] = {dest_text(from->schema), dest_text(from->table)};
-    struct dr_sqldb *db = NULL;
-    bool is_found = false;
-    enum dr_code rc = dr_sqldb_open(from->url, &db, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_value(db, readers_sql, name, 2, a, out, &is_found, err);
+    if (shape != NULL) {
+        return add_history_create(db, shape, sql, err);
     }
-    dr_sqldb_close(db);
-    return rc;
+    dest_add_ledger_create(db, schema, sql);
+    return sql->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-enum dr_code dest_restrict(struct dr_sqldb *db, const struct dr_dest_table *to,
-                           struct dr_value readers, struct dr_arena *a, struct dr_err *err)
+enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_table *from,
+                              struct dr_sqldb *db, const struct dr_dest_table *to,
+                              struct dr_arena *a, struct dr_str *sql, struct dr_err *err)
 {
-    const struct dr_value param[] = {dest_text(to->schema), dest_text(to->table), readers};
-    struct dr_value sql = {0};
+    static const char join[] =
+        "SELECT format('DO %L', format('DECLARE s text; BEGIN EXECUTE %L; EXECUTE %L INTO s USING "
+        "%L, %L, %L; EXECUTE s; END', ?::text, ?::text, ?::text, ?::text, ?::text))";
+    struct dr_value found = {0};
     bool is_found = false;
-    enum dr_code rc = dr_sqldb_value(db, restrict_sql, param, 3, a, &sql, &is_found, err);
-    return rc == DR_OK ? dr_sqldb_exec(db, sql.data, NULL, 0, NULL, err) : rc;
+    enum dr_code rc = DR_OK;
+    if (dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
+        return DR_OK;
+    }
+    if (source != NULL) {
+        const struct dr_value name[] = {dest_text(from->schema), dest_text(from->table)};
+        rc = dr_sqldb_value(source, readers_sql, name, 2, a, &found, &is_found, err);
+    }
+    const struct dr_value param[] = {dest_text(dr_str_text(sql)), dest_text(restrict_sql),
+                                     dest_text(to->schema), dest_text(to->table),
+                                     is_found ? found : dest_text("{}")};
+    if (rc != DR_OK ||
+        (rc = dr_sqldb_value(db, join, param, 5, a, &found, &is_found, err)) != DR_OK) {
+        return rc;
+    }
+    dr_str_clear(sql);
+    dr_str_addn(sql, found.data, found.len);
+    return sql->is_short ? dr_fail_nomem(err) : DR_OK;
 }

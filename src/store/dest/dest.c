@@ -114,7 +114,7 @@ static enum dr_code create_file(const char *path, struct dr_err *err)
     return rc;
 }
 
-/* `shape`, `from` and `a` are NULL for the ledger. Two purges may create the same table at once; IF
+/* `shape` and `from` are NULL for the ledger. Two purges may create the same table at once; IF
  * NOT EXISTS does not settle that on PostgreSQL. */
 static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_shape *shape,
                                  const struct dr_dest_table *from, struct dr_arena *a,
@@ -122,29 +122,29 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
 {
     struct dr_sql_table *table = NULL;
     struct dr_str sql = {0};
-    enum dr_code rc =
-        dest_describe(d->db, d->to.schema, shape == NULL ? DEST_LEDGER : shape->table, &table, err);
+    struct dr_sqldb *source = NULL;
+    const char *name = shape == NULL ? DEST_LEDGER : shape->table;
+    enum dr_code rc = dest_describe(d->db, d->to.schema, name, &table, err);
     if (rc != DR_OK || table != NULL) {
         dr_sql_table_destroy(table);
         return rc;
     }
     const bool has_grants = shape != NULL && dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
-    struct dr_value readers = dest_text("{}");
-    rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
+    rc = dr_dest_check_subscribers(d->db, d->to.schema, name, a, &(const char *){NULL}, err);
+    if (rc == DR_OK) {
+        rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
+    }
     if (rc == DR_OK && has_grants && shape->engine != NULL &&
         strcmp(shape->engine, "postgresql") == 0) {
-        rc = dest_find_readers(from, a, &readers, err);
+        rc = dr_sqldb_open(from->url, &source, err);
     }
     if (rc == DR_OK && has_grants) {
-        rc = begin(d, err);
+        rc = dr_dest_restrict(source, from, d->db, &d->to, a, &sql, err);
     }
     if (rc == DR_OK) {
         rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
     }
-    if (rc == DR_OK && has_grants &&
-        (rc = dest_restrict(d->db, &d->to, readers, a, err)) == DR_OK) {
-        rc = dr_sqldb_commit(d->db, err);
-    }
+    dr_sqldb_close(source);
     dr_str_fini(&sql);
     return rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : rc;
 }
@@ -166,9 +166,12 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
         dest_aim_shape(&shape, &d->to);
         rc = create_table(d, &shape, &from, a, err);
     }
+    if (rc == DR_OK) {
+        rc = create_table(d, NULL, NULL, a, err);
+    }
     json_decref(schema);
     dr_arena_destroy(a);
-    return rc == DR_OK ? create_table(d, NULL, NULL, NULL, err) : rc;
+    return rc;
 }
 
 static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)

@@ -25,16 +25,10 @@ DR_MUST enum dr_code dest_ask(struct dr_sqldb *db, const char *sql, const struct
 void dest_aim_shape(struct dr_sql_shape *shape, const struct dr_dest_table *to);
 DR_MUST enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a,
                                      struct dr_sql_shape *out, struct dr_err *err);
-/* `shape` is NULL for the ledger. DR_REFUSED if the new table would stop a subscriber. */
+/* `shape` is NULL for the ledger. */
 DR_MUST enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
                                      const struct dr_sql_shape *shape, struct dr_str *sql,
                                      struct dr_err *err);
-/* PostgreSQL only. The first connects to the source. The second closes a new table to all other
- * roles, in the transaction that creates it. "{}" stands for no readers. */
-DR_MUST enum dr_code dest_find_readers(const struct dr_dest_table *from, struct dr_arena *a,
-                                       struct dr_value *out, struct dr_err *err);
-DR_MUST enum dr_code dest_restrict(struct dr_sqldb *db, const struct dr_dest_table *to,
-                                   struct dr_value readers, struct dr_arena *a, struct dr_err *err);
 /* *out is NULL if there is no such table. */
 DR_MUST enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, const char *name,
                                    struct dr_sql_table **out, struct dr_err *err);

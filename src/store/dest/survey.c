@@ -513,6 +513,15 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
     if (rc == DR_OK) {
         rc = x->table != NULL ? check_table(x, err) : check_name_free(x, err);
     }
+    const char *warning = NULL;
+    if (rc == DR_OK && (x->table == NULL || x->ledger == NULL)) {
+        rc = dr_dest_check_subscribers(
+            x->db, to->schema, x->table == NULL ? to->table : DEST_LEDGER, x->arena, &warning, err);
+    }
+    if (warning != NULL) {
+        begin_warning(x);
+        dr_str_add(&x->warning, warning);
+    }
     return rc == DR_OK ? check_privileges(x, err) : rc;
 }
 

@@ -465,7 +465,7 @@ enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str
         return dr_fail(err, DR_INPUT, "table %s would have no columns", create->table);
     }
     const bool has_key = create->has_key && create->shape->key.count > 0 && add_key(&x, sql);
-    if (!has_key && create->needs_key && is_mariadb_family(x.to)) {
+    if (!has_key && is_mariadb_family(x.to)) {
         dr_str_add(sql, ", drover_row bigint AUTO_INCREMENT PRIMARY KEY");
         dr_str_add(sql, " /*!80023 INVISIBLE */ /*M!100303 INVISIBLE */");
     }
