@@ -8,6 +8,7 @@
 #include "care/health.h"
 #include "engine/custody/secrecy.h"
 #include "engine/queue/daemons.h"
+#include "engine/undo/address.h"
 
 enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 
@@ -128,7 +129,7 @@ static enum dr_code add_what(const json_t *item, size_t n, uint32_t *what, struc
 }
 
 static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry_run,
-                                 struct dr_err *err)
+                                 int64_t *replaced_op, struct dr_err *err)
 {
     struct dr_jr r;
     size_t i;
@@ -136,6 +137,7 @@ static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry
     const json_t *list = NULL;
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_array(&r, "what", true, WHATS_MAX, &list);
+    (void)dr_jr_i64(&r, "same_database", false, 1, INT64_MAX, replaced_op);
     (void)dr_jr_bool(&r, "dry_run", false, is_dry_run);
     enum dr_code rc = dr_jr_finish(&r);
     json_array_foreach((json_t *)list, i, item)
@@ -155,9 +157,13 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
     uint32_t what = 0;
     bool is_dry_run = false;
     struct dr_cleanup_ages ages;
-    enum dr_code rc = read_cleanup(c, &what, &is_dry_run, err);
+    int64_t replaced_op = 0;
+    enum dr_code rc = read_cleanup(c, &what, &is_dry_run, &replaced_op, err);
     if (rc == DR_OK && !is_dry_run) {
         rc = dr_call_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
+    }
+    if (rc == DR_OK && !is_dry_run && replaced_op != 0) {
+        rc = dr_address_accept(c->api->serve->queue, replaced_op, c->who, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -195,6 +195,8 @@ static const struct dr_option cleanup_options[] = {
     {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG},
     {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
     {"all", NULL, "all five", .type = DR_OPT_FLAG},
+    {"same-database", "OP", "the database at this operation's address replaces its own",
+     .type = DR_OPT_U64},
     {0},
 };
 static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {0}};

@@ -197,6 +197,15 @@ static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, 
     return rc;
 }
 
+static enum dr_code accept_database(struct dr_cli *c, struct dr_err *err)
+{
+    const enum dr_code rc = dr_cli_queue(c, true, err);
+    return rc == DR_OK
+               ? dr_address_accept(c->queue, (int64_t)dr_args_u64(c->args, "same-database", 0),
+                                   c->who, err)
+               : rc;
+}
+
 enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct tally t = {0};
@@ -207,10 +216,15 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     uint64_t age_ms = older_than_ms_default;
     dr_wall_ms now = dr_wall_now();
     (void)dr_parse_duration_ms(dr_args_text(c->args, "older-than", "30d"), &age_ms);
+    enum dr_code rc =
+        dr_args_has(c->args, "same-database") && !is_dry_run ? accept_database(c, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
     if (dr_cli_cleanup_parts(c->args) != 0) {
         return dr_cli_cleanup_named(c, dr_cli_cleanup_parts(c->args), exit_out, err);
     }
-    enum dr_code rc = dr_cli_queue(c, true, err);
+    rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         rc = may_clean(c, is_dry_run, &may, err);
     }

@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -453,6 +454,22 @@ def another_server_at_the_same_address_is_left_alone(db):
         other.sql("DELETE FROM tunnelled;")
         db.drover("rollback", "1", "--yes", "--url", url, "--same-database")
         assert set(other.rows("tunnelled") + db.rows("tunnelled")) == set(whole)
+
+        # The other server stands for an upgraded one, which has the temporary index too.
+        tunnel.target = ("127.0.0.1", db.port)
+        db.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
+        other.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
+        db.drover("purge", "--store", url, "--database", "public" if db.kind == "postgres" else url.split("/")[-1],
+                  "--collection", "upgraded", "--filter", '{"due": {"lt": 9}}', "--temp-index", "--yes",
+                  fault="erase.after=kill", code=KILLED)
+        tunnel.target = ("127.0.0.1", other.port)
+        db.drover("stop", "2")
+        db.drover("work")
+        index = re.search(r'"index":"(\w+)"', db.drover("cleanup", "--dry-run"))[1]
+        other.sql(f"CREATE INDEX {index} ON upgraded (due);")
+        db.drover("cleanup", code=REFUSED)
+        db.drover("cleanup", "--same-database", "2")
+        other.sql(f"CREATE INDEX {index} ON upgraded (due);")
 
 
 @case("postgres", "pgbouncer-transaction")

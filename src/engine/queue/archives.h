@@ -37,4 +37,8 @@ DR_MUST enum dr_code dr_queue_set_archive_url(struct dr_queue *q, int64_t op_id,
  * were never leased. Durable; in the audit. */
 DR_MUST enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 
+/* Replaces the words by which the operation knows its database. Durable. */
+DR_MUST enum dr_code dr_queue_set_identity(struct dr_queue *q, int64_t op_id, const char *words,
+                                           const char *by, struct dr_err *err);
+
 #endif

@@ -9,7 +9,9 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "engine/queue/archives.h"
 #include "obs/log.h"
+#include "store/sharded.h"
 
 enum { SHOWN_BYTES = 160 };
 
@@ -69,6 +71,13 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
         return rc;
     }
     rc = dr_address_confirm(&plan, s.store, err);
+    if (rc == DR_REFUSED) {
+        rc = dr_fail(err, rc,
+                     "the address of operation %" PRId64
+                     " leads to another database now; correct that. If this is the copy that "
+                     "replaces the first one, run drover cleanup --same-database %" PRId64,
+                     c->op_id, c->op_id);
+    }
     if (rc == DR_OK) {
         rc = dr_session_command(&s, c->node, c->command, err);
     }
@@ -98,7 +107,9 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     if (strlen(url) >= DR_URL_BYTES) {
         return dr_fail(err, DR_INPUT, "url: is longer than %d bytes", DR_URL_BYTES - 1);
     }
-    if (!dr_url_is_same_engine(op->store_url, url)) {
+    const bool is_sharded =
+        strcmp(url, DR_SHARDED_URL) == 0 || strcmp(op->store_url, DR_SHARDED_URL) == 0;
+    if (!dr_url_is_same_engine(op->store_url, url) && !(is_sharded && is_trusted)) {
         return dr_fail(err, DR_INPUT, "url: must be of the same kind as the operation's, %s", own);
     }
     enum dr_code rc = dr_store_open(url, &store, err);
@@ -117,6 +128,23 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
                    "nothing shows that %s is the database of operation %" PRId64
                    " (%s); if it is, or is the copy that replaces it, add --same-database",
                    dr_url_redact(url, shown, sizeof shown), op->id, own);
+}
+
+enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by,
+                               struct dr_err *err)
+{
+    char words[DR_STORE_IDENTITY_BYTES];
+    struct dr_address_plan plan;
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc == DR_OK && op.ended_at == 0) {
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " has not ended; stop it first",
+                       op_id);
+    }
+    if (rc == DR_OK && (rc = dr_address_read_plan(q, op_id, &plan, err)) == DR_OK) {
+        rc = dr_address_check(&op, &plan.identity, op.store_url, true, words, err);
+    }
+    return rc == DR_OK ? dr_queue_set_identity(q, op_id, words, by, err) : rc;
 }
 
 enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)

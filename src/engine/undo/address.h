@@ -24,6 +24,9 @@ DR_MUST enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *d
 /* Runs a clean-up in a session of its own, after that check. */
 DR_MUST enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
                                          const struct dr_cleanup *c, struct dr_err *err);
+/* Records that the database at the address of an ended operation replaces that of its plan. */
+DR_MUST enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by,
+                                       struct dr_err *err);
 
 /* Connects to `url`. DR_REFUSED unless it leads to the database of the plan, or `is_trusted`.
  * `words_out` gets the words by which the operation knows its database from then on. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/queue/archives.h"
 #include "engine/queue/db/queue_private.h"
 #include "obs/log.h"
 
@@ -217,6 +218,27 @@ static enum dr_code replace_in_job(struct dr_queue *q, int64_t op_id, const char
     return rc;
 }
 
+static const char set_identity[] = "UPDATE texts SET store_identity=?2 WHERE op_id=?1";
+
+struct identity_work {
+    int64_t op_id;
+    const char *words, *by;
+};
+
+static enum dr_code run_identity(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct identity_work *w = job->arg;
+    const enum dr_code rc = dr_q_run(&q->w, err, set_identity, "is", w->op_id, w->words);
+    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, "store: accepted as the same database", err)
+                       : rc;
+}
+
+enum dr_code dr_queue_set_identity(struct dr_queue *q, int64_t op_id, const char *words,
+                                   const char *by, struct dr_err *err)
+{
+    return dr_q_commit(q, run_identity, &(struct identity_work){op_id, words, by}, err);
+}
+
 static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
                             struct dr_err *err)
 {
@@ -230,8 +252,7 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
         rc = dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url);
     }
     if (rc == DR_OK && w->identity != NULL) {
-        rc = dr_q_run(&q->w, err, "UPDATE texts SET store_identity=?2 WHERE op_id=?1", "is", op_id,
-                      w->identity);
+        rc = dr_q_run(&q->w, err, set_identity, "is", op_id, w->identity);
     }
     if (rc == DR_OK && strncmp(w->store_url, "sqlite:", strlen("sqlite:")) == 0) {
         rc = dr_q_note_home(q, op_id, err);
