@@ -24,6 +24,8 @@ void dr_sharded_use(const struct dr_sharded_catalog *catalog);
 DR_MUST enum dr_code dr_sharded_map(const char *table, json_t **out, struct dr_err *err);
 /* Whether the catalog has a table of this name with one copy of each shard. */
 bool dr_sharded_has_single_copies(const char *table);
+/* The length of "users" in a name such as "users_g1_s0"; of any other name, all of it. */
+size_t dr_sharded_stem_bytes(const char *name);
 
 const struct dr_store_ops *dr_store_sharded_ops(void);
 

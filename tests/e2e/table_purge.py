@@ -106,6 +106,32 @@ def what_would_split_the_copies_is_refused(case):
     check_purged(case)
 
 
+def purge_first_shard(case):
+    shard = case.drover.table("users")["shards"][0]
+    case.drover.must(*purge("--url", case.nodes.by_name(shard["holders"][0]).url, table=shard["table"]))
+    return case.drover.last_op()
+
+
+def the_rows_of_one_shard_follow_it(case):
+    case.create(2, 1, numbers=(1,)).fill(300)
+    for change, undo in ((case.rebalance_args(add=(2,), remove=(1,)), "rollback"),
+                         (reshard("--shards", 3), "restore"), (reshard("--shards", 2), "rollback")):
+        op = purge_first_shard(case)
+        case.drover.must(*change)
+        case.drover.must(undo, op, *YES)
+        case.check_rows()
+    if case.kind == "sqlite":  # which cannot be gathered
+        return
+    ops, home = [purge_first_shard(case)], case.nodes.all[0].url
+    case.drover.must(*purge())
+    ops.append(case.drover.last_op())
+    case.drover.must("table", "undistribute", "users", "--url", home, "--hold", "0s", *YES)
+    for op in ops:
+        case.drover.must("rollback", op, "--url", home, *YES)
+    case.drover.must(*purge("--url", home))
+    must(case.drover.json("status", case.drover.last_op())["items"]["done"] == len(CHOSEN), "rows are missing")
+
+
 def without_counts_one_shard_with_a_row_that_stays_is_enough(case):
     case.create(3, 1).fill(300)
     proxies = {node.server.proxy for node in case.nodes.all}
@@ -157,6 +183,10 @@ def a_front_purges_by_name_and_the_rollback_finds_the_shards(case):
         case.drover.must(*reshard("--shards", shards))
         case.drover.must("rollback", op, *YES)
         must(rows() == list(range(1, 301)), "rows are missing")
+    op = purge_first_shard(case)
+    case.drover.must(*reshard("--shards", 2))
+    case.drover.must("rollback", op, *YES)
+    must(rows() == list(range(1, 301)), "rows of one shard are missing")
     drop_fronted(case)
 
 
@@ -167,6 +197,7 @@ CASES = ((every_copy_loses_the_rows_and_gets_them_back, KINDS),
          (a_move_logs_what_a_purge_and_its_rollback_write, KINDS), (an_irreversible_purge_runs_beside_writers, SOME),
          (what_would_split_the_copies_is_refused, KINDS), (archived_rows_go_into_an_ordinary_table, SOME),
          (an_age_is_read_on_every_shard, SOME), (without_counts_one_shard_with_a_row_that_stays_is_enough, SERVERS),
+         (the_rows_of_one_shard_follow_it, SOME),
          (a_front_purges_by_name_and_the_rollback_finds_the_shards, SERVERS))
 
 if __name__ == "__main__":

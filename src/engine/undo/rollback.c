@@ -7,6 +7,7 @@
 
 #include "base/named.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "engine/custody/custody.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
@@ -14,6 +15,7 @@
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
 #include "engine/undo/later.h"
+#include "engine/undo/shard.h"
 #include "store/dest.h"
 
 enum { FIT_BYTES_MAX = 256 * 1024 };
@@ -228,14 +230,25 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
-    json_t *urls = json_pack("{s:s*, s:s*}", "store", request->url, "dest", request->dest_url);
+    json_t *home = NULL;
     *r = (struct dr_rollback){.queue = q,
                               .context = context,
                               .op = *op,
                               .to_step = request->to_step,
                               .is_stop = request->is_stop};
+    *place_out = DR_AT_STORE;
+    enum dr_code rc = dr_undo_follow_shard(q, op, request->url, request->fit, &home, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (home != NULL) {
+        stored.url = json_string_value(json_object_get(home, "url"));
+        stored.fit = json_object_get(home, "options");
+        stored.is_same_database |= !dr_url_is_same_place(stored.url, op->store_url);
+    }
+    json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
+    rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
     if (rc == DR_OK && dr_queue_is_shared(q)) {
         rc = dr_logins_hide(urls, true, err);
     }
@@ -245,6 +258,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
         rc = check_request(r, &stored, place_out, err);
     }
     json_decref(urls);
+    json_decref(home);
     return rc;
 }
 

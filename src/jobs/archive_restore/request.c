@@ -7,6 +7,7 @@
 
 #include "engine/request/parse.h"
 #include "engine/undo/address.h"
+#include "engine/undo/shard.h"
 
 enum { KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024 }; /* workers must read the stored job */
 
@@ -109,6 +110,24 @@ static enum dr_code check_source(const struct dr_op *op, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    json_t *home = NULL;
+    enum dr_code rc = dr_undo_follow_shard(job->context->queue, source, NULL,
+                                           json_object_get(r->json, "options"), &home, err);
+    if (home != NULL) {
+        const char *url = json_string_value(json_object_get(home, "url"));
+        job->is_same_database |= strcmp(url, source->store_url) != 0;
+        dr_copy_text(source->store_url, sizeof source->store_url, url);
+        if (json_object_set(r->json, "options", json_object_get(home, "options")) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    json_decref(home);
+    return rc;
+}
+
 enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
                             struct dr_err *err)
 {
@@ -121,6 +140,9 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
     enum dr_code rc = dr_queue_op(context->queue, r->source_op, &source, err);
     if (rc == DR_OK) {
         rc = check_source(&source, err);
+    }
+    if (rc == DR_OK && !job->has_url && job->into == NULL) {
+        rc = follow_shard(r, &source, err);
     }
     if (rc != DR_OK || job->has_url) {
         return rc;

@@ -525,6 +525,9 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
+    if (c->shard_of != NULL && wants(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
+        p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
+    }
     dr_walk_init(p, c, w);
     dr_plan_select_by(p, selecting);
     return wants(p)->mode == DR_SQL_ROWS ? plan_rows(p, c, &f, w, err)

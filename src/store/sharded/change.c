@@ -6,7 +6,7 @@
 #include "store/sharded/sharded_private.h"
 #include "store/sql_rows.h"
 
-enum { KEYS_PER_STATEMENT = 200 };
+enum { KEYS_PER_STATEMENT = 200, NAME_BYTES = 512 };
 
 /* The rows of a batch. A damaged one has no values. */
 struct rows {
@@ -165,12 +165,33 @@ typedef enum dr_code (*part_fn)(struct sharded_store *s, uint32_t shard,
                                 const struct dr_range *range, struct dr_batch *part,
                                 struct dr_tally *tally, struct dr_err *err);
 
-static enum dr_code find_shards(struct sharded_store *s, const struct dr_batch *batch,
-                                uint32_t *shard_of, struct dr_err *err)
+/* Archived rows may come from a purge of one shard by its own name. */
+static enum dr_code begin_archived(struct sharded_store *s, const char *collection,
+                                   struct dr_err *err)
+{
+    char whole[NAME_BYTES];
+    const size_t bytes = dr_sharded_stem_bytes(collection);
+    const enum dr_code rc = sharded_begin(s, collection, err);
+    if (rc != DR_NOT_FOUND || bytes >= sizeof whole) {
+        return rc;
+    }
+    dr_err_clear(err);
+    dr_copy_text(whole, bytes + 1, collection);
+    return sharded_begin(s, whole, err);
+}
+
+static enum dr_code find_shards(struct sharded_store *s, const char *collection,
+                                const struct dr_batch *batch, uint32_t *shard_of,
+                                struct dr_err *err)
 {
     struct rows rows = {0};
     uint32_t origin = 0;
-    const bool is_known = sharded_origin(s, batch, &origin);
+    const char *dot = strchr(collection, '.');
+    bool is_known = sharded_origin(s, batch, &origin);
+    for (uint32_t i = 0; !is_known && dot != NULL && i < sharded_count(s); i++) {
+        is_known = strcmp(sharded_name(s, i), dot + 1) == 0;
+        origin = i;
+    }
     enum dr_code rc = is_known ? DR_OK : decode(s, batch, &rows, err);
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         const struct dr_value *value = is_known ? NULL : rows.row[i].value;
@@ -190,7 +211,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
     if (shard_of == NULL || item == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = find_shards(s, batch, shard_of, err);
+    enum dr_code rc = find_shards(s, range->collection, batch, shard_of, err);
     for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
         struct dr_batch part = {.arena = batch->arena, .item = item, .schema = batch->schema};
         struct dr_tally one = {0};
@@ -288,7 +309,7 @@ static enum dr_code probe_part(struct sharded_store *s, uint32_t shard,
 enum dr_code sharded_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                            struct dr_tally *tally, struct dr_err *err)
 {
-    enum dr_code rc = sharded_begin(impl, range->collection, err);
+    enum dr_code rc = begin_archived(impl, range->collection, err);
     return sharded_end(
         impl, rc == DR_OK ? each_part(impl, range, batch, probe_part, tally, err) : rc, err);
 }
@@ -339,7 +360,7 @@ enum dr_code sharded_restore(void *impl, const struct dr_range *range, const str
                        "%s is sharded; to restore into another table, name its database with --url",
                        range->collection);
     }
-    enum dr_code rc = sharded_begin(impl, range->collection, err);
+    enum dr_code rc = begin_archived(impl, range->collection, err);
     return sharded_end(
         impl, rc == DR_OK ? each_part(impl, range, batch, restore_part, tally, err) : rc, err);
 }

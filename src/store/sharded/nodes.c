@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a table's map, and keeps a connection to each of its nodes. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,6 +35,22 @@ bool dr_sharded_has_single_copies(const char *table)
     }
     json_decref(map);
     return is_so;
+}
+
+/* The length of `name` without a final _, `letter` and digits; else `bytes`. */
+static size_t cut_suffix(const char *name, size_t bytes, char letter)
+{
+    size_t at = bytes;
+    while (at > 0 && isdigit((unsigned char)name[at - 1])) {
+        at--;
+    }
+    return at < bytes && at > 2 && name[at - 1] == letter && name[at - 2] == '_' ? at - 2 : bytes;
+}
+
+size_t dr_sharded_stem_bytes(const char *name)
+{
+    const size_t bytes = cut_suffix(name, strlen(name), 's');
+    return bytes == strlen(name) ? bytes : cut_suffix(name, bytes, 'g');
 }
 
 /* ---- the map ---- */

@@ -87,6 +87,8 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
         return dr_fail_nomem(err);
     }
     warn_of_table(t, warning);
+    out->shard_of =
+        t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
     enum dr_code rc = copy_indexes(t, a, out, err);
     if (rc == DR_OK) {
         rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);

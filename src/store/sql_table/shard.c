@@ -1,21 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out whether a table is a shard that drover made. */
-#include <ctype.h>
 #include <string.h>
 
 #include "store/shard.h"
 #include "store/sharded.h"
 #include "store/sql_table/sql_table_private.h"
-
-/* The length of `name` without a final _, `letter` and digits; else `bytes`. */
-static size_t cut_suffix(const char *name, size_t bytes, char letter)
-{
-    size_t at = bytes;
-    while (at > 0 && isdigit((unsigned char)name[at - 1])) {
-        at--;
-    }
-    return at < bytes && at > 2 && name[at - 1] == letter && name[at - 2] == '_' ? at - 2 : bytes;
-}
 
 static void take_mark(struct sql_reading *r, const struct dr_value *v)
 {
@@ -24,8 +13,7 @@ static void take_mark(struct sql_reading *r, const struct dr_value *v)
     if (mark == NULL || strstr(mark, DR_SHARD_STAMP) == NULL) {
         return;
     }
-    const size_t bytes = cut_suffix(t->name, strlen(t->name), 's');
-    const int whole = (int)cut_suffix(t->name, bytes, 'g');
+    const int whole = (int)dr_sharded_stem_bytes(t->name);
     t->shard_of = dr_arena_printf(t->arena, "%.*s", whole, t->name);
     if (sql_table_have(r, t->shard_of != NULL)) {
         t->is_only_copy = dr_sharded_has_single_copies(t->shard_of);
@@ -48,7 +36,7 @@ void sql_table_read_shard(struct sql_reading *r)
         [DR_SQL_SQLITE] = "SELECT '" DR_SHARD_STAMP "' FROM drover_shards WHERE ?1 IS NOT NULL AND "
                           "name = ?2 AND role = 'shard'"};
     const struct dr_sql_table *t = r->table;
-    if (cut_suffix(t->name, strlen(t->name), 's') == strlen(t->name)) {
+    if (dr_sharded_stem_bytes(t->name) == strlen(t->name)) {
         return;
     }
     if (t->dialect == DR_SQL_SQLITE) {

@@ -278,6 +278,8 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
 {
     bool is_of_virtual = t->described->is_system && !begins(v->table, "sqlite_");
     enum dr_code rc = dr_sql_obstacles(t->described, v->arena, &v->at->obstacles, err);
+    v->at->shard_of =
+        t->described->shard_of == NULL ? NULL : dr_arena_strdup(v->arena, t->described->shard_of);
     v->at->is_view = t->is_view;
     v->at->is_system = t->is_virtual || is_of_virtual || begins(v->table, "sqlite_") ||
                        begins(v->table, "drover_");

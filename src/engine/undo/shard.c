@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements shard.h from the catalog, and from the "layout" of the plans of the purge and of a
+ * later undistribute. */
+#include "engine/undo/shard.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/url.h"
+#include "engine/operation/job.h"
+#include "store/connection/sqldb.h"
+#include "store/sharded.h"
+
+static const char *fact_of(const json_t *summary, const char *key)
+{
+    return json_string_value(json_object_get(json_object_get(summary, "layout"), key));
+}
+
+static bool is_in_place(const json_t *map, const char *name, const char *url)
+{
+    const json_t *shards = json_object_get(map, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const json_t *urls = json_object_get(shard, "urls");
+        if (strcmp(json_string_value(json_object_get(shard, "table")), name) == 0) {
+            return json_array_size(urls) == 1 &&
+                   dr_url_is_same_place(json_string_value(json_array_get(urls, 0)), url);
+        }
+    }
+    return false;
+}
+
+/* Leaves *summary_out NULL if the table has not been gathered since the purge. */
+static enum dr_code find_gathering(struct dr_queue *q, const struct dr_op *purge, const char *table,
+                                   json_t **summary_out, struct dr_err *err)
+{
+    struct dr_op op = {.id = INT64_MAX};
+    while (op.id > purge->id) {
+        uint32_t count = 0;
+        const enum dr_code rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
+        if (rc != DR_OK || count == 0) {
+            return rc;
+        }
+        if (strcmp(op.kind, "table.undistribute") == 0 && strcmp(op.target, table) == 0 &&
+            op.status == DR_O_DONE) {
+            return dr_job_read_summary(q, op.id, summary_out, err);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code rename_to(const char *url, const char *purged, const char *table, json_t **fit,
+                              struct dr_err *err)
+{
+    struct dr_sqldb *db = NULL;
+    const enum dr_code rc = dr_sqldb_open(url, &db, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "the rows belong in %s now, whose database needs --url with a login", table);
+        return rc;
+    }
+    dr_json_put(fit, "rename_table",
+                json_pack("{s:s++}", purged, dr_sqldb_info(db)->schema, ".", table));
+    dr_sqldb_close(db);
+    return DR_OK;
+}
+
+/* Leaves `url_out` empty if the rows belong where they were, or if their table was dropped. */
+static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const char *purged,
+                              const char *table, char url_out[DR_URL_BYTES], struct dr_err *err)
+{
+    json_t *found = NULL;
+    const char *url = NULL;
+    enum dr_code rc = dr_sharded_map(table, &found, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        rc = find_gathering(q, op, table, &found, err);
+        url = fact_of(found, "into");
+    } else if (rc == DR_OK && !is_in_place(found, purged, op->store_url)) {
+        url = json_string_value(json_object_get(found, "front"));
+        url = url != NULL                                  ? url
+              : strcmp(op->store_url, DR_SHARDED_URL) == 0 ? NULL
+                                                           : DR_SHARDED_URL;
+    }
+    dr_copy_text(url_out, DR_URL_BYTES,
+                 url == NULL                                ? ""
+                 : dr_url_is_same_place(url, op->store_url) ? op->store_url
+                                                            : url);
+    json_decref(found);
+    return rc;
+}
+
+enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, const char *url,
+                                  const json_t *fit, json_t **out, struct dr_err *err)
+{
+    char home[DR_URL_BYTES] = "";
+    json_t *summary = NULL;
+    const char *dot = strrchr(op->target, '.');
+    *out = NULL;
+    if (dot == NULL || op->started_at == 0 || op->origin.op_id != 0 || op->is_irreversible ||
+        op->is_archive_expired || json_object_get(fit, "rename_table") != NULL ||
+        dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
+        return DR_OK;
+    }
+    const char *table = fact_of(summary, "sharded_table");
+    enum dr_code rc = table == NULL ? DR_OK : find_home(q, op, dot + 1, table, home, err);
+    if (rc == DR_OK && home[0] != '\0' && (url == NULL || dr_url_is_same_place(url, home))) {
+        json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
+        url = url != NULL ? url : home;
+        rc = strcmp(url, DR_SHARDED_URL) == 0 ? DR_OK
+                                              : rename_to(url, dot + 1, table, &options, err);
+        if (rc == DR_OK &&
+            (*out = json_pack("{s:s, s:O}", "url", url, "options", options)) == NULL) {
+            rc = dr_fail_nomem(err);
+        }
+        json_decref(options);
+    }
+    json_decref(summary);
+    return rc;
+}

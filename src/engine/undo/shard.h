@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds where the purged rows of a sharded table belong today. Any thread. Blocks. */
+#ifndef DR_ENGINE_UNDO_SHARD_H
+#define DR_ENGINE_UNDO_SHARD_H
+
+#include "engine/queue/queue.h"
+
+/* After the purged shard has moved or was replaced, or its table was gathered, sets *out to
+ * {"url": URL, "options": `fit` with the table's name there}. Otherwise, and if the operator's
+ * `url` or `fit` (both may be NULL) name another place, *out is NULL. */
+DR_MUST enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op,
+                                          const char *url, const json_t *fit, json_t **out,
+                                          struct dr_err *err);
+
+#endif
