@@ -27,6 +27,7 @@ struct dr_archive_writer {
     uint64_t frames, items;
     uint64_t last_count; /* items of the last frame */
     bool needs_seal;
+    bool ended_in_doubt;
     bool has_leftover; /* a failed write could not be cut off */
     ZSTD_CCtx *packer;
     struct dr_indexer *indexer;
@@ -64,7 +65,10 @@ static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segm
     w->checksum = found->checksum;
     w->frames = found->frames;
     w->items = found->items;
-    w->last_count = found->frames == 0 ? 0 : s->entry[found->frames - 1].frame.count;
+    const struct archive_entry *last = found->frames == 0 ? NULL : &s->entry[found->frames - 1];
+    w->last_count = last == NULL ? 0 : last->frame.count;
+    w->ended_in_doubt =
+        last != NULL && !last->is_note_certain && last->frame.verdict == DR_ARCHIVE_UNJUDGED;
     if (found->torn_bytes > 0) {
         rc = w->ops->resize(w->appender, w->length, err);
     }
@@ -185,7 +189,7 @@ static enum dr_code write_frame(struct dr_archive_writer *w, size_t bytes, struc
 static enum dr_code append_record(struct dr_archive_writer *w, struct archive_record *record,
                                   struct dr_err *err)
 {
-    const bool is_synced = record->type == ARCHIVE_FRAME || record->type == ARCHIVE_SEAL;
+    const bool is_synced = record->type != ARCHIVE_OUTCOMES && record->type != ARCHIVE_GUESSES;
     enum dr_code rc = cut_leftover(w, err);
     if (rc != DR_OK) {
         return rc;
@@ -326,6 +330,21 @@ void dr_archive_note_all(struct dr_archive_writer *w, uint64_t n,
     }
 }
 
+enum dr_code dr_archive_put_verdict(struct dr_archive_writer *w, uint64_t n,
+                                    enum dr_archive_verdict verdict, struct dr_err *err)
+{
+    struct archive_record record = {.type = ARCHIVE_VERDICT, .sequence = n, .payload_bytes = 1};
+    if (verdict == DR_ARCHIVE_VOID) {
+        dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
+    }
+    uint8_t *body = reserve_body(w, 1);
+    if (body == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *body = (uint8_t)verdict;
+    return append_record(w, &record, err);
+}
+
 void dr_archive_seal(struct dr_archive_writer *w)
 {
     struct archive_record seal = {
@@ -353,6 +372,11 @@ struct dr_appender *dr_archive_appender(struct dr_archive_writer *w,
 uint64_t dr_archive_frames(const struct dr_archive_writer *w)
 {
     return w->frames;
+}
+
+bool dr_archive_ended_in_doubt(const struct dr_archive_writer *w)
+{
+    return w->ended_in_doubt;
 }
 
 void dr_archive_close(struct dr_archive_writer *w)
