@@ -313,7 +313,7 @@ def test_triggers_are_followed_into_routines_and_other_tables(site):
     site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
     site.drover("rollback", "1", "--yes")
     assert site.content() == before, site.content()
-    site.each(site.trigger("leave", "AFTER DELETE", "a", "UPDATE p SET at = now() WHERE id = OLD.p"))
+    site.each(site.trigger("leaving", "AFTER DELETE", "a", "UPDATE p SET at = now() WHERE id = OLD.p"))
     site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
     assert "column_touched" in site.drover("rollback", "2", "--dry-run", "--json")
 
