@@ -20,6 +20,9 @@ struct example {
     bool is_key, has_user_types;
 };
 
+static const char invisible_key[] =
+    ", drover_row bigint AUTO_INCREMENT PRIMARY KEY /*!80023 INVISIBLE */ /*M!100303 INVISIBLE */";
+
 static void check(const struct example *examples, size_t count)
 {
     for (const struct example *e = examples; e < examples + count; e++) {
@@ -28,12 +31,14 @@ static void check(const struct example *examples, size_t count)
             {.name = "rowid", .type = "INTEGER", .is_rowid = true}};
         uint32_t key = 0;
         const struct dr_sql_shape shape = {.column_count = 2, .column = column, .key = {1, &key}};
-        const struct dr_sql_create create = {&shape, e->from,   e->to, NULL,
-                                             "a\"b", e->is_key, false, e->has_user_types};
+        const struct dr_sql_create create = {&shape,    e->from,          e->to, NULL, "a\"b",
+                                             e->is_key, e->has_user_types};
         struct dr_str sql = {0};
         char expected[512];
         (void)snprintf(expected, sizeof expected,
-                       "CREATE TABLE IF NOT EXISTS \"a\"\"b\" (\"c\"%s)%s", e->expected,
+                       "CREATE TABLE IF NOT EXISTS \"a\"\"b\" (\"c\"%s%s)%s", e->expected,
+                       e->to[0] == 'm' && strstr(e->expected, "PRIMARY") == NULL ? invisible_key
+                                                                                 : "",
                        e->to[0] == 'm' ? " ENGINE=InnoDB" : "");
         assert_int_equal(dr_sql_add_create(&create, &sql, NULL), DR_OK);
         assert_string_equal(dr_str_text(&sql), expected);
