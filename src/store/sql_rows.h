@@ -118,7 +118,7 @@ struct dr_sql_load {
     bool is_history;
     /* For dr_sql_look: waits for open transactions that have deleted the rows. */
     bool waits_for_writers;
-    bool is_rehearsal; /* sequences are left alone, as they are without `restore` */
+    bool is_rehearsal; /* the tables are locked already, and sequences are left alone */
     /* {"[schema.]table": rows} as archived, or NULL: the tables whose rows follow their parents
      * from the archive. The children that a trigger makes there for a written row are deleted. */
     json_t *purged;

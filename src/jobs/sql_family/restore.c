@@ -36,7 +36,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .arena = db->arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents,
-                                  .is_rehearsal = x->purged == NULL,
+                                  .is_rehearsal = x->earlier == NULL,
                                   .earlier = x->earlier,
                                   .had_triggers = x->had_triggers};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {

@@ -205,6 +205,12 @@ static size_t verify_all(struct sql_run *r, bool is_transactional)
  * server's collation knows it as the parent. */
 static void write_checked(struct sql_run *r, struct sql_list items)
 {
+    const struct sql_target *t = r->target;
+    if (r->load->part_count == 1 && !t->needs_reading && !t->table->is_partitioned &&
+        !r->has_links && !r->has_text_links) {
+        (void)sql_rows_sweep(r, items); /* nothing can be wrong with a row that the server takes */
+        return;
+    }
     sql_rows_exec(r, "SAVEPOINT drover_load");
     for (unsigned retries = 0; sql_rows_ok(r);) {
         size_t written = sql_rows_sweep(r, items);

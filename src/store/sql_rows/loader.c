@@ -76,7 +76,8 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
     dr_sql_quote_name(&text, name);
     const char *quoted = sql_rows_take(r, &text);
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
-    if (must_lock && r->sql->lock != NULL) {
+    const bool is_locked = r->load != NULL && r->load->is_rehearsal; /* by its own DELETE */
+    if (must_lock && !is_locked && r->sql->lock != NULL) {
         dr_str_addf(&r->text, r->sql->lock, quoted);
         (void)sql_rows_attempt(r, NULL, NULL);
     }
@@ -142,8 +143,9 @@ enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, str
     struct sql_run r;
     sql_rows_run_init(&r, loader, NULL);
     r.is_muted = !is_muted;
-    if (sql_rows_can_mute(&r)) {
+    if (is_muted ? sql_rows_can_mute(&r) : loader->is_muted) {
         sql_rows_mute(&r, is_muted);
     }
+    loader->is_muted = is_muted && r.is_muted;
     return sql_rows_run_fini(&r, err);
 }

@@ -271,6 +271,7 @@ struct dr_sql_loader {
     struct sql_known *known;
     size_t known_count;
     uint64_t call;
+    bool is_muted; /* by dr_sql_loader_mute */
 };
 
 void sql_rows_begin_call(struct dr_sql_loader *loader);
