@@ -509,21 +509,17 @@ def a_new_history_table_gets_no_new_readers(db):
 def no_table_is_created_that_a_subscriber_lacks(plain):
     with contextlib.closing(Site("postgres", plain.folder + "-logical", ("-c", "wal_level=logical"))) as db:
         move = Move(db, "twins")
-        db.admin("SELECT pg_create_logical_replication_slot('reports', 'pgoutput'); CREATE PUBLICATION p;"
+        slot = "SELECT pg_create_logical_replication_slot('{}', 'pgoutput');"
+        db.admin(slot.format("reports") + "CREATE PUBLICATION p;"
                  + "".join(f"ALTER TABLE {t} REPLICA IDENTITY FULL;" for t in (move.table, move.history)))
-        subscribe = ("SET client_min_messages = error;"
-                     "CREATE SUBSCRIPTION reports CONNECTION '' PUBLICATION p WITH (connect = false);")
-        db.admin(subscribe)
         for tables in "ALL TABLES", "TABLES IN SCHEMA public":
             db.admin(f"DROP PUBLICATION p; CREATE PUBLICATION p FOR {tables};")
             assert "drover_moves" in move.run(code=REFUSED)
-        # A slot without a subscriber may feed a consumer that accepts new tables.
-        db.admin("ALTER SUBSCRIPTION reports SET (slot_name = NONE); DROP SUBSCRIPTION reports;"
-                 f"DROP TABLE {move.history};")
+        db.admin(slot.format("debezium") + f"SELECT pg_drop_replication_slot('reports'); DROP TABLE {move.history};")
         move.old = []
         assert "drover_moves" in move.run("--dry-run")
         move.run()
-        db.admin(subscribe)
+        db.admin(slot.format("reports"))
         db.drover("restore", "1", "--into", "copied", "--yes", code=REFUSED)
         move.roll_back()
         move.check_back()

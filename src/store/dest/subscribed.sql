@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: Apache-2.0
--- A row if a new table in this schema would be published through a slot: 1 if a slot shows that it feeds a PostgreSQL
--- subscriber, else 0. Other consumers, such as Debezium, accept new tables. A subscriber gives its own name to its slot and its
--- connection by default. Only pg_depend shows a published schema in every version.
-SELECT (a.application_name = slot_name OR a.query ~ '^START_REPLICATION SLOT ".*\(proto_version '
-        OR slot_name IN (SELECT subslotname FROM pg_catalog.pg_subscription)) IS TRUE
+-- A row if a new table in this schema would be published through a slot: 1 if that may feed a PostgreSQL subscriber, and 0 if
+-- its name or its client shows another consumer, which accepts new tables. Only pg_depend shows a published schema in every version.
+SELECT concat_ws(' ', slot_name, a.application_name) !~* 'debezium|dbz|cdc|jdbc|kafka|airbyte|fivetran|datastream|peerflow|realtime'
+       AND (a.query ~ '^START_REPLICATION' AND a.query !~ 'SLOT ".*\(proto_version ') IS NOT TRUE
 FROM pg_catalog.pg_replication_slots LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = active_pid
 WHERE database = current_database() AND plugin = 'pgoutput'
   AND (EXISTS (SELECT FROM pg_catalog.pg_publication WHERE puballtables)
