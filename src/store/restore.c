@@ -34,7 +34,7 @@ const char *dr_difference_name(enum dr_difference_kind kind)
 {
     static const char *const names[] = {"column_added",   "column_dropped", "column_renamed",
                                         "column_retyped", "table_missing",  "table_renamed",
-                                        "table_triggers", "column_touched"};
+                                        "table_triggers", "trigger_effects"};
     return names[kind];
 }
 

@@ -76,7 +76,7 @@ enum dr_difference_kind {
     DR_TABLE_MISSING,
     DR_TABLE_RENAMED,
     DR_TABLE_TRIGGERS, /* `to` names those that the login cannot keep from firing */
-    DR_COLUMN_TOUCHED, /* the triggers of children change it, and that cannot be taken back */
+    DR_TABLE_EFFECTS,  /* `to` names what its triggers write, which no archive holds */
 };
 const char *dr_difference_name(enum dr_difference_kind kind);
 struct dr_difference {

@@ -315,7 +315,38 @@ def test_triggers_are_followed_into_routines_and_other_tables(site):
     assert site.content() == before, site.content()
     site.each(site.trigger("leaving", "AFTER DELETE", "a", "UPDATE p SET at = now() WHERE id = OLD.p"))
     site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
-    assert "column_touched" in site.drover("rollback", "2", "--dry-run", "--json")
+    assert "p.at" in site.drover("rollback", "2", "--dry-run", "--json")
+
+
+@case(*ALL)
+def test_counters_rise_again_and_do_not_make_a_parent_a_conflict(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, n int); INSERT INTO p VALUES (1, 1, 2), (2, 2, 2);"
+             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE INDEX by_p ON c (p); INSERT INTO c VALUES (1, 1), (2, 1), (3, 2), (4, 2)")
+    site.each([*site.trigger("up", "AFTER INSERT", "c", "UPDATE p SET n = n + 1 WHERE id = NEW.p"),
+               *site.trigger("down", "AFTER DELETE", "c", "UPDATE p SET n = n - 1 WHERE id = OLD.p")])
+    before = site.content()
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
+    site.purge("--table", "c", "--where", "id = 3", "--allow-triggers")
+    with site.privileged():
+        for op, change in (1, "INSERT INTO c VALUES (1, NULL)"), (1, "DELETE FROM c WHERE id = 1"), (2, "SELECT 1"):
+            site.sql(change)
+            site.drover("rollback", str(op), "--yes")
+    assert site.content() == before, site.content()
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def test_a_triggers_row_gives_way_although_it_touches_and_rebuilds(site):
+    site.sql("CREATE TABLE team (id int PRIMARY KEY, at timestamp NULL); CREATE TABLE latest (id int PRIMARY KEY);"
+             "CREATE TABLE p (id int PRIMARY KEY, team int, FOREIGN KEY (team) REFERENCES team (id));"
+             "CREATE TABLE c (p int PRIMARY KEY, a int, FOREIGN KEY (p) REFERENCES p (id));"
+             "INSERT INTO team VALUES (1, NULL); INSERT INTO latest VALUES (2);"
+             "INSERT INTO p VALUES (1, 1), (2, 1); INSERT INTO c VALUES (1, 7)")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children")
+    site.each(site.trigger("welcome", "AFTER INSERT", "p", "INSERT INTO c VALUES (NEW.id, 0); "
+                           "UPDATE team SET at = now(); DELETE FROM latest; INSERT INTO latest VALUES (NEW.id)"))
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT a FROM c") == [7]
 
 
 @case("postgres")

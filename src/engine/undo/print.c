@@ -35,9 +35,6 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     dr_str_addf(line, "column %s ", text_of(d, "column"));
     if (strcmp(kind, "column_renamed") == 0) {
         dr_str_addf(line, "goes into %s", text_of(d, "to"));
-    } else if (strcmp(kind, "column_touched") == 0) {
-        dr_str_add(line, "is changed by the triggers of its children, so rows with children will "
-                         "not have their value from before the purge");
     } else if (strcmp(kind, "column_retyped") == 0) {
         dr_str_addf(line, "was %s and is %s now; a value that this would change needs ",
                     text_of(d, "from"), text_of(d, "to"));
@@ -66,6 +63,11 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
         add_option(line, d, "--rename-table", "=NEW");
     } else if (strcmp(kind, "table_renamed") == 0) {
         dr_str_addf(line, "goes into %s", text_of(d, "to"));
+    } else if (strcmp(kind, "trigger_effects") == 0) {
+        dr_str_addf(line,
+                    "its triggers write to %s; that may not end as it was before the purge, so "
+                    "check it afterwards",
+                    text_of(d, "to"));
     } else if (strcmp(kind, "table_triggers") == 0) {
         dr_str_addf(line, "these triggers will fire: %s", text_of(d, "to"));
     } else {

@@ -98,8 +98,11 @@ void family_look(struct family_restorer *x, const struct dr_sql_part *part)
     struct family_db *db = x->db;
     struct dr_sql_part only = *part;
     const struct dr_restore quiet = {.mode = x->restore.mode, .fit = x->restore.fit};
-    const struct dr_sql_load load = {
-        .part = &only, .part_count = 1, .restore = &quiet, .arena = db->arena};
+    const struct dr_sql_load load = {.part = &only,
+                                     .part_count = 1,
+                                     .restore = &quiet,
+                                     .arena = db->arena,
+                                     .earlier = x->earlier};
     if (part->row_count > 0 && family_is_connected(db)) {
         db->rc = dr_sql_look(x->loader, &load, &db->err);
     }

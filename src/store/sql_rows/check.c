@@ -82,7 +82,7 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
             if (item->first == item) {
                 count_twins(r, item);
             }
-        } else if (item->found > 0 && claim_row(item)) {
+        } else if ((item->found > 0 || sql_rows_is_only_touched(r, item)) && claim_row(item)) {
             item->state = SQL_SAME;
         } else if (item->found > 0 || (item->differs != NULL && !shares_keys(r, t))) {
             sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);

@@ -28,13 +28,32 @@ static enum dr_restore_mode mode_of(const struct sql_run *r)
 
 /* ---- preparing ---- */
 
+static void study_triggers(struct sql_run *r, struct sql_target *t)
+{
+    const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
+    struct dr_str written = {0};
+    t->needs_triggers |= sql_rows_only_counts(all, t->table);
+    sql_rows_find_relatives(r, t);
+    sql_rows_add_effects(all, t->table->name, &written);
+    const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
+                                    .table = t->shown,
+                                    .to = sql_rows_take(r, &written),
+                                    .is_settled = true};
+    if (d.to[0] != '\0') {
+        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
+    }
+}
+
 /* PostgreSQL has one switch for the triggers of all tables and for its own checks. */
 static bool decide_triggers(struct sql_run *r)
 {
     bool has_triggers = false;
     bool may_mute = true;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        sql_rows_find_relatives(r, t);
+        if (r->is_writing && !r->load->is_history && t->obstacle == NULL &&
+            t->table->trigger_count > 0) {
+            study_triggers(r, t);
+        }
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
         may_mute =
             may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));

@@ -144,7 +144,8 @@ bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t 
 }
 
 /* False if it failed, or if a DELETE trigger may have reached other rows. */
-static bool delete_branch(struct sql_run *r, const struct branch *b, const char *parent)
+static bool delete_branch(struct sql_run *r, const struct branch *b,
+                          const struct dr_sql_table *parent)
 {
     struct sql_known *k = sql_rows_know(r, b->table->schema, b->table->name, false);
     const int64_t changes = read_changes(r);
@@ -152,7 +153,7 @@ static bool delete_branch(struct sql_run *r, const struct branch *b, const char 
     dr_str_addf(&r->text, "DELETE FROM %s", b->rows);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK && k != NULL &&
            ((changes >= 0 && read_changes(r) == changes + rows) ||
-            sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, parent));
+            sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, parent, b->table->name));
 }
 
 void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes)
@@ -166,14 +167,18 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
     }
     /* On SQLite a grandchild may have been there as an orphan. */
     tree.is_doubtful |= r->dialect == DR_SQL_SQLITE && tree.count > children;
+    bool is_added = true;
+    for (size_t i = 0; i < tree.count; i++) {
+        is_added &= sql_rows_only_adds(&sql_rows_read_triggers(r, t->known)->insert, t->table,
+                                       tree.at[i].table->name);
+    }
     if (tree.count == 0 || tree.is_doubtful ||
-        !(sql_rows_only_adds(&sql_rows_read_triggers(r, t->known)->insert, t->table->name) ||
-          (changes >= 0 && read_changes(r) == changes))) {
+        !(is_added || (changes >= 0 && read_changes(r) == changes))) {
         return;
     }
     sql_rows_exec(r, "SAVEPOINT drover_offspring");
     for (size_t i = tree.count; i-- > 0;) {
-        if (!delete_branch(r, &tree.at[i], t->table->name)) {
+        if (!delete_branch(r, &tree.at[i], t->table)) {
             sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_offspring");
             break;
         }

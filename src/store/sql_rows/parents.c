@@ -3,7 +3,7 @@
  * ancestors in purged tables, and the rows that belong to those one to one.
  *
  * Such rows are locked and read before the children are written, and repaired afterwards. Two kinds
- * of column are left to the triggers, which must then fire: one that the archive lacks, and one
+ * of column are left to the triggers: one that the archive lacks, and one
  * that the children's DELETE triggers had changed when the row was archived, such as a counter. */
 #include <string.h>
 
@@ -56,29 +56,6 @@ static bool fit_entry(struct sql_run *r, const json_t *entry, struct sql_target 
     return sql_rows_ok(r) && out->table != NULL;
 }
 
-/* Reports a column that the purge's triggers have changed for good, or that the repair would change
- * again. Keeping the children out would lose more than the value does. */
-static void report_loss(struct sql_run *r, const struct sql_triggers *child, struct sql_target *t,
-                        const struct dr_sql_column *c)
-{
-    const char *table = t->table->name;
-    const enum sql_setting added = sql_rows_sets(&child->insert, table, c->name);
-    const enum sql_setting taken = c->is_stamped && sql_rows_updates(&child->delete, table)
-                                       ? SQL_STAMPS
-                                       : sql_rows_sets(&child->delete, table, c->name);
-    const bool was_lost = r->load->had_triggers &&
-                          (taken == SQL_STAMPS || (taken == SQL_DERIVES && added == SQL_LEAVES));
-    const bool is_lost = was_lost || (added != SQL_LEAVES &&
-                                      sql_rows_sets(&sql_rows_read_triggers(r, t->known)->update,
-                                                    table, c->name) == SQL_STAMPS &&
-                                      !sql_rows_can_mute(r));
-    const struct dr_difference d = {
-        .kind = DR_COLUMN_TOUCHED, .table = t->shown, .column = c->name, .is_settled = true};
-    if (is_lost && sql_rows_ok(r)) {
-        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
-    }
-}
-
 /* Decides for each column who is in charge. Afterwards the pairs read today's values as they are.
  */
 static void divide_columns(struct sql_run *r, struct sql_target *child, struct sql_target *t)
@@ -94,14 +71,11 @@ static void divide_columns(struct sql_run *r, struct sql_target *child, struct s
             child->needs_triggers |= added != SQL_LEAVES && sql_rows_is_open(t, c);
             continue;
         }
-        const bool is_key = t->key.count > 0 && t->key.at[0] == (uint32_t)at;
         const bool was_changed =
-            r->load->had_triggers && !is_key &&
-            sql_rows_sets(&triggers->delete, t->table->name, c->name) == SQL_DERIVES;
-        const bool is_unclear = r->load->had_triggers && triggers->delete.is_unclear;
-        const bool is_kept = !was_changed && !is_unclear && !c->is_generated && !c->is_rowid;
-        child->needs_triggers |= was_changed && added == SQL_DERIVES;
-        report_loss(r, triggers, t, c);
+            r->load->had_triggers &&
+            (triggers->delete.is_unclear ||
+             sql_rows_sets(&triggers->delete, t->table->name, c->name) == SQL_DERIVES);
+        const bool is_kept = !was_changed && !c->is_generated && !c->is_rowid;
         t->pair[at] = (struct sql_pair){.from = c,
                                         .to = c,
                                         .charset = c->charset,
@@ -161,7 +135,7 @@ static void add_sibling(struct sql_run *r, struct sql_target *child, const json_
 {
     const struct sql_effects *e = &sql_rows_read_triggers(r, child->known)->insert;
     struct sql_target t;
-    if (!sql_rows_updates(e, todays_name(r, entry)) || !fit_entry(r, entry, &t)) {
+    if (!sql_rows_does(e, SQL_UPDATES, todays_name(r, entry)) || !fit_entry(r, entry, &t)) {
         return;
     }
     for (uint32_t i = 0; i < t.table->foreign_key_count; i++) {
@@ -177,13 +151,11 @@ static void add_sibling(struct sql_run *r, struct sql_target *child, const json_
 
 void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
 {
-    if (t->obstacle != NULL || t->table->trigger_count == 0 ||
-        json_object_size(r->load->earlier) == 0) {
+    if (json_object_size(r->load->earlier) == 0) {
         return;
     }
-    const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
-    if (sql_rows_updates(&all->insert, NULL) || sql_rows_updates(&all->delete, NULL) ||
-        all->insert.is_unclear) {
+    const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;
+    if (sql_rows_does(e, SQL_UPDATES, NULL) || e->is_unclear) {
         t->relative = sql_rows_alloc(r, RELATIVES_MAX, sizeof *t->relative);
     }
     if (t->relative == NULL) {
@@ -199,6 +171,27 @@ void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
     {
         add_sibling(r, t, entry);
     }
+}
+
+/* A row with nothing else to compare could be a new one that was given the same key. */
+bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item)
+{
+    const struct sql_target *t = item->target;
+    if (r->load->earlier == NULL || item->differs == NULL) {
+        return false;
+    }
+    const struct sql_effects *e = sql_rows_read_any_triggers(r, t->known);
+    uint32_t equal = 0;
+    for (uint32_t k = 0; k < t->compared.count; k++) {
+        const struct dr_sql_column *c = t->pair[t->compared.at[k]].to;
+        const bool is_touched =
+            c->is_stamped || sql_rows_sets(e, t->table->name, c->name) != SQL_LEAVES;
+        if (!is_touched && item->differs[t->compared.at[k]]) {
+            return false;
+        }
+        equal += !is_touched;
+    }
+    return equal > t->key.count && sql_rows_does(e, SQL_UPDATES, t->table->name);
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,

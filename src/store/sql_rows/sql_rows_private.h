@@ -220,40 +220,55 @@ struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t,
 
 /* ---- triggers.c ---- */
 
-/* Each text is a piece of the code. */
-struct sql_assignment {
-    const char *tables, *columns, *value;
-    bool is_to_new; /* to the row that is being written */
+enum sql_verb { SQL_UPDATES, SQL_SETS_NEW, SQL_INSERTS, SQL_DELETES };
+
+/* One assignment, INSERT or DELETE in the code of a trigger. */
+struct sql_write {
+    enum sql_verb verb;
+    const char *table, *column;           /* the first ones that it names; `column` may be "" */
+    const char *tables, *columns, *value; /* pieces of the code */
     bool is_clock, is_count;
 };
 
 /* What the triggers for one event may do. */
 struct sql_effects {
-    struct sql_assignment *at;
+    struct sql_write *at;
     size_t count, room;
-    bool deletes;
+    bool signals;    /* raises an error, or notifies somebody */
     bool is_unclear; /* some code is hidden, or builds its statements */
-    const char
-        *words; /* of such code, and of BEFORE triggers, which have many ways to set a value */
+    /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
+    const char *words;
 };
 
 struct sql_triggers {
     struct sql_effects insert, update, delete;
-    bool is_read;
+    struct sql_effects any; /* of an INSERT into any table */
+    bool is_read, is_any_read;
 };
+
+/* Leaves `any` out. */
+const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k);
+const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct sql_known *k);
+
+/* ---- effects.c ---- */
 
 enum sql_setting { SQL_LEAVES, SQL_STAMPS /* with the current time */, SQL_DERIVES };
 
-const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k);
 enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column);
-bool sql_rows_updates(const struct sql_effects *e, const char *table); /* NULL: any */
+/* `table` may be NULL for any. */
+bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table);
 /* Whether they may set a column of the row for which they fire. */
 bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column);
-/* Whether they only insert, count and update `table`, and so take no data from elsewhere. */
-bool sql_rows_only_adds(const struct sql_effects *e, const char *table);
 /* Whether they first set `source` in that row, and then compute `column` from it. */
 bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
                                        const char *column, const char *source);
+/* Whether they cannot have moved the application's data into `child` for a new row of `t`. */
+bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *t,
+                        const char *child);
+/* Whether the INSERT triggers make up for the DELETE triggers, and do nothing but update. */
+bool sql_rows_only_counts(const struct sql_triggers *all, const struct dr_sql_table *t);
+/* Lists what the INSERT and DELETE triggers write beyond their own row. */
+void sql_rows_add_effects(const struct sql_triggers *all, const char *table, struct dr_str *out);
 
 /* ---- loader.c ---- */
 
@@ -400,6 +415,8 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
 struct sql_watch;
 /* Sets t->relative, and perhaps t->needs_triggers. */
 void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t);
+/* Whether the row with the item's key differs only by what the triggers of its children do. */
+bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item);
 /* Before and after the items are written. The second may leave triggers off. */
 struct sql_watch *sql_rows_watch_relatives(struct sql_run *r);
 void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first);

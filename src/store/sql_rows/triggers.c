@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads from the code of a table's triggers which columns they may set. It follows the routines
+/* Reads from the code of a table's triggers what they may write. It follows the routines
  * that they call, and the triggers of the tables that they change. The result is kept with the
  * table's description. */
 #include <string.h>
@@ -25,7 +25,7 @@ struct reader {
     struct piece *piece;
     size_t count, room;
     struct sql_effects *effects;
-    struct dr_str words;
+    struct dr_str before, all; /* code without single quotes */
 };
 
 static struct dr_sql_token next(const struct reader *x, struct dr_sql_token t)
@@ -72,25 +72,47 @@ static struct dr_sql_token skip_to(const struct reader *x, struct dr_sql_token t
     return t;
 }
 
-/* Reads "a = 1, b = 2" after the token. */
-static void read_assignments(struct reader *x, struct dr_sql_token t, struct sql_assignment a)
+/* The first name in the text, without its quotes and what qualifies it. */
+static const char *first_name(struct reader *x, const char *text)
+{
+    struct dr_sql_token t = next(x, (struct dr_sql_token){text, 0});
+    while (dr_sql_token_is(t, "update into from only or ignore replace abort ( .") ||
+           *next(x, t).at == '.') {
+        t = next(x, t);
+    }
+    const size_t quote = t.len > 2 && !dr_sql_is_name_byte(*t.at);
+    return keep(x, t.at + quote, t.at + t.len - quote);
+}
+
+static void add_write(struct reader *x, struct sql_write w)
 {
     struct sql_effects *e = x->effects;
+    w.columns = w.columns == NULL ? "" : w.columns;
+    w.table = w.verb == SQL_SETS_NEW ? w.tables : first_name(x, w.tables);
+    w.column = first_name(x, w.columns);
+    if (sql_rows_have(x->run, DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room)) &&
+        w.table[0] != '\0') {
+        e->at[e->count++] = w;
+    }
+}
+
+/* Reads "a = 1, b = 2" after the token. */
+static void read_assignments(struct reader *x, struct dr_sql_token t, struct sql_write w)
+{
     do {
         const struct dr_sql_token first = next(x, t);
         const struct dr_sql_token sign = skip_to(x, first, "= where");
-        if (*sign.at != '=' ||
-            !sql_rows_have(x->run, DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room))) {
+        if (*sign.at != '=') {
             return;
         }
         t = skip_to(x, sign, ", where returning");
-        a.columns = keep(x, first.at, sign.at);
-        a.value = keep(x, sign.at + 1, t.at);
-        a.is_clock = dr_sql_token_is(next(x, sign), "now current_timestamp localtimestamp "
+        w.columns = keep(x, first.at, sign.at);
+        w.value = keep(x, sign.at + 1, t.at);
+        w.is_clock = dr_sql_token_is(next(x, sign), "now current_timestamp localtimestamp "
                                                     "clock_timestamp utc_timestamp") ||
-                     strstr(a.value, "'now'") != NULL;
-        a.is_count = strstr(a.value, " + 1 ") != NULL || strstr(a.value, " - 1 ") != NULL;
-        e->at[e->count++] = a;
+                     strstr(w.value, "'now'") != NULL;
+        w.is_count = strstr(w.value, " + 1 ") != NULL || strstr(w.value, " - 1 ") != NULL;
+        add_write(x, w);
     } while (*t.at == ',');
 }
 
@@ -111,7 +133,7 @@ static bool reach(struct reader *x, const char *text, unsigned event)
 static void read_update(struct reader *x, const char *tables, struct dr_sql_token set)
 {
     (void)reach(x, tables, DR_SQL_ON_UPDATE);
-    read_assignments(x, set, (struct sql_assignment){.tables = tables});
+    read_assignments(x, set, (struct sql_write){.verb = SQL_UPDATES, .tables = tables});
 }
 
 static void read_code(struct reader *x, const struct piece *p, const char *code)
@@ -119,17 +141,22 @@ static void read_code(struct reader *x, const struct piece *p, const char *code)
     struct dr_sql_token before = {code, 0};
     const char *into = "";
     for (struct dr_sql_token t = next(x, before); t.len > 0; before = t, t = next(x, t)) {
-        if (dr_sql_token_is(t, "into")) {
-            into = keep(x, t.at, skip_to(x, next(x, t), "( values select using set from").at);
-            x->effects->deletes |= dr_sql_token_is(before, "replace merge");
+        if (dr_sql_token_is(t, "into") &&
+            dr_sql_token_is(before, "insert ignore abort replace merge")) {
+            into = keep(x, t.at, skip_to(x, next(x, t), "( values select using set").at);
+            add_write(x, (struct sql_write){.verb = SQL_INSERTS, .tables = into});
+            if (dr_sql_token_is(before, "replace merge")) {
+                add_write(x, (struct sql_write){.verb = SQL_DELETES, .tables = into});
+            }
             (void)reach(x, into, DR_SQL_ON_INSERT);
-        } else if (dr_sql_token_is(before, "delete") && !dr_sql_token_is(t, "on")) {
-            x->effects->deletes = true;
-            (void)reach(x, keep(x, t.at, skip_to(x, t, "where").at), DR_SQL_ON_DELETE);
+        } else if (dr_sql_token_is(before, "delete") && !dr_sql_token_is(t, "on to")) {
+            const char *from = keep(x, t.at, skip_to(x, t, "where").at);
+            add_write(x, (struct sql_write){.verb = SQL_DELETES, .tables = from});
+            (void)reach(x, from, DR_SQL_ON_DELETE);
         } else if (dr_sql_token_is(t, "new") &&
                    dr_sql_token_is(before, "; begin then else loop set")) {
             const char *name = keep(x, p->name, strchr(p->name, '\0'));
-            read_assignments(x, t, (struct sql_assignment){.tables = name, .is_to_new = true});
+            read_assignments(x, t, (struct sql_write){.verb = SQL_SETS_NEW, .tables = name});
         } else if (dr_sql_token_is(t, "call")) {
             x->effects->is_unclear |= !reach(x, keep(x, t.at, skip_to(x, t, "(").at), ON_CALL);
         } else if (dr_sql_token_is(t, "update") && dr_sql_token_is(before, "do key then") &&
@@ -151,26 +178,31 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
         dr_str_addf(&text, "%.*s ", (int)t.len, t.at);
     }
     const char *code = sql_rows_take(x->run, &text); /* without comments */
-    const bool is_unclear =
-        code[0] == '\0' || dr_sql_scan_has_word(x->run->dialect, code, "execute plpy");
+    const enum dr_dialect dialect = x->run->dialect;
     p->is_read = true;
-    x->effects->is_unclear |= is_unclear;
+    x->effects->is_unclear |=
+        code[0] == '\0' || dr_sql_scan_has_word(dialect, code, "execute plpy");
+    x->effects->signals |= dr_sql_scan_has_word(dialect, code, "raise signal notify pg_notify");
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
-    for (; (is_unclear || (p->is_before && (is_own || p->events == ON_CALL))) && *code != '\0';
-         code++) {
-        dr_str_addc(&x->words, (char)(*code == '\'' ? ' ' : *code));
+    for (; *code != '\0'; code++) {
+        const char *byte = *code == '\'' ? " " : code;
+        dr_str_addn(&x->all, byte, 1);
+        dr_str_addn(&x->before, byte, p->is_before && (is_own || p->events == ON_CALL));
     }
 }
 
-static void read_event(struct reader *x, const char *table, unsigned event, struct sql_effects *e)
+/* `table` may be NULL for all tables. */
+static void read_event(struct reader *x, const char *table, unsigned events, struct sql_effects *e)
 {
+    *e = (struct sql_effects){0};
     x->effects = e;
     for (size_t i = 0; i < x->count; i++) {
         x->piece[i].is_reached = x->piece[i].is_read = false;
     }
     for (size_t i = 0; i < x->count; i++) {
-        if ((x->piece[i].events & event) != 0 && strcasecmp(x->piece[i].name, table) == 0) {
+        if ((x->piece[i].events & events) != 0 &&
+            (table == NULL || strcasecmp(x->piece[i].name, table) == 0)) {
             read_piece(x, &x->piece[i], true);
         }
     }
@@ -181,81 +213,46 @@ static void read_event(struct reader *x, const char *table, unsigned event, stru
             i = 0;
         }
     }
-    const char *words = sql_rows_take(x->run, &x->words);
+    const char *before = sql_rows_take(x->run, &x->before);
+    const char *all = sql_rows_take(x->run, &x->all);
+    const char *words = table == NULL ? "" : e->is_unclear ? all : before;
     e->words = keep(x, words, strchr(words, '\0'));
+}
+
+static void find_pieces(struct reader *x, const struct dr_sql_table *t)
+{
+    sql_rows_bind(x->run, x->run->sql->code, SQL_TEXTS(t->schema, t->name));
+    (void)sql_rows_send(x->run, take_piece, x);
 }
 
 const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k)
 {
     const struct dr_sql_table *t = k->table;
-    if (k->triggers.is_read) {
-        return &k->triggers;
-    }
     struct reader x = {.run = r, .arena = t->arena};
-    struct sql_triggers found = {0};
-    if (t->trigger_count > 0) {
-        sql_rows_bind(r, r->sql->code, SQL_TEXTS(t->schema, t->name));
-        (void)sql_rows_send(r, take_piece, &x);
+    if (!k->triggers.is_read) {
+        if (t->trigger_count > 0) {
+            find_pieces(&x, t);
+        }
+        read_event(&x, t->listed_name, DR_SQL_ON_INSERT, &k->triggers.insert);
+        read_event(&x, t->listed_name, DR_SQL_ON_UPDATE, &k->triggers.update);
+        read_event(&x, t->listed_name, DR_SQL_ON_DELETE, &k->triggers.delete);
+        k->triggers.is_read = sql_rows_ok(r);
     }
-    read_event(&x, t->listed_name, DR_SQL_ON_INSERT, &found.insert);
-    read_event(&x, t->listed_name, DR_SQL_ON_UPDATE, &found.update);
-    read_event(&x, t->listed_name, DR_SQL_ON_DELETE, &found.delete);
-    found.is_read = sql_rows_ok(r);
-    k->triggers = found;
     return &k->triggers;
 }
 
-static bool assigns(const struct sql_assignment *a, const char *table, const char *column)
+const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct sql_known *k)
 {
-    return dr_sql_has_name(a->tables, table) && dr_sql_has_name(a->columns, column);
-}
-
-enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column)
-{
-    enum sql_setting found = SQL_LEAVES;
-    for (size_t i = 0; found != SQL_DERIVES && i < e->count; i++) {
-        if (assigns(&e->at[i], table, column)) {
-            found = e->at[i].is_clock ? SQL_STAMPS : SQL_DERIVES;
+    struct reader x = {.run = r, .arena = k->table->arena};
+    if (!k->triggers.is_any_read) {
+        find_pieces(&x, k->table);
+        for (size_t i = 0; i < x.count; i++) { /* these make a new row, and change no old one */
+            if (x.piece[i].is_before && strcasecmp(x.piece[i].name, k->table->name) == 0) {
+                x.piece[i].events &= DR_SQL_ON_UPDATE;
+            }
         }
+        read_event(&x, NULL, DR_SQL_ON_INSERT, &k->triggers.any);
+        k->triggers.is_any_read = sql_rows_ok(r);
     }
-    const bool is_named =
-        e->is_unclear && dr_sql_has_name(e->words, table) && dr_sql_has_name(e->words, column);
-    return found == SQL_LEAVES && is_named ? SQL_DERIVES : found;
-}
-
-bool sql_rows_updates(const struct sql_effects *e, const char *table)
-{
-    bool is_so = false;
-    for (size_t i = 0; !is_so && i < e->count; i++) {
-        is_so = !e->at[i].is_to_new && (table == NULL || dr_sql_has_name(e->at[i].tables, table));
-    }
-    return is_so;
-}
-
-bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column)
-{
-    return dr_sql_has_name(e->words, column) || sql_rows_sets(e, table, column) != SQL_LEAVES;
-}
-
-bool sql_rows_only_adds(const struct sql_effects *e, const char *table)
-{
-    bool is_so = !e->is_unclear && !e->deletes;
-    for (size_t i = 0; is_so && i < e->count; i++) {
-        is_so = e->at[i].is_to_new || e->at[i].is_count || dr_sql_has_name(e->at[i].tables, table);
-    }
-    return is_so;
-}
-
-bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
-                                       const char *column, const char *source)
-{
-    bool is_overwritten = false;
-    for (size_t i = 0; i < e->count; i++) {
-        const struct sql_assignment *a = &e->at[i];
-        if (is_overwritten && assigns(a, table, column) && dr_sql_has_name(a->value, source)) {
-            return true;
-        }
-        is_overwritten |= a->is_to_new && assigns(a, table, source);
-    }
-    return false;
+    return &k->triggers.any;
 }
