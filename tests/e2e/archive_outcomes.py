@@ -101,7 +101,7 @@ def interrupt(db, kind, is_committed=False, columns="id int PRIMARY KEY, due int
         db.fill(f"{name}_to", f"id int PRIMARY KEY, n int, FOREIGN KEY (id) REFERENCES {name} (id)", "n, 0", rows=16)
     db.sql(after.format(name))
     options = {"family": ("--with-children",), "moved": ("--dest", db.url, "--dest-table", f"{name}_old")}
-    point = (("erase.before", "erase.after"), ("archive.put.synced@2", "family.committed"))[kind == "family"]
+    point = (("erase.before", "erase.after"), ("archive.put.synced@3", "family.committed"))[kind == "family"]
     db.purge(name, "due > 0", "--whole-table", "--batch-min", "100", *options.get(kind, ("--allow-no-key",)),
              fault=point[is_committed] + "=kill", code=KILLED)
     assert len(db.rows(name)) == (0 if is_committed else 16)
@@ -132,6 +132,7 @@ def a_row_that_the_application_deleted_after_a_kill_stays_deleted(db):
             db.drover("rollback", "1", "--yes")
             assert contents(db, tables) == expected, (kind, way)
         assert kind != "moved" or not db.rows(tables[0] + "_old")
+        assert "not committed" in db.drover("report", "1"), (kind, way)
 
 
 @case("sqlite", long=ALL)

@@ -406,6 +406,17 @@ def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
     assert site.numbers("SELECT id FROM p") == [1, 2, 3, 4]
 
 
+@case("mariadb")
+def test_a_row_that_a_trigger_adopts_through_a_join_stays(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+             "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1), (9, NULL)")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children")
+    site.each(site.trigger("adopt", "AFTER INSERT", "p", "INSERT INTO c VALUES (5, NEW.id); "
+                           "UPDATE c JOIN p ON p.id = NEW.id SET c.p = p.id + 1 - 1 WHERE c.p IS NULL"))
+    site.drover("rollback", "1", "--yes")
+    assert 9 in site.numbers("SELECT id FROM c")
+
+
 @case("mariadb", long=SERVERS)
 def test_a_triggers_row_that_cannot_be_deleted_stays(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"

@@ -121,6 +121,10 @@ def the_rows_of_one_shard_follow_it(case):
         case.drover.must(undo, op, *YES)
         case.check_rows()
     if case.kind == "sqlite":  # which cannot be gathered
+        op = purge_first_shard(case)
+        case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+        case.create(1, 1, numbers=(1,))
+        must(case.drover.run("rollback", op, *YES)[0] != 0, "the rows went into another table of that name")
         return
     ops, home = [purge_first_shard(case)], case.nodes.all[0].url
     case.drover.must(*purge())

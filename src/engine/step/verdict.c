@@ -47,16 +47,23 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
     const struct dr_archive_known known = {.frames = d->lease->mark.archive_frames,
                                            .bytes = d->lease->mark.archive_bytes};
     struct dr_archive_writer *own = NULL;
-    if (d->writer != NULL) {
-        return dr_archive_put_verdict(d->writer, n, verdict, err);
-    }
-    if (d->env->undo->restore.mode != DR_RESTORE_WRITE || d->lease->origin.op_id != 0) {
+    enum dr_code rc = DR_OK;
+    if (d->writer == NULL &&
+        (d->env->undo->restore.mode != DR_RESTORE_WRITE || d->lease->origin.op_id != 0)) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_archive_open(&d->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &own, err);
+    if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {
+        rc = dr_queue_note(
+            d->env->queue, d->lease->op_id, DR_NOTE_PLAIN,
+            "most rows of an interrupted batch were still there, so it counts as not committed; "
+            "a rollback does not bring back those that were missing",
+            err);
+    }
+    if (rc == DR_OK && d->writer == NULL) {
+        rc = dr_archive_open(&d->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &own, err);
+    }
     if (rc == DR_OK) {
-        rc = dr_archive_put_verdict(own, n, verdict, err);
+        rc = dr_archive_put_verdict(own != NULL ? own : d->writer, n, verdict, err);
     }
     dr_archive_close(own);
     return rc;

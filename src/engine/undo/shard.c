@@ -30,9 +30,9 @@ static bool is_in_place(const json_t *map, const char *name, const char *url)
     return false;
 }
 
-/* Leaves *summary_out NULL if the table has not been gathered since the purge. */
-static enum dr_code find_gathering(struct dr_queue *q, const struct dr_op *purge, const char *table,
-                                   json_t **summary_out, struct dr_err *err)
+/* Finds the last operation of that kind on the table since the purge, or leaves *id_out alone. */
+static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, const char *kind,
+                               const char *table, int64_t *id_out, struct dr_err *err)
 {
     struct dr_op op = {.id = INT64_MAX};
     while (op.id > purge->id) {
@@ -41,9 +41,9 @@ static enum dr_code find_gathering(struct dr_queue *q, const struct dr_op *purge
         if (rc != DR_OK || count == 0) {
             return rc;
         }
-        if (strcmp(op.kind, "table.undistribute") == 0 && strcmp(op.target, table) == 0 &&
-            op.status == DR_O_DONE) {
-            return dr_job_read_summary(q, op.id, summary_out, err);
+        if (strcmp(op.kind, kind) == 0 && strcmp(op.target, table) == 0 && op.status == DR_O_DONE) {
+            *id_out = op.id;
+            break;
         }
     }
     return DR_OK;
@@ -70,10 +70,18 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
 {
     json_t *found = NULL;
     const char *url = NULL;
-    enum dr_code rc = dr_sharded_map(table, &found, err);
+    int64_t id = 0;
+    enum dr_code rc = find_later(q, op, "table.drop", table, &id, err);
+    if (rc != DR_OK || id != 0) { /* a table of that name is another one */
+        return rc;
+    }
+    rc = dr_sharded_map(table, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
-        rc = find_gathering(q, op, table, &found, err);
+        rc = find_later(q, op, "table.undistribute", table, &id, err);
+        if (id != 0) {
+            rc = dr_job_read_summary(q, id, &found, err);
+        }
         url = fact_of(found, "into");
     } else if (rc == DR_OK && !is_in_place(found, purged, op->store_url)) {
         url = json_string_value(json_object_get(found, "front"));

@@ -91,7 +91,9 @@ void dr_sqldb_catalog_end(void)
     {
         if (number_of(memory, "version") != 0 &&
             json_object_set_new(memory, "is_inherited", json_true()) == 0) {
-            json_decref(swap_spare(0, json_incref(memory)));
+            json_incref(memory); /* only one thread at a time may count its references */
+            (void)json_object_iter_set_new(memories, json_object_key_to_iter(url), json_null());
+            json_decref(swap_spare(0, memory));
         }
     }
     json_decref(memories);

@@ -169,8 +169,9 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
     tree.is_doubtful |= r->dialect == DR_SQL_SQLITE && tree.count > children;
     bool is_added = true;
     for (size_t i = 0; i < tree.count; i++) {
-        is_added &= sql_rows_only_adds(&sql_rows_read_triggers(r, t->known)->insert, t->table,
-                                       tree.at[i].table->name);
+        const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;
+        const char *child = tree.at[i].table->name;
+        is_added &= sql_rows_does(e, SQL_INSERTS, child) && sql_rows_only_adds(e, t->table, child);
     }
     if (tree.count == 0 || tree.is_doubtful ||
         !(is_added || (changes >= 0 && read_changes(r) == changes))) {

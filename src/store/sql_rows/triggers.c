@@ -90,6 +90,8 @@ static void add_write(struct reader *x, struct sql_write w)
     w.columns = w.columns == NULL ? "" : w.columns;
     w.table = w.verb == SQL_SETS_NEW ? w.tables : first_name(x, w.tables);
     w.column = first_name(x, w.columns);
+    w.is_count = w.verb == SQL_UPDATES && strcmp(first_name(x, w.value), w.column) == 0 &&
+                 (strstr(w.value, " + 1 ") != NULL || strstr(w.value, " - 1 ") != NULL);
     if (sql_rows_have(x->run, DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room)) &&
         w.table[0] != '\0') {
         e->at[e->count++] = w;
@@ -111,7 +113,6 @@ static void read_assignments(struct reader *x, struct dr_sql_token t, struct sql
         w.is_clock = dr_sql_token_is(next(x, sign), "now current_timestamp localtimestamp "
                                                     "clock_timestamp utc_timestamp") ||
                      strstr(w.value, "'now'") != NULL;
-        w.is_count = strstr(w.value, " + 1 ") != NULL || strstr(w.value, " - 1 ") != NULL;
         add_write(x, w);
     } while (*t.at == ',');
 }
