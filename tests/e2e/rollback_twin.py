@@ -350,6 +350,16 @@ def test_a_triggers_row_gives_way_although_it_touches_and_rebuilds(site):
 
 
 @case("postgres")
+def test_replies_are_not_counted_twice_after_a_plain_purge(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY, up int REFERENCES t, n int); CREATE INDEX ON t (up);"
+             "INSERT INTO t VALUES (1, NULL, 1), (2, 1, 1), (3, 2, 0), (9, NULL, 0)")
+    site.purge("--table", "t", "--where", "id < 9")
+    site.each(site.trigger("up", "AFTER INSERT", "t", "UPDATE t SET n = n + 1 WHERE id = NEW.up"))
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT n FROM t") == [0, 0, 1, 1]
+
+
+@case("postgres")
 def test_a_helper_or_a_built_statement_may_fill_a_new_column(site):
     for op, body in enumerate(["PERFORM widen(NEW.id)", "EXECUTE format('UPDATE %I SET %I = id', 't', 'wide')"], 1):
         site.sql("DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")

@@ -151,7 +151,7 @@ static void add_sibling(struct sql_run *r, struct sql_target *child, const json_
 
 void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
 {
-    if (json_object_size(r->load->earlier) == 0) {
+    if (r->load->restore == NULL || json_object_size(r->load->earlier) == 0) {
         return;
     }
     const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;

@@ -128,7 +128,17 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     if (b->range->mask != NULL) {
         return is_look ? dr_sql_mask_look(b, err) : dr_sql_mask_undo(b, err);
     }
-    return is_look ? dr_sql_look(b->loader, &load, err) : dr_sql_load(b->loader, &load, err);
+    if (is_look) {
+        return dr_sql_look(b->loader, &load, err);
+    }
+    /* The table may refer to itself. */
+    load.earlier =
+        json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
+    load.had_triggers = true;
+    const enum dr_code rc =
+        load.earlier == NULL ? dr_fail_nomem(err) : dr_sql_load(b->loader, &load, err);
+    json_decref(load.earlier);
+    return rc;
 }
 
 /* A dry run has not really written the frames before this one. They hold parents of these rows if
