@@ -166,7 +166,7 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
         first = erase(shop, "email=ann@x", *others)
         shop.db.sql("INSERT INTO notes VALUES (1, 3);")
         erase_finally(shop, "email=ann@x")
-        shop.vault.run("rollback", first, "--yes", code=0 if others else REFUSED)
+        assert shop.states() == ["final", "done"] and roll_back(shop, first) == [2]
         assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], []]
 
 

@@ -176,24 +176,20 @@ static bool has_all_identities(const struct erasure_marks *m, const struct erasu
     return count > 0;
 }
 
-/* An earlier attempt for the same people has them in its archives. A finished list keeps its
- * undo, from which the sieve leaves the person out. */
+/* An earlier attempt for the same people has them in its archives. */
 static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct succession *s = arg;
     struct erasure_marks *other = NULL;
     struct dr_err why = {0};
     uint64_t bytes = 0;
-    if (e->id >= s->marks->stored.record.id || e->is_closed ||
-        (erasure_is_done(e) && (e->people != 1 || json_object_size(s->marks->again) == 0))) {
+    if (e->id >= s->marks->stored.record.id || erasure_is_done(e) || e->is_closed) {
         return DR_OK;
     }
     enum dr_code rc = erasure_marks_add(s->queue, e, false, &other, err);
-    if (rc == DR_OK &&
-        (erasure_is_done(e) ? erasure_marks_complete : has_all_identities)(s->marks, other) &&
-        (erasure_is_done(e)
-             ? dr_erasure_finalize(s->queue, e->op_id, s->by, &why)
-             : dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why)) != DR_OK &&
+    if (rc == DR_OK && has_all_identities(s->marks, other) &&
+        erasure_marks_cover(s->marks, other) &&
+        dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
         why.code != DR_REFUSED) {
         rc = dr_fail(err, why.code, "%s", why.msg);
     }

@@ -392,15 +392,24 @@ enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q
     return rc == DR_OK ? erasure_marks_aim(list, &origin, is_any_out, err) : rc;
 }
 
-/* Both must start at the same table, and agree on every identity that both have. */
+bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier)
+{
+    const json_t *first = json_array_get(earlier->places, 0);
+    const json_t *table = json_object_get(first, "table");
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(first, "store")),
+        .database_id = json_string_value(json_object_get(first, "database_id"))};
+    bool does = false;
+    for (size_t i = 0; !does && i < json_array_size(m->places); i++) {
+        const json_t *place = json_array_get(m->places, i), *own = json_object_get(place, "table");
+        does = (own == table || json_equal(own, table)) && is_nearby(place, &origin);
+    }
+    return does;
+}
+
+/* They must agree on every identity that both have. */
 bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
 {
-    const json_t *own = json_array_get(m->places, 0), *first = json_array_get(earlier->places, 0);
-    const json_t *table = json_object_get(own, "table"),
-                 *first_table = json_object_get(first, "table");
-    const struct erasure_origin origin = {
-        .url = json_string_value(json_object_get(own, "store")),
-        .database_id = json_string_value(json_object_get(own, "database_id"))};
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *ignored = NULL;
     size_t compared = 0, agreed = 0;
@@ -416,5 +425,5 @@ bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_
         agreed += agrees;
     }
     return agreed > 0 && agreed == compared && m->stored.record.id > earlier->stored.record.id &&
-           is_nearby(first, &origin) && (table == first_table || json_equal(table, first_table));
+           erasure_marks_cover(m, earlier);
 }
