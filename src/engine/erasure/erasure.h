@@ -80,12 +80,12 @@ DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
- * that person which is open, done or final, newest first. It may visit a pair twice. */
+ * that person, newest first. It may visit a pair twice. */
+typedef enum dr_code (*dr_erasure_person_visit)(void *arg, size_t person,
+                                                const struct dr_erasure *e, struct dr_err *err);
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
-                                               enum dr_code (*visit)(void *arg, size_t person,
-                                                                     const struct dr_erasure *e,
-                                                                     struct dr_err *err),
-                                               void *arg, struct dr_err *err);
+                                               dr_erasure_person_visit visit, void *arg,
+                                               struct dr_err *err);
 
 /* --- showing ---------------------------------------------------------------------------------- */
 

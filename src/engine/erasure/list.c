@@ -6,7 +6,7 @@
 #include "engine/erasure/erasure_private.h"
 #include "engine/operation/show.h"
 
-enum { WHEN_BYTES = 32, EXPORT_FORMAT = 1 };
+enum { WHEN_BYTES = 32, EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
 
 const char *dr_erasure_state_name(enum dr_erasure_state state)
 {
@@ -50,134 +50,136 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     return j;
 }
 
-struct listing {
-    struct dr_queue *queue;
-    const json_t *identity; /* or NULL */
-    json_t *list;
+/* ---- the erasures of some people ---- */
+
+struct comparison {
+    const json_t *people;
+    dr_erasure_person_visit visit;
+    void *arg;
+    char key[DR_HASH_KEY_BYTES], hash[DR_KEYED_HASH_BYTES];
+    json_t *index;   /* for that key: {IDENTITY: {HASH: [POSITION]}} */
+    json_t *matches; /* by the bytes of a record's id: [POSITION] */
+    bool is_short;
 };
 
-/* Any of the given values must be in the set of its name. */
-static bool has_identity(const struct erasure_marks *m, const json_t *identity)
+static json_t *member_of(json_t *object, const void *key, size_t bytes, json_t *(*create)(void))
 {
-    char hash[DR_KEYED_HASH_BYTES];
-    char number[WHEN_BYTES];
+    if (json_object_getn(object, key, bytes) == NULL) {
+        (void)json_object_setn_new_nocheck(object, key, bytes, create());
+    }
+    return json_object_getn(object, key, bytes);
+}
+
+static bool take_hash(void *arg, const char *value, size_t bytes)
+{
+    struct comparison *c = arg;
+    return erasure_hash(c->key, value, bytes, c->hash) != NULL;
+}
+
+static void index_people(struct comparison *c, const char *key)
+{
     const char *name = NULL;
     json_t *value = NULL;
-    json_object_foreach((json_t *)identity, name, value)
-    {
-        (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
-        const char *text = json_is_string(value) ? json_string_value(value) : number;
-        if (json_object_get(json_object_get(m->sets, name),
-                            erasure_hash(m->stored.key, text, strlen(text), hash)) != NULL) {
-            return true;
+    (void)json_object_clear(c->index);
+    dr_copy_text(c->key, sizeof c->key, key);
+    for (size_t i = 0; i < json_array_size(c->people); i++) {
+        json_object_foreach(json_array_get(c->people, i), name, value)
+        {
+            json_t *set = member_of(c->index, name, strlen(name), json_object);
+            c->is_short |= erasure_json_value(value, take_hash, c) &&
+                           json_array_append_new(member_of(set, c->hash, DIGITS, json_array),
+                                                 json_integer((json_int_t)i)) != 0;
         }
     }
-    return false;
 }
+
+/* Records are kept for ever, so their places are not read, and their sets are not unpacked. */
+static void compare_people(void *arg, int64_t id, const char *key, const char *hashes)
+{
+    struct comparison *c = arg;
+    const char *name = NULL;
+    json_t *set = NULL, *packed = json_loads(hashes, 0, NULL);
+    c->is_short |= packed == NULL;
+    if (strcmp(c->key, key) != 0) {
+        index_people(c, key);
+    }
+    json_object_foreach(c->index, name, set)
+    {
+        const json_t *all = json_object_get(packed, name);
+        for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
+            json_t *people = json_object_getn(set, json_string_value(all) + at, DIGITS);
+            c->is_short |=
+                people != NULL &&
+                json_array_extend(member_of(c->matches, &id, sizeof id, json_array), people) != 0;
+        }
+    }
+    json_decref(packed);
+}
+
+static enum dr_code visit_matches(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct comparison *c = arg;
+    const json_t *people = json_object_getn(c->matches, (const char *)&e->id, sizeof e->id);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(people); i++) {
+        rc = c->visit(c->arg, (size_t)json_integer_value(json_array_get(people, i)), e, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
+                                       dr_erasure_person_visit visit, void *arg, struct dr_err *err)
+{
+    struct comparison c = {.people = people,
+                           .visit = visit,
+                           .arg = arg,
+                           .index = json_object(),
+                           .matches = json_object()};
+    enum dr_code rc = dr_queue_scan_hashes(q, compare_people, &c, err);
+    if (rc == DR_OK && json_object_size(c.matches) > 0) {
+        rc = dr_queue_each_erasure(q, 0, visit_matches, &c, err);
+    }
+    json_decref(c.index);
+    json_decref(c.matches);
+    return c.is_short ? dr_fail_nomem(err) : rc;
+}
+
+/* ---- lists ---- */
+
+struct listing {
+    struct dr_queue *queue;
+    json_t *list;
+    int64_t last_id;
+};
 
 static enum dr_code list_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
-    struct erasure_marks *m = NULL;
-    const enum dr_code rc =
-        l->identity == NULL ? DR_OK : erasure_marks_add(l->queue, e, false, &m, err);
-    if (rc == DR_OK && (m == NULL || has_identity(m, l->identity))) {
+    if (e->id != l->last_id) {
         dr_json_push(&l->list, dr_erasure_json(l->queue, e));
     }
-    erasure_marks_destroy(m);
-    return rc;
+    l->last_id = e->id;
+    return l->list == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code gather(struct listing l, dr_erasure_visit visit, json_t **out,
-                           struct dr_err *err)
+static enum dr_code list_match(void *arg, DR_UNUSED size_t person, const struct dr_erasure *e,
+                               struct dr_err *err)
 {
-    l.list = json_array();
-    const enum dr_code rc = dr_queue_each_erasure(l.queue, 0, visit, &l, err);
-    *out = rc == DR_OK ? json_incref(l.list) : NULL;
-    json_decref(l.list);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return list_erasure(arg, e, err);
 }
 
 enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
                              struct dr_err *err)
 {
-    return gather((struct listing){.queue = q, .identity = identity}, list_erasure, out, err);
-}
-
-struct comparison {
-    struct dr_queue *queue;
-    const json_t *people;
-    enum dr_code (*visit)(void *arg, size_t person, const struct dr_erasure *e, struct dr_err *err);
-    void *arg;
-    char key[DR_HASH_KEY_BYTES];
-    json_t *index; /* for that key: {HASH: [[IDENTITY, POSITION]]} */
-};
-
-static bool index_people(struct comparison *c, const char *key)
-{
-    char hash[DR_KEYED_HASH_BYTES];
-    const char *name = NULL;
-    json_t *value = NULL;
-    bool is_fine = json_object_clear(c->index) == 0;
-    dr_copy_text(c->key, sizeof c->key, key);
-    for (size_t i = 0; i < json_array_size(c->people); i++) {
-        json_object_foreach(json_array_get(c->people, i), name, value)
-        {
-            (void)erasure_hash(key, json_string_value(value), json_string_length(value), hash);
-            if (json_object_get(c->index, hash) == NULL) {
-                (void)json_object_set_new(c->index, hash, json_array());
-            }
-            is_fine &= json_array_append_new(json_object_get(c->index, hash),
-                                             json_pack("[s, I]", name, (json_int_t)i)) == 0;
-        }
-    }
-    return is_fine;
-}
-
-/* Records are kept for ever, so neither their places nor their sets are unpacked. */
-static enum dr_code compare_people(void *arg, const struct dr_erasure *e, struct dr_err *err)
-{
-    enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
-    struct comparison *c = arg;
-    struct dr_erasure_draft d = {0};
-    const char *name = NULL;
-    json_t *all = NULL;
-    if (e->state != DR_ERASURE_OPEN && !erasure_is_done(e)) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_queue_erasure_hashes(c->queue, e->id, &d, err);
-    json_t *packed = rc == DR_OK ? json_loads(d.hashes, 0, NULL) : NULL;
-    if (rc == DR_OK &&
-        (packed == NULL || (strcmp(c->key, d.key) != 0 && !index_people(c, d.key)))) {
-        rc = dr_fail_nomem(err);
-    }
-    json_object_foreach(packed, name, all)
-    {
-        for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
-            const json_t *pairs = json_object_getn(c->index, json_string_value(all) + at, DIGITS);
-            for (size_t i = 0; rc == DR_OK && i < json_array_size(pairs); i++) {
-                const json_t *pair = json_array_get(pairs, i);
-                if (strcmp(json_string_value(json_array_get(pair, 0)), name) == 0) {
-                    rc = c->visit(c->arg, (size_t)json_integer_value(json_array_get(pair, 1)), e,
-                                  err);
-                }
-            }
-        }
-    }
-    json_decref(packed);
-    dr_erasure_draft_fini(&d);
-    return rc;
-}
-
-enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
-                                       enum dr_code (*visit)(void *arg, size_t person,
-                                                             const struct dr_erasure *e,
-                                                             struct dr_err *err),
-                                       void *arg, struct dr_err *err)
-{
-    struct comparison c = {q, people, visit, arg, "", json_object()};
-    const enum dr_code rc = dr_queue_each_erasure(q, 0, compare_people, &c, err);
-    json_decref(c.index);
+    struct listing l = {.queue = q, .list = json_array()};
+    json_t *people = json_pack("[O?]", identity);
+    const enum dr_code rc = people == NULL || l.list == NULL ? dr_fail_nomem(err)
+                            : identity == NULL
+                                ? dr_queue_each_erasure(q, 0, list_erasure, &l, err)
+                                : dr_erasure_each_of_people(q, people, list_match, &l, err);
+    *out = rc == DR_OK ? json_incref(l.list) : NULL;
+    json_decref(l.list);
+    json_decref(people);
     return rc;
 }
 
@@ -204,17 +206,15 @@ static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct
 
 enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
-    json_t *list = NULL;
-    *out = NULL;
+    struct listing l = {.queue = q, .list = json_array()};
     enum dr_code rc = dr_erasure_trace(q, err);
     if (rc == DR_OK) {
-        rc = gather((struct listing){.queue = q}, export_erasure, &list, err);
+        rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    *out = json_pack("{s:i, s:o}", "format", EXPORT_FORMAT, "erasures", list);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    *out =
+        rc == DR_OK ? json_pack("{s:i, s:O}", "format", EXPORT_FORMAT, "erasures", l.list) : NULL;
+    json_decref(l.list);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
 static bool is_hexadecimal(const char *text, size_t unit)
@@ -239,10 +239,9 @@ static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
                     is_hexadecimal(key, 1) && json_is_array(places) && json_is_object(hashes);
     json_object_foreach(hashes, name, all)
     {
-        is_valid =
-            is_valid && (strcmp(name, ERASURE_OTHERS) == 0
-                             ? json_is_object(all)
-                             : is_hexadecimal(json_string_value(all), DR_KEYED_HASH_BYTES - 1));
+        is_valid = is_valid && (strcmp(name, ERASURE_OTHERS) == 0
+                                    ? json_is_object(all)
+                                    : is_hexadecimal(json_string_value(all), DIGITS));
     }
     if (is_valid && out != NULL) {
         out->record = (struct dr_erasure){.people = (uint64_t)n[0],

@@ -59,6 +59,10 @@ void dr_erasure_draft_fini(struct dr_erasure_draft *d);
 /* Fills all but out->record. Release it also after a failure. */
 DR_MUST enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id,
                                              struct dr_erasure_draft *out, struct dr_err *err);
+/* Gives `take` the key and the hashes of every record. It must not use the queue. */
+typedef void (*dr_hashes_take)(void *arg, int64_t id, const char *key, const char *hashes);
+DR_MUST enum dr_code dr_queue_scan_hashes(struct dr_queue *q, dr_hashes_take take, void *arg,
+                                          struct dr_err *err);
 /* Replaces the hashes, if they are still `before`. */
 DR_MUST enum dr_code dr_queue_trace_erasure(struct dr_queue *q, int64_t id, const char *before,
                                             const char *hashes, bool is_complete,

@@ -187,6 +187,33 @@ enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id, struct dr_e
     return rc == DR_OK && (out->places == NULL || out->hashes == NULL) ? dr_fail_nomem(err) : rc;
 }
 
+struct scan {
+    dr_hashes_take take;
+    void *arg;
+    int64_t last_id;
+};
+
+static void take_scanned(struct queue_statement *st, void *arg)
+{
+    struct scan *s = arg;
+    s->last_id = dr_q_number(st, 0);
+    s->take(s->arg, s->last_id, dr_q_text(st, 1), dr_q_text(st, 2));
+}
+
+enum dr_code dr_queue_scan_hashes(struct dr_queue *q, dr_hashes_take take, void *arg,
+                                  struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT id, hash_key, hashes_json FROM erasures WHERE id>?1 ORDER BY id LIMIT ?2";
+    struct scan s = {take, arg, 0};
+    enum dr_code rc = DR_OK;
+    for (int64_t after = -1; rc == DR_OK && after < s.last_id;) {
+        after = s.last_id;
+        rc = dr_q_each(&q->r, take_scanned, &s, err, sql, "ii", after, (int64_t)PAGE_RECORDS);
+    }
+    return rc;
+}
+
 struct trace_work {
     int64_t id;
     const char *before, *hashes;
