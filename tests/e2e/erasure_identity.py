@@ -188,8 +188,20 @@ def a_person_whose_row_is_gone_does_not_share_with_her_earlier_erasure(site):
     the_map["places"]["notes"]["find"] = [{"user_id": "users.id"}, {"email": "email"}]
     shop.map.write_text(json.dumps(the_map))
     erase(shop, "id=9")
+    shop.db.sql("INSERT INTO notes VALUES (2, 9, 'dan@x');")
     erase(shop, "id=9", "email=dan@x")
     assert not ids(shop, "notes")
+
+
+@case("sqlite")
+def a_requested_id_is_followed_without_its_row_unless_that_was_anothers(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 9), (2, 9), (3, 3), (4, 8);")
+    older = purge(shop, "notes", 1)
+    purge(shop, "users", 3)
+    erase(shop, "id=3", "email=dan@x")
+    erase(shop, "id=8", "email=cy@x")
+    erase(shop, "id=9")
+    assert roll_back(shop, older) == [1] and ids(shop, "notes") == [3, 4]
 
 
 @case("sqlite")

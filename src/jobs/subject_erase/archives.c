@@ -242,6 +242,53 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     json_decref(record);
 }
 
+/* If an archive has an item with one of the keys, that item says whose the key was. */
+static void drop_archived(struct subject_search *s, struct dr_queue *q,
+                          const struct subject_site *site, json_t *keys)
+{
+    const char *name =
+        dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
+    json_t *record = subject_archives_record(s, s->archives), *recalled = NULL, *ignored;
+    json_t *rivals = json_pack("{s:o}", name, json_copy(keys)),
+           *rest = json_object_get(rivals, name);
+    bool has_unread = false;
+    const char *key;
+    void *next;
+    if (subject_have(s, rivals != NULL)) {
+        s->rc = dr_erasure_recollect(q, record, NULL, rivals, &recalled, &has_unread, &s->err);
+    }
+    const json_t *own = json_object_get(recalled, name);
+    for (size_t i = 0; i < json_array_size(own); i++) {
+        (void)json_object_del(keys, json_string_value(json_array_get(own, i)));
+    }
+    json_object_foreach_safe(keys, next, key, ignored)
+    {
+        if (has_unread || json_object_get(rest, key) == NULL) {
+            (void)json_object_del(keys, key);
+        }
+    }
+    json_decref(recalled);
+    json_decref(rivals);
+    json_decref(record);
+}
+
+/* The application may have deleted a person's own item, and left those that refer to it. */
+static void follow_absent(struct subject_search *s, struct dr_queue *q)
+{
+    bool is_any = false;
+    for (size_t i = 0; subject_ok(s) && s->known == NULL && i < s->map->place_count; i++) {
+        json_t *keys = subject_find_absent(s, s->site[i]);
+        if (q != NULL && json_object_size(keys) > 0) {
+            drop_archived(s, q, s->site[i], keys);
+        }
+        s->site[i]->absent = keys;
+        is_any |= json_object_size(keys) > 0;
+    }
+    if (subject_ok(s) && is_any) {
+        subject_search_repeat(s);
+    }
+}
+
 void subject_archives_search(struct subject_search *s, struct dr_queue *q,
                              struct subject_archives *a)
 {
@@ -250,6 +297,7 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
     s->rc = q != NULL ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
     if (subject_ok(s)) {
         subject_search_run(s);
+        follow_absent(s, q);
     }
     if (subject_ok(s) && q != NULL) {
         ask_archives(s, q, a);

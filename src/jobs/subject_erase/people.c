@@ -212,23 +212,41 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
     return has_conflict;
 }
 
-/* ---- items that have both a person's key and an identity ---- */
+/* ---- keys without an item ---- */
 
-/* The positions of the people whose key is `key`, as it is known so far. */
-static json_t *find_holders(struct subject_search *s, const struct subject_site *people,
-                            json_t *key)
+json_t *subject_find_absent(struct subject_search *s, const struct subject_site *site)
 {
-    const struct dr_subject_lookup *l = subject_key_lookup(people);
-    json_t *item = json_pack("{s:O}", l->term[0].field, key), *holders = json_array();
-    const json_t *tuple = json_array_get(people->values[l - people->place->lookup].tuples, 0);
-    for (uint32_t i = 1; tuple != NULL && i < l->term_count; i++) { /* "when" */
-        subject_put(s, item, l->term[i].field, json_incref(json_array_get(tuple, i)));
+    const struct dr_subject_lookup *l = subject_key_lookup(site);
+    const json_t *tuples =
+        l != NULL && site->near_misses == 0 ? site->values[l - site->place->lookup].tuples : NULL;
+    json_t *keys = json_array(), *all = json_object(), *absent = json_object();
+    for (size_t i = 0; i < json_array_size(tuples); i++) {
+        json_t *key = json_array_get(json_array_get(tuples, i), 0);
+        json_t *person = json_array_get(subject_values_people(s, site, l, key), 0);
+        if (person != NULL && site->own[json_integer_value(person)] == 0) {
+            subject_put(s, all, json_string_value(key), json_incref(person));
+            subject_push(s, keys, json_incref(key));
+        }
     }
-    (void)subject_values_match(s, people, (uint32_t)(l - people->place->lookup), item, holders);
-    (void)subject_have(s, item != NULL && holders != NULL);
-    json_decref(item);
-    return holders;
+    if (l != NULL && json_array_size(keys) > 0) { /* "when" may hide the item */
+        subject_drop_taken(s, site, l->term[0].field, keys);
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *key = json_string_value(json_array_get(keys, i));
+        subject_put(s, absent, key, json_incref(json_object_get(all, key)));
+    }
+    json_decref(keys);
+    json_decref(all);
+    return absent;
 }
+
+json_t *subject_absent_at(const struct subject_site *site, const char *path)
+{
+    const struct dr_subject_lookup *l = site != NULL ? subject_key_lookup(site) : NULL;
+    return l != NULL && strcasecmp(l->term[0].field, path) == 0 ? site->absent : NULL;
+}
+
+/* ---- items that have both a person's key and an identity ---- */
 
 struct tie {
     const struct subject_site *people;
@@ -253,13 +271,15 @@ static bool has_position(const json_t *list, const json_t *position)
 static void visit_row(struct resolver *r, const struct subject_site *site, struct tie t,
                       tie_visit visit)
 {
-    json_t *holders = t.key != NULL ? find_holders(r->search, t.people, t.key) : json_array();
+    json_t *holders = t.key != NULL ? subject_values_people(r->search, t.people,
+                                                            subject_key_lookup(t.people), t.key)
+                                    : NULL;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         t.lookup = &site->place->lookup[i];
         if (subject_identity_term(t.lookup) == NULL) {
             continue;
         }
-        json_t *all = json_copy(holders);
+        json_t *all = json_is_array(holders) ? json_copy(holders) : json_array();
         (void)subject_values_match(r->search, site, i, t.row, all);
         for (size_t k = 0; subject_have(r->search, all != NULL) && k < json_array_size(all); k++) {
             t.person = (size_t)json_integer_value(json_array_get(all, k));
@@ -269,7 +289,6 @@ static void visit_row(struct resolver *r, const struct subject_site *site, struc
         }
         json_decref(all);
     }
-    json_decref(holders);
 }
 
 /* Reads the site with what is known so far, and forgets it again. */

@@ -76,6 +76,22 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
     json_decref(texts);
 }
 
+/* A key that has found nothing may not be given out yet, and a replay would take its owner. */
+static void add_absent(struct recorder *r, json_t *absent, enum dr_subject_type type)
+{
+    const char *key;
+    json_t *person, *keys = json_array();
+    json_object_foreach(absent, key, person)
+    {
+        const size_t n = (size_t)json_integer_value(person);
+        if (r->search->is_found[n] && json_object_size(json_array_get(r->search->people, n)) > 0) {
+            subject_push(r->search, keys, json_string(key));
+        }
+    }
+    add_values(r, keys, "", type);
+    json_decref(keys);
+}
+
 /* The column of an archived item for a field of the map. */
 static const char *column_of(struct recorder *r, const struct subject_site *site, const char *field)
 {
@@ -103,6 +119,7 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
         add_values(r, json_object_get(s->known, name), "", type);
     }
     if (source != NULL) {
+        add_absent(r, subject_absent_at(source, path), type);
         subject_put(s, gives, column, json_string(name));
     }
     if (source != NULL && json_object_get(s->shared_values, name) != NULL) {

@@ -349,6 +349,7 @@ void subject_search_fini(struct subject_search *s)
         fini_items(site);
         json_decref(site->wanted);
         json_decref(site->asked);
+        json_decref(site->absent);
         dr_free(site->own);
         json_decref(site->claimed);
         json_decref(site->withheld);

@@ -46,6 +46,7 @@ struct subject_site {
     json_t *asked;    /* a person's site: the tuples of each lookup that compares its key, from the
                          request */
     size_t *own;      /* a person's site: for each person, the number of their item from 1, or 0 */
+    json_t *absent;   /* a person's site: {KEY: POSITION} of requested keys that no item has */
     json_t *wanted;   /* as keys: the paths that other places take values from */
     json_t *seen;     /* the items that were read by their ids: the row, or else true */
     json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
@@ -214,6 +215,10 @@ bool subject_values_make(struct subject_search *s, struct subject_site *site);
  * appends their positions to `people`, which may be NULL. */
 bool subject_values_match(struct subject_search *s, const struct subject_site *site,
                           uint32_t lookup, const json_t *item, json_t *people);
+/* The positions of the people with that value in a lookup that has a subject_identity_term.
+ * Borrowed; not a list if there are none. */
+json_t *subject_values_people(struct subject_search *s, const struct subject_site *site,
+                              const struct dr_subject_lookup *l, const json_t *value);
 /* Marks the people whom a key, pattern or prefix of the lookup names. */
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
                               uint32_t lookup, const char *key, size_t bytes);
@@ -228,6 +233,10 @@ void subject_people_resolve(struct subject_search *s);
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
 /* The lookup that compares the key of a person's site with an identity, or NULL. */
 const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
+/* {KEY: POSITION} of the requested keys that no live item of the site has. Release it. */
+json_t *subject_find_absent(struct subject_search *s, const struct subject_site *site);
+/* site->absent if `path` is the site's key, or else NULL. Accepts NULL for `site`. */
+json_t *subject_absent_at(const struct subject_site *site, const char *path);
 /* The field in which the items of a root have the key of an item of `people`, or NULL. */
 const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
                                   const struct subject_site *people);

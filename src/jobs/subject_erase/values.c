@@ -413,6 +413,22 @@ static bool add_recalled(struct maker *m, struct subject_site *source)
     return has_any;
 }
 
+static void add_absent(struct maker *m, const struct subject_site *source)
+{
+    json_t *absent =
+        m->path_count == 1 && !m->site->is_person ? subject_absent_at(source, m->path[0]) : NULL;
+    const char *key;
+    json_t *person;
+    json_object_foreach(absent, key, person)
+    {
+        json_t *item = json_pack("{s:s}", m->path[0], key);
+        m->person = (long)json_integer_value(person);
+        (void)(subject_have(m->search, item != NULL) && add_item(m, item));
+        json_decref(item);
+    }
+    m->person = -1;
+}
+
 /* An empty list is an identity that the person is known not to have. A refused line has none. */
 static bool lacks_identity(const struct maker *m, const json_t *person)
 {
@@ -464,6 +480,7 @@ static void add_items(struct maker *m)
         return;
     }
     if (source != NULL) {
+        add_absent(m, source);
         site->is_searched = add_recalled(m, source) || site->is_searched || source->is_searched;
     } else {
         add_people(m);
@@ -558,6 +575,21 @@ bool subject_values_match(struct subject_search *s, const struct subject_site *s
     const bool is_equal = match_from(s, site, lookup, 0, item, &id, people);
     dr_str_fini(&id);
     return is_equal;
+}
+
+json_t *subject_values_people(struct subject_search *s, const struct subject_site *site,
+                              const struct dr_subject_lookup *l, const json_t *value)
+{
+    const struct subject_values *v = &site->values[l - site->place->lookup];
+    const json_t *tuple = json_array_get(v->tuples, 0); /* for the constants of "when" */
+    struct dr_str id = {0};
+    for (size_t i = 0; i < json_array_size(tuple); i++) {
+        add_to_id(&l->term[i], json_string_value(i == 0 ? value : json_array_get(tuple, i)), &id);
+    }
+    json_t *people =
+        subject_have(s, !id.is_short) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
+    dr_str_fini(&id);
+    return people;
 }
 
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
