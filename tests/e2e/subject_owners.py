@@ -142,3 +142,18 @@ def a_guest_is_somebody_else_and_a_former_address_is_not(s):
     s.subject("erase", "id=1", "--yes")
     s.drover("rollback", "1", "--yes")
     assert s.rows("retorts", columns="id") == ["1", "5"]
+
+
+@case("sqlite")
+def a_row_in_two_places_is_counted_once(s):
+    s.sql("""CREATE TABLE diners (id int PRIMARY KEY, email text); INSERT INTO diners VALUES (1, 'a@d');
+        CREATE TABLE suppers (id int PRIMARY KEY, diner_id int REFERENCES diners, email text);
+        CREATE TABLE courses (id int PRIMARY KEY, supper_id int NOT NULL REFERENCES suppers);
+        INSERT INTO suppers VALUES (1, 1, 'a@d'), (2, 1, NULL), (3, NULL, 'a@d');
+        INSERT INTO courses SELECT id, id FROM suppers;""")
+    s.write_map("""
+      diners: {store: db, find: {email: email}}
+      guest_suppers: {store: db, table: suppers, find: {email: email}}""")
+    assert "7 to delete" in s.subject("erase", "email=a@d", "--dry-run")
+    s.subject("erase", "email=a@d", "--max-items", "6", "--yes", code=REFUSED)
+    assert s.erase_and_undo(["email=a@d", "--max-items", "7"], {"suppers": ""})["deleted"] == 7

@@ -161,11 +161,10 @@ def an_id_is_found_under_the_name_of_a_role_and_after_its_row_is_gone(s):
     s.sql("""CREATE TABLE wp_users (id int PRIMARY KEY); CREATE TABLE wp_usermeta (id int PRIMARY KEY, user_id int);
         CREATE TABLE wp_posts (id int PRIMARY KEY, post_author int, is_owner int, creator_id int);
         CREATE TABLE wp_creators (id int PRIMARY KEY); INSERT INTO wp_users VALUES (1), (3);
-        INSERT INTO wp_usermeta VALUES (1, 1), (2, 2); INSERT INTO wp_posts VALUES (1, 1, 1, 1);""")
+        INSERT INTO wp_usermeta VALUES (1, 1), (2, 2); INSERT INTO wp_posts VALUES (1, 2, 1, 1);""")
     s.write_map("""
       wp_users: {store: db, find: {id: id}}
       wp_usermeta: {store: db, find: {user_id: wp_users.id}}""")
-    facts = s.erase_and_undo(["id=1", "id=2"], {"wp_usermeta": "2"})
+    facts = s.erase_and_undo(["id=1", "id=2"], {"wp_usermeta": ""})
     s.sql("DROP TABLE wp_posts; DROP TABLE wp_usermeta;")
-    assert {key for key in found(facts) if key[0].startswith("wp_")} == {
-        ("wp_posts", "post_author"), ("wp_usermeta", "user_id")}, facts
+    assert {key for key in found(facts) if key[0].startswith("wp_")} == {("wp_posts", "post_author")}, facts

@@ -38,6 +38,7 @@ struct subject_erasure {
     struct subject_step *step; /* in their order */
     size_t step_count, step_room;
     const struct subject_site *uncounted; /* one whose items could not be counted, or NULL */
+    uint64_t overlap;                     /* how often a deleted row is counted by a further site */
     uint64_t cleared;                     /* other rows that lose a reference */
 };
 

@@ -162,7 +162,7 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
         shared += site->shared;
     }
     dr_plan_add_scope(p, "found", "%s to delete, %s to mask and %s to keep",
-                      dr_plan_count_text(p, counts[DR_SUBJECT_DELETE]),
+                      dr_plan_count_text(p, counts[DR_SUBJECT_DELETE] - e->overlap),
                       dr_plan_count_text(p, counts[DR_SUBJECT_MASK]),
                       dr_plan_count_text(p, counts[DR_SUBJECT_KEEP]));
     if (e->cleared > 0) {

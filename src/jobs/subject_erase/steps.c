@@ -228,6 +228,49 @@ static void add_all_steps(struct preparer *p)
     dr_free(is_last);
 }
 
+/* The rows of the site that the job of a later root deletes too. Held rows are in no estimate. */
+static uint64_t count_overlap(const struct subject_search *s, const struct subject_site *site)
+{
+    json_t *both = json_object(), *ignored;
+    const char *id;
+    size_t bytes;
+    for (size_t i = 0;
+         site->table != NULL && site->action == DR_SUBJECT_DELETE && i < s->site_count; i++) {
+        const struct subject_site *other = s->site[i];
+        if (other->table != site->table || other->action != DR_SUBJECT_DELETE ||
+            other->root->index <= site->root->index || site->held + other->held > 0) {
+            continue;
+        }
+        json_object_keylen_foreach(other->seen, id, bytes, ignored)
+        {
+            if (json_object_getn(site->seen, id, bytes) != NULL) {
+                (void)json_object_setn_nocheck(both, id, bytes, json_true());
+            }
+        }
+    }
+    const uint64_t count = json_object_size(both);
+    json_decref(both);
+    return count;
+}
+
+/* Each job was planned as if it ran alone. */
+static void subtract_overlaps(struct subject_erasure *e)
+{
+    for (size_t i = 0; i < e->search.site_count; i++) {
+        const struct subject_site *site = e->search.site[i];
+        uint64_t rest = count_overlap(&e->search, site);
+        e->overlap += rest;
+        for (size_t k = 0; rest > 0 && k < e->step_count; k++) {
+            struct subject_step *step = &e->step[k];
+            if (step->site->root == site->root && step->site->action == DR_SUBJECT_DELETE) {
+                const uint64_t part = rest < step->estimated ? rest : step->estimated;
+                step->estimated -= part;
+                rest -= part;
+            }
+        }
+    }
+}
+
 /* ---- earlier erasures ---- */
 
 /* A command that is typed again after a crash would miss what only the erased items led to. */
@@ -405,6 +448,7 @@ static void prepare(struct preparer *p, bool has_holds)
     if (subject_ok(s)) {
         doubt_forgotten(p);
         add_all_steps(p);
+        subtract_overlaps(p->erasure);
     }
     if (subject_ok(s)) {
         p->request->erasure = record_new_people(p);
