@@ -221,6 +221,20 @@ def people_without_an_address_are_found_from_the_table_of_addresses(site):
 
 
 @case("sqlite")
+def an_unclear_id_is_reviewed_and_an_address_book_has_no_people(site):
+    unclear = ("provider_user_id", "modified_user_id", "uid", "wl_user", "useridfrom", "ship_address_id")
+    with contextlib.closing(sqlite3.connect(f"{site.home}/mail.db")) as db:
+        db.executescript(f"""CREATE TABLE users (id int PRIMARY KEY);
+            CREATE TABLE contacts (id int PRIMARY KEY, user_id int NOT NULL, email text);
+            CREATE TABLE addresses (id int PRIMARY KEY, user_id int);
+            CREATE TABLE orders (id int PRIMARY KEY, user_id int, {" int, ".join(unclear)} int);
+            CREATE TABLE history (id int PRIMARY KEY, order_id int);""")
+    places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:mail.db")["places"]
+    assert places["orders"]["find"] == [{"user_id": "users.id"}] and not places["contacts"]["people"]
+    assert all(f".{name} " in places["users"]["review"] for name in (*unclear, "order_id"))
+
+
+@case("sqlite")
 def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
     with contextlib.closing(sqlite3.connect(f"{site.home}/forum.db")) as db:
         db.executescript("""CREATE TABLE users (id int PRIMARY KEY, email text);

@@ -120,6 +120,11 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     const char *here = s->database[0] != '\0' ? s->database : database_of(s->outline);
     const char *home = p->database != NULL ? p->database : database_of(s->outline);
     json_t *table = table_of(s, p);
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &p->lookup[i];
+        const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
+        set_mark(c->text, draft_column(source, l->term[0].piece[0].text), "is_source", true);
+    }
     if (table != NULL && (p->root == NULL || (!is_marked(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
         json_decref(draft_reach(c->text, s->outline, table, mark_lookups(c, table, p)));

@@ -19,18 +19,36 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column)
             dr_guess_link(table, column) == NULL && has_column_like(table, "content_type ctype"));
 }
 
+/* Such as "order_id" without a foreign key, where the map has orders. A table that looks personal
+ * and is in no map is reported as a whole. */
+static bool is_loose_link(const json_t *tables, const json_t *table, const json_t *column)
+{
+    bool is_so = false;
+    if (strcasestr(name_of(column), "id") == NULL || dr_guess_link(table, column) != NULL) {
+        return false;
+    }
+    for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
+        const json_t *other = json_array_get(tables, i);
+        is_so = is_marked(other, "is_placed") && dr_guess_is_id_of(name_of(column), name_of(other));
+    }
+    json_t *personal =
+        is_so && !is_marked(table, "is_placed") ? draft_personal_columns(table) : NULL;
+    is_so = is_so && json_array_size(personal) == 0 &&
+            !dr_guess_is_id_of(name_of(column), name_of(table));
+    json_decref(personal);
+    return is_so;
+}
+
 const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
                                             const json_t *column)
 {
-    static const struct draft_doubt polymorphic = {"polymorphic",
-                                                   "may refer to a person (polymorphic reference)"},
-                                    address = {"unsearched",
-                                               "holds addresses, but no lookup searches it"},
-                                    role = {"unsearched",
-                                            "may refer to a person, but has no foreign key"},
-                                    key_value = {"key_value",
-                                                 "may hold addresses (key-value rows)"},
-                                    json = {"json", "may hold addresses (JSON)"};
+    static const struct draft_doubt
+        polymorphic = {"polymorphic", "may refer to a person (polymorphic reference)"},
+        address = {"unsearched", "holds addresses, but no lookup searches it"},
+        role = {"unsearched", "may refer to a person, but has no foreign key"},
+        link = {"unsearched", "may refer to a person's row, but has no foreign key"},
+        key_value = {"key_value", "may hold addresses (key-value rows)"},
+        json = {"json", "may hold addresses (JSON)"};
     const bool is_owned = is_marked(table, "is_owned");
     if (is_marked(column, "is_searched") || is_marked(column, "is_excused") ||
         draft_is_ours(table)) {
@@ -41,6 +59,10 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
     }
     if (dr_guess_is_loose_role(json_object_get(outline, "tables"), table, column)) {
         return &role;
+    }
+    if (!is_owned && !is_marked(column, "is_source") &&
+        is_loose_link(json_object_get(outline, "tables"), table, column)) {
+        return &link;
     }
     if (dr_guess_is_email(column)) { /* any other table is reported as a whole */
         return is_marked(table, "is_placed") && !is_owned ? &address : NULL;

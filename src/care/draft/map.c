@@ -67,6 +67,17 @@ static bool is_staff(const json_t *table)
     return table != NULL && is_called(table, "employee staff admin agent");
 }
 
+/* Its rows belong to the user who has noted them, and one address may be in many. */
+static bool is_address_book(const json_t *table)
+{
+    bool has_user = false;
+    for (size_t i = 0; is_called(table, "contact") && i < json_array_size(columns_of(table)); i++) {
+        has_user |=
+            dr_guess_is_plain_reference(table, json_array_get(columns_of(table), i), "user");
+    }
+    return has_user;
+}
+
 static json_t *choose_people(const json_t *tables)
 {
     json_t *best = NULL;
@@ -78,7 +89,7 @@ static json_t *choose_people(const json_t *tables)
                              (has_email && dr_outline_has_word(name_of(t), "account accounts"));
         const size_t score = (2 * signs - is_staff(t)) * DR_OUTLINE_TABLES_MAX +
                              json_array_size(json_object_get(t, "children"));
-        if (signs > 1 && score > best_score && !draft_is_ours(t)) {
+        if (signs > 1 && score > best_score && !is_address_book(t) && !draft_is_ours(t)) {
             best = t;
             best_score = score;
         }
@@ -96,7 +107,8 @@ static void choose_addresses(struct drafter *d, const json_t *tables)
             const char *name = name_of(json_array_get(columns_of(table), k));
             if (d->addresses == NULL &&
                 dr_guess_is_further_address(name_of(table), name_of(email)) &&
-                dr_guess_is_id_of(name, name_of(d->people)) && !dr_guess_is_mention(name)) {
+                dr_guess_is_plain_reference(table, draft_column(table, name), name_of(d->people)) &&
+                !dr_guess_is_mention(name)) {
                 d->addresses = table;
                 d->addresses_key = name;
             }
@@ -310,13 +322,14 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
         }
         if (is_people ? column == own_email(table) : dr_guess_is_email(column)) {
             d->has_email = true;
-        } else if (table == d->people ? has_key && strcmp(name, d->people_key) == 0
-                                      : d->people == NULL && dr_guess_refers_to(column, "user")) {
+        } else if (table == d->people
+                       ? has_key && strcmp(name, d->people_key) == 0
+                       : d->people == NULL && dr_guess_is_plain_reference(table, column, "user")) {
             source = d->id_identity;
             d->has_id = true;
         } else if (!is_people && has_key &&
                    (dr_guess_link(table, column) == NULL || name == d->addresses_key) &&
-                   dr_guess_refers_to(column, name_of(d->people))) {
+                   dr_guess_is_plain_reference(table, column, name_of(d->people))) {
             source = by_key;
         } else {
             continue;
@@ -357,9 +370,10 @@ static void add_place(struct drafter *d, json_t *table)
     struct dr_str terms = {0}, review = {0};
     const bool is_first = d->places.len == 0;
     const bool seems_people = is_staff(table) || dr_guess_holds_people(name_of(table));
-    const bool is_people = table == d->people || (seems_people && own_email(table) != NULL &&
-                                                  !is_marked(table, "is_placed") &&
-                                                  json_object_get(table, "children") != NULL);
+    const bool is_people =
+        table == d->people ||
+        (seems_people && !is_address_book(table) && own_email(table) != NULL &&
+         !is_marked(table, "is_placed") && json_object_get(table, "children") != NULL);
     const bool is_owned = find_terms(d, table, is_people, &terms);
     if (terms.len > 0) {
         json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);

@@ -34,6 +34,7 @@ const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES])
     for (; isalnum((unsigned char)word[length]) && length + 1 < DR_GUESS_WORD_BYTES; length++) {
         buf[length] = (char)tolower((unsigned char)word[length]);
     }
+    length -= length > 4 && memcmp(buf + length - 4, "sses", 4) == 0 ? 2 : 0;
     buf[length - (length > 1 && buf[length - 1] == 's' && buf[length - 2] != 's')] = '\0';
     return strcmp(buf, "people") == 0 ? "person" : buf;
 }
@@ -56,7 +57,7 @@ bool dr_guess_is_id_of(const char *name, const char *table)
 bool dr_guess_is_mention(const char *name)
 {
     return dr_outline_has_word(name, HELPERS "by assigned agent rep reply_to replied_to") ||
-           (dr_outline_has_word(name, "last latest") &&
+           (dr_outline_has_word(name, "last latest modified updated edited") &&
             dr_outline_has_word(name, "user_id poster author"));
 }
 
@@ -86,7 +87,7 @@ bool dr_guess_is_about_value(const char *name)
 bool dr_guess_is_further_address(const char *table, const char *name)
 {
     return strcasecmp(name, "email") == 0 &&
-           (strcasecmp(table, "emails") == 0 ||
+           (strcasecmp(table, "emails") == 0 || strcasecmp(table, "identities") == 0 ||
             dr_outline_has_word(
                 table,
                 "emailaddress email_address email_addresses useremail user_email user_emails"));
@@ -178,11 +179,12 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
     char last[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column);
     bool is_role =
-        is_id_of_role(name) ||
+        is_id_of_role(name) || strcasecmp(name, "uid") == 0 || strstr(name, "userid") != NULL ||
         dr_outline_has_word(
-            name, "assigned_to created_by updated_by modified_by deleted_by approved_by") ||
-        (dr_outline_has_word(dr_guess_singular(name, last), "author owner poster creator") &&
-         dr_outline_has_word(name, last) && !dr_outline_has_word(name, "is has show notify")) ||
+            name,
+            "assigned_to created_by updated_by modified_by deleted_by approved_by usermodified") ||
+        (dr_outline_has_word(dr_guess_singular(name, last), "author owner poster creator user") &&
+         dr_outline_has_word(name, last) && !dr_outline_has_word(name, "is has show notify per")) ||
         (dr_guess_is_mention(name) && dr_guess_is_id_of(name, "user"));
     is_role = is_role && dr_guess_has_class(column, "id number") && is_loose(table, column) &&
               dr_guess_type_column(table, column) == NULL;
@@ -194,17 +196,27 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
     return is_role;
 }
 
+bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, const char *people)
+{
+    char buf[DR_GUESS_WORD_BYTES], own[DR_GUESS_WORD_BYTES];
+    const char *dot = strrchr(name_of(column), '.'); /* in a document */
+    const char *name = dot != NULL && dr_guess_is_id_of(dot, people) ? dot + 1 : name_of(column),
+               *word = dr_guess_singular(people, buf);
+    return dr_guess_refers_to(column, people) &&
+           (strncasecmp(name, word, strlen(word)) == 0 ||
+            strncasecmp(name, people, strlen(people) - 1) == 0 ||
+            dr_outline_has_word(name, OWNERS "from to fk") ||
+            dr_outline_has_word(name, dr_guess_singular(name_of(table), own)));
+}
+
 bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
                                  const char *people)
 {
     char buf[DR_GUESS_WORD_BYTES];
-    const char *name = name_of(column), *word = dr_guess_singular(people, buf);
-    if (strcmp(word, "user") == 0 && dr_guess_is_loose_role(tables, table, column)) {
-        return true;
-    }
-    return dr_guess_link(table, column) == NULL && dr_guess_refers_to(column, people) &&
-           (strncasecmp(name, word, strlen(word)) == 0 ||
-            strncasecmp(name, people, strlen(people)) == 0);
+    return (strcmp(dr_guess_singular(people, buf), "user") == 0 &&
+            dr_guess_is_loose_role(tables, table, column)) ||
+           (dr_guess_link(table, column) == NULL &&
+            dr_guess_is_plain_reference(table, column, people));
 }
 
 bool dr_guess_is_placeholder(const char *text, size_t bytes)

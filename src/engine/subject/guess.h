@@ -39,8 +39,10 @@ bool dr_guess_refers_to(const json_t *column, const char *table);
 /* A number such as "post_author" or "created_by" without a foreign key, unless one of the `tables`
  * has the role's name. */
 bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column);
-/* Whether the column seems to hold ids of `people`, and no foreign key watches over it. A name such
- * as "github_user_id" stands for the ids of another system. */
+/* dr_guess_refers_to, unless a further word leaves open whose id it is: "github_user_id" may be of
+ * another system, and "act_user_id" of somebody who does not own the row. */
+bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, const char *people);
+/* Whether the column seems to hold ids of `people`, and no foreign key watches over it. */
 bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
                                  const char *people);
 /* The entry of the table's "parents" that has the column; or NULL. Accepts NULL. */
