@@ -171,6 +171,52 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
 
 
 @case("sqlite")
+def a_repeated_id_spares_its_next_owner_but_not_the_person(site):
+    shop = open_shop(site)
+    erase(shop, "id=3")
+    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3"):
+        shop.db.sql("INSERT INTO users VALUES (3, 'ann@x');")
+        assert json.loads((shop.vault.data / f"certificates/op-{again()}.json").read_text())["people"] == 1
+    shop.db.sql(DAN)
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", code=REFUSED)
+    erase(shop, "id=3", "email=dan@x")
+
+
+@case("sqlite")
+def a_repeat_with_a_wider_map_filters_older_archives(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3), (2, 1);")
+    older, wide = shop.purge("notes", "id > 0"), shop.map.read_text()
+    narrow = json.loads(wide)
+    del narrow["places"]["notes"]
+    shop.map.write_text(json.dumps(narrow))
+    first = erase(shop, "email=ann@x")
+    shop.map.write_text(wide)
+    erase(shop, "email=ann@x")
+    assert roll_back(shop, older, first) == [1, 0] and ids(shop, "users") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_repeat_through_a_table_of_addresses_changes_nothing(site):
+    shop = open_shop(site, "CREATE TABLE aliases (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
+                           "INSERT INTO aliases SELECT id, id, email FROM users;")
+    shop.map.write_text(json.dumps({"identities": ["email", "id"], "places": {
+        "users": {"store": shop.db.url, "find": [{"id": "id"}, {"id": "aliases.user_id"}]},
+        "aliases": {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}}}))
+    first = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, first) == [0] and ids(shop, "users") == ids(shop, "aliases") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_rollback_lists_a_mention_whose_row_went_with_its_owner(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'by Bob'), (2, 1, NULL, 'by Ann');")
+    ann = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=bob@x")
+    assert shop.json("rollback", ann, "--yes")["items"]["conflicts"] == 1
+    assert (ids(shop, "users"), ids(shop, "posts")) == ([1], [2])
+
+
+@case("sqlite")
 def the_same_id_in_another_database_does_not_end_an_undo(site):
     shop, other = open_shop(site), open_shop(site)
     first = erase(shop, "id=3")

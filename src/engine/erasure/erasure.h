@@ -79,6 +79,9 @@ DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *eras
 DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
+/* Whether the record with that id compares the same columns as each of `places`. */
+DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
+                                           bool *has_out, struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
  * that person, newest first. It may visit a pair twice. */
 typedef enum dr_code (*dr_erasure_person_visit)(void *arg, size_t person,

@@ -392,19 +392,51 @@ enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q
     return rc == DR_OK ? erasure_marks_aim(list, &origin, is_any_out, err) : rc;
 }
 
+/* With `match`, it must also compare those columns, or names with that template. */
+static bool has_place(const json_t *places, const json_t *wanted, json_t *match)
+{
+    const json_t *table = json_object_get(wanted, "table");
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(wanted, "store")),
+        .database_id = json_string_value(json_object_get(wanted, "database_id"))};
+    const char *path = NULL;
+    json_t *template = NULL;
+    bool has = false;
+    for (size_t i = 0; !has && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i), *own = json_object_get(place, "table");
+        has = (own == table || json_equal(own, table)) && is_nearby(place, &origin);
+        json_object_foreach(has ? match : NULL, path, template)
+        {
+            const json_t *compared = json_object_get(json_object_get(place, "match"), path);
+            has &= table != NULL ? compared != NULL : json_equal(compared, template);
+            has &= erasure_place_does(wanted, "keep") || !erasure_place_does(place, "keep");
+        }
+    }
+    return has;
+}
+
+enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
+                                   bool *has_out, struct dr_err *err)
+{
+    struct dr_erasure_draft d = {0};
+    json_t *own = NULL;
+    enum dr_code rc = dr_queue_erasure_hashes(q, id, &d, err);
+    if (rc == DR_OK) {
+        rc = parse_stored(d.places, &own, err);
+    }
+    *has_out = true;
+    for (size_t i = 0; *has_out && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        *has_out = has_place(own, place, json_object_get(place, "match"));
+    }
+    json_decref(own);
+    dr_erasure_draft_fini(&d);
+    return rc;
+}
+
 bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier)
 {
-    const json_t *first = json_array_get(earlier->places, 0);
-    const json_t *table = json_object_get(first, "table");
-    const struct erasure_origin origin = {
-        .url = json_string_value(json_object_get(first, "store")),
-        .database_id = json_string_value(json_object_get(first, "database_id"))};
-    bool does = false;
-    for (size_t i = 0; !does && i < json_array_size(m->places); i++) {
-        const json_t *place = json_array_get(m->places, i), *own = json_object_get(place, "table");
-        does = (own == table || json_equal(own, table)) && is_nearby(place, &origin);
-    }
-    return does;
+    return has_place(m->places, json_array_get(earlier->places, 0), NULL);
 }
 
 /* They must agree on every identity that both have. */

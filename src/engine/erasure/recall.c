@@ -345,7 +345,8 @@ enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_share
     for (const struct erasure_marks *m = r->list; rc == DR_OK && m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if (json_equal(json_object_get(place, "table"), json_object_get(at, "table"))) {
+            if (json_equal(json_object_get(place, "table"), json_object_get(at, "table")) &&
+                (is_shared || erasure_place_does(place, "delete"))) {
                 pick_from(r, m, name_columns(place, json_object_get(at, "columns"), &name),
                           is_shared, values, picked);
                 r->is_short |= name.is_short;

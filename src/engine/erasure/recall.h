@@ -41,7 +41,7 @@ json_t *dr_recall_result(const struct dr_recall *r);
 DR_MUST enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **out,
                                                struct dr_err *err);
 bool dr_recall_is_empty(const struct dr_recall *r); /* accepts NULL */
-/* Adds to `picked` the keys of `values` that the erased people had in some columns; with
+/* Adds to `picked` the keys of `values` that their deleted items had in some columns; with
  * `is_shared`, those that they shared with somebody else. `at` has "store", "database_id" and
  * "table" as a place does, and "columns". Several values are joined by line breaks. */
 DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared,

@@ -23,6 +23,7 @@ struct resolver {
     json_t *led;               /* `given`, with the keys that leads have found */
     struct mismatch *mismatch; /* for each person */
     size_t mismatches;         /* lines whose item has one of their identities with another value */
+    size_t reused; /* lines with nothing but a key that was erased before, and has an item again */
     bool has_learned;
     bool has_conflict, is_new; /* in this round */
 };
@@ -391,20 +392,61 @@ static void find_mismatches(struct resolver *r, const struct subject_site *peopl
     }
 }
 
+/* Whether an erasure that can be undone has deleted an item with this key and other identities. */
+static bool is_newcomer(struct subject_search *s, const struct subject_site *site,
+                        const json_t *row)
+{
+    bool has_key = false, has_other = false, agrees = false;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        json_t *values = json_object(), *erased = json_object();
+        if (subject_identity_term(l) != NULL) {
+            subject_combine(s, row, &l->term[0].field, 1, values);
+            subject_pick_undoable(s, site, &l->term[0].field, 1, false, values, erased);
+            subject_pick_undoable(s, site, &l->term[0].field, 1, true, values, erased);
+        }
+        if (subject_compares_key(site, l)) {
+            has_key |= json_object_size(erased) > 0;
+        } else {
+            has_other |= json_object_size(values) > 0;
+            agrees |= json_object_size(erased) > 0;
+        }
+        json_decref(values);
+        json_decref(erased);
+    }
+    return has_key && has_other && !agrees;
+}
+
+/* A key alone cannot tell a repeated request from that of its next owner. */
+static void check_reused(struct resolver *r, const struct subject_site *site, size_t person)
+{
+    const struct dr_subject_lookup *l = subject_key_lookup(site);
+    const json_t *given = json_array_get(r->given, person);
+    if (l != NULL && site->action == DR_SUBJECT_DELETE && site->own[person] != 0 &&
+        json_object_size(given) == 1 && json_object_get(given, l->term[0].piece[0].text) != NULL) {
+        r->reused++;
+        r->is_refused[person] |=
+            is_newcomer(r->search, site, json_array_get(site->rows, site->own[person] - 1));
+        r->has_conflict |= r->is_refused[person];
+    }
+}
+
 /* The item of a line may have another address, because that has changed. But it is somebody else's
  * if the line also leads to a second item with several identities, or if its id was erased before
  * and may have been given out again. And the address is a guest's if it is in use, but never with
- * this account. Returns whether a line was refused. */
-static bool check_given(struct resolver *r, const struct subject_site *site)
+ * this account. */
+static void check_given(struct resolver *r, const struct subject_site *site)
 {
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
-    bool has_refused = false;
     find_mismatches(r, site);
     for (size_t person = 0; person < count; person++) {
         const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
         size_t items = 0;
         const struct mismatch *m = &r->mismatch[person];
+        if (is_on_record) {
+            check_reused(r, site, person);
+        }
         if (m->identity == NULL || (m->is_own && site->place->lead_count > 0)) {
             continue;
         }
@@ -415,9 +457,8 @@ static bool check_given(struct resolver *r, const struct subject_site *site)
         r->mismatches++;
         r->is_refused[person] =
             r->is_refused[person] || is_on_record || items > 1 || (m->is_used && !m->is_own);
-        has_refused = has_refused || r->is_refused[person];
+        r->has_conflict |= r->is_refused[person];
     }
-    return has_refused;
 }
 
 /* ---- further identities ---- */
@@ -561,7 +602,7 @@ static void begin(struct resolver *r)
         }
     }
     memset(s->is_found, 0, count * sizeof *s->is_found);
-    r->mismatches = 0;
+    r->mismatches = r->reused = 0;
     r->has_learned = false;
 }
 
@@ -612,7 +653,9 @@ static bool run_round(struct resolver *r)
         }
     }
     for (size_t i = 0; subject_ok(s) && !r->has_learned && i < s->map->place_count; i++) {
-        r->has_conflict |= s->site[i]->is_person && check_given(r, s->site[i]);
+        if (s->site[i]->is_person) {
+            check_given(r, s->site[i]);
+        }
     }
     each_lead(r, check_further);
     if (r->has_conflict && r->has_learned && json_object_size(r->doubted) == doubts) {
@@ -641,7 +684,8 @@ static void report(const struct resolver *r)
     }
     if (json_array_size(s->refused) == count) {
         subject_fail(s, DR_REFUSED,
-                     "the identifiers lead to more than one person; use an identity that only one "
+                     "the identifiers lead to more than one person, live or erased; use an "
+                     "identity that only one "
                      "has, give each identifier a request of its own, or give the place \"people: "
                      "false\" if a person has several items there");
     }
@@ -651,6 +695,12 @@ static void report(const struct resolver *r)
                                   "person: %zu; the first is at position %" JSON_INTEGER_FORMAT,
                                   json_array_size(s->refused),
                                   json_integer_value(json_array_get(s->refused, 0))));
+    }
+    if (r->reused > 0) {
+        subject_push(s, s->warnings,
+                     json_sprintf("somebody with this id was erased before, so check that it is "
+                                  "the right person; people for whom that is so: %zu",
+                                  r->reused));
     }
     if (r->mismatches > 0) {
         subject_push(

@@ -212,14 +212,37 @@ static bool has_only_identities(const struct dr_subject_map *map, json_t *values
     return count == json_object_size(values);
 }
 
+/* One of somebody's identities, found by itself elsewhere, is not a further person. */
+static void take_people(struct subject_search *s, struct subject_erasure *e, const json_t *found)
+{
+    json_t *seen = json_object(), *value;
+    const char *name;
+    for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
+        json_t *values = json_array_get(found, n % count);
+        const size_t before = json_object_size(seen);
+        if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(e->map, values)) {
+            continue;
+        }
+        json_object_foreach(values, name, value)
+        {
+            subject_put(s, seen, dr_arena_printf(s->arena, "%s=%s", name, json_string_value(value)),
+                        json_true());
+        }
+        if (n < count || json_object_size(seen) > before) {
+            subject_push(s, e->people, json_incref(values));
+        }
+    }
+    json_decref(seen);
+}
+
 static void take_found(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
     const char *name;
     json_t *value;
+    take_people(s, e, found);
     for (size_t i = 0; i < json_array_size(found); i++) {
         json_t *values = json_array_get(found, i);
         if (has_only_identities(e->map, values)) {
-            subject_push(s, e->people, json_incref(values));
             continue;
         }
         json_object_foreach(values, name, value)

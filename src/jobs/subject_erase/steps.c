@@ -16,7 +16,9 @@
 /* The finished erasures of one person. */
 struct history {
     bool is_undoable, is_final; /* any of them */
-    int64_t last_op;            /* 0 if it was imported */
+    bool is_narrower;           /* the last one lacks a place of this map */
+    int64_t last_id;
+    int64_t last_op; /* 0 if it was imported */
 };
 
 struct preparer {
@@ -281,6 +283,7 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
     struct dr_op op;
     struct history *h = &p->history[person];
     h->last_op = p->is_on_record[person] ? h->last_op : e->op_id;
+    h->last_id = p->is_on_record[person] ? h->last_id : e->id;
     h->is_undoable |= e->state == DR_ERASURE_DONE;
     h->is_final |= e->state == DR_ERASURE_FINAL;
     p->is_on_record[person] = h->is_undoable || h->is_final;
@@ -390,8 +393,29 @@ static void note_again(struct subject_search *s, size_t person, json_t *again)
     }
 }
 
+static void compare_places(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    json_t *record = NULL;
+    int64_t compared = 0;
+    bool has_all = true;
+    for (size_t i = 0; subject_ok(s) && i < json_array_size(s->people); i++) {
+        struct history *h = &p->history[i];
+        if (h->is_undoable && record == NULL) {
+            record = subject_archives_record(s, &p->archives);
+        }
+        if (h->is_undoable && h->last_id != compared && subject_ok(s)) {
+            compared = h->last_id;
+            s->rc = dr_erasure_has_places(p->context->queue, compared,
+                                          json_object_get(record, "places"), &has_all, &s->err);
+        }
+        h->is_narrower = !has_all;
+    }
+    json_decref(record);
+}
+
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
- * its people are not recorded again. */
+ * its people are not recorded again, unless older archives need the further places of its map. */
 static json_t *record_new_people(struct preparer *p)
 {
     struct subject_search *s = p->search;
@@ -405,8 +429,10 @@ static json_t *record_new_people(struct preparer *p)
             (step->site->action != DR_SUBJECT_DELETE || step->site->count == step->site->held);
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
-        const bool is_old = p->history[i].is_undoable && (is_idle || !s->is_found[i]);
-        if (p->history[i].is_undoable && !is_old) {
+        const struct history *h = &p->history[i];
+        const bool has_more = !is_idle && s->is_found[i];
+        const bool is_old = h->is_undoable && !has_more && !h->is_narrower;
+        if (h->is_undoable && has_more) {
             note_again(s, i, again);
         }
         subject_push(s, people, is_old ? json_object() : json_incref(json_array_get(all, i)));
@@ -447,6 +473,7 @@ static void prepare(struct preparer *p, bool has_holds)
     subject_tables_close(s);
     if (subject_ok(s)) {
         doubt_forgotten(p);
+        compare_places(p);
         add_all_steps(p);
         subtract_overlaps(p->erasure);
     }
