@@ -217,6 +217,17 @@ def a_rollback_lists_a_mention_whose_row_went_with_its_owner(site):
 
 
 @case("sqlite")
+def a_rollback_gives_nothing_to_the_next_owner_of_the_id(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (2, 2), (3, 3);")
+        first = erase(shop, "email=ann@x", *others)
+        shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
+        assert roll_back(shop, first) == [1] and ids(shop, "notes") == [2]
+        shop.db.sql("UPDATE users SET id = 4 WHERE id = 3;")
+        assert roll_back(shop, first) == [0] and ids(shop, "notes") == [2, 3]
+
+
+@case("sqlite")
 def the_same_id_in_another_database_does_not_end_an_undo(site):
     shop, other = open_shop(site), open_shop(site)
     first = erase(shop, "id=3")

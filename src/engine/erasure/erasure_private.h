@@ -156,6 +156,14 @@ DR_MUST enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_mark
 /* dr_erasure_trace, even if this process has just done it. */
 DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);
 
+/* ---- release.c ---- */
+
+/* Adds to the list the people whose own item the rollback of a part after `part_id` has not put
+ * back, because its key is taken. Their other items would go to the new owner. */
+DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,
+                                          int64_t part_id, struct erasure_marks **list,
+                                          struct dr_err *err);
+
 /* ---- emptied.c ---- */
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,

@@ -20,7 +20,7 @@ struct sieve {
     struct erasure_origin origin;
     struct erasure_marks *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
-    bool needs_trace;
+    bool needs_trace, is_rollback;
     json_t *mentions; /* in an undo: for dr_restore.mentions, by their place or document */
     bool is_aimed;    /* the rows go to another table */
     bool is_copy;     /* or to another database */
@@ -99,6 +99,9 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
     enum dr_code rc = dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err);
     if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
         rc = spare_own_people(s, err);
+    }
+    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->is_rollback) {
+        rc = erasure_add_stranded(s->queue, &s->own, s->op->id, &s->list, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -413,8 +416,12 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
     }
     rc = dr_queue_op(env->queue, l->op_id, &op, err);
     if (rc == DR_OK) {
-        rc = create((struct sieve){.queue = env->queue, .op = &op, .origin.at = op.created_at}, &s,
-                    err);
+        rc = create((struct sieve){.queue = env->queue,
+                                   .op = &op,
+                                   .origin.at = op.created_at,
+                                   .is_rollback = env->undo->choice == NULL &&
+                                                  env->undo->restore.mode == DR_RESTORE_WRITE},
+                    &s, err);
     }
     if (s != NULL) {
         rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err);
