@@ -166,8 +166,65 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
         first = erase(shop, "email=ann@x", *others)
         shop.db.sql("INSERT INTO notes VALUES (1, 3);")
         erase_finally(shop, "email=ann@x")
-        shop.vault.run("rollback", first, "--yes", code=0 if others else REFUSED)
+        assert shop.states() == ["final", "done"] and roll_back(shop, first) == [2]
         assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], []]
+
+
+@case("sqlite")
+def a_repeated_id_spares_its_next_owner_but_not_the_person(site):
+    shop = open_shop(site)
+    erase(shop, "id=3")
+    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3"):
+        shop.db.sql("INSERT INTO users VALUES (3, 'ann@x');")
+        assert json.loads((shop.vault.data / f"certificates/op-{again()}.json").read_text())["people"] == 1
+    shop.db.sql(DAN)
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", code=REFUSED)
+    erase(shop, "id=3", "email=dan@x")
+
+
+@case("sqlite")
+def a_repeat_with_a_wider_map_filters_older_archives(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3), (2, 1);")
+    older, wide = shop.purge("notes", "id > 0"), shop.map.read_text()
+    narrow = json.loads(wide)
+    del narrow["places"]["notes"]
+    shop.map.write_text(json.dumps(narrow))
+    first = erase(shop, "email=ann@x")
+    shop.map.write_text(wide)
+    erase(shop, "email=ann@x")
+    assert roll_back(shop, older, first) == [1, 0] and ids(shop, "users") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_repeat_through_a_table_of_addresses_changes_nothing(site):
+    shop = open_shop(site, "CREATE TABLE aliases (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
+                           "INSERT INTO aliases SELECT id, id, email FROM users;")
+    shop.map.write_text(json.dumps({"identities": ["email", "id"], "places": {
+        "users": {"store": shop.db.url, "find": [{"id": "id"}, {"id": "aliases.user_id"}]},
+        "aliases": {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}}}))
+    first = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, first) == [0] and ids(shop, "users") == ids(shop, "aliases") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_rollback_lists_a_mention_whose_row_went_with_its_owner(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'by Bob'), (2, 1, NULL, 'by Ann');")
+    ann = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=bob@x")
+    assert shop.json("rollback", ann, "--yes")["items"]["conflicts"] == 1
+    assert (ids(shop, "users"), ids(shop, "posts")) == ([1], [2])
+
+
+@case("sqlite")
+def a_rollback_gives_nothing_to_the_next_owner_of_the_id(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (2, 2), (3, 3);")
+        first = erase(shop, "email=ann@x", *others)
+        shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
+        assert roll_back(shop, first) == [1] and ids(shop, "notes") == [2]
+        shop.db.sql("UPDATE users SET id = 4 WHERE id = 3;")
+        assert roll_back(shop, first) == [0] and ids(shop, "notes") == [2, 3]
 
 
 @case("sqlite")
@@ -188,8 +245,20 @@ def a_person_whose_row_is_gone_does_not_share_with_her_earlier_erasure(site):
     the_map["places"]["notes"]["find"] = [{"user_id": "users.id"}, {"email": "email"}]
     shop.map.write_text(json.dumps(the_map))
     erase(shop, "id=9")
+    shop.db.sql("INSERT INTO notes VALUES (2, 9, 'dan@x');")
     erase(shop, "id=9", "email=dan@x")
     assert not ids(shop, "notes")
+
+
+@case("sqlite")
+def a_requested_id_is_followed_without_its_row_unless_that_was_anothers(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 9), (2, 9), (3, 3), (4, 8);")
+    older = purge(shop, "notes", 1)
+    purge(shop, "users", 3)
+    erase(shop, "id=3", "email=dan@x")
+    erase(shop, "id=8", "email=cy@x")
+    erase(shop, "id=9")
+    assert roll_back(shop, older) == [1] and ids(shop, "notes") == [3, 4]
 
 
 @case("sqlite")

@@ -79,13 +79,16 @@ DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *eras
 DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
+/* Whether the record with that id compares the same columns as each of `places`. */
+DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
+                                           bool *has_out, struct dr_err *err);
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
- * that person which is open, done or final, newest first. It may visit a pair twice. */
+ * that person, newest first. It may visit a pair twice. */
+typedef enum dr_code (*dr_erasure_person_visit)(void *arg, size_t person,
+                                                const struct dr_erasure *e, struct dr_err *err);
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
-                                               enum dr_code (*visit)(void *arg, size_t person,
-                                                                     const struct dr_erasure *e,
-                                                                     struct dr_err *err),
-                                               void *arg, struct dr_err *err);
+                                               dr_erasure_person_visit visit, void *arg,
+                                               struct dr_err *err);
 
 /* --- showing ---------------------------------------------------------------------------------- */
 

@@ -34,6 +34,8 @@ DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasu
                                        bool may_merge, struct erasure_marks **list,
                                        struct dr_err *err);
 void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
+/* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
+bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier);
 /* Whether `m` has erased more of a person of the earlier erasure. */
 bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier);
 /* Marks for a record that is not stored yet. */
@@ -153,6 +155,14 @@ DR_MUST enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_mark
                                          struct dr_err *err);
 /* dr_erasure_trace, even if this process has just done it. */
 DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);
+
+/* ---- release.c ---- */
+
+/* Adds to the list the people whose own item the rollback of a part after `part_id` has not put
+ * back, because its key is taken. Their other items would go to the new owner. */
+DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,
+                                          int64_t part_id, struct erasure_marks **list,
+                                          struct dr_err *err);
 
 /* ---- emptied.c ---- */
 
