@@ -32,7 +32,7 @@ class Site(Database):
     def __init__(self, kind, folder, options=()):
         if kind == "sqlite":
             self.kind, self.dialect, self.folder, self.url = kind, kind, folder, f"sqlite:{folder}"
-            self.shell, self.env = ["sqlite3", "-bail", folder], None
+            self.shell, self.env = ["sqlite3", "-bail", "-cmd", ".timeout 20000", folder], None
         else:
             super().__init__(kind, folder, (BINARY_LOG if kind in INNODB else ()) + options)
         self.data = folder + "-data"
