@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements shard.h from the catalog, and from the "layout" of the plans of the purge and of a
- * later undistribute. */
+ * later undistribute or drop. */
 #include "engine/undo/shard.h"
 
 #include <string.h>
@@ -30,21 +30,26 @@ static bool is_in_place(const json_t *map, const char *name, const char *url)
     return false;
 }
 
-/* Finds the last operation of that kind on the table since the purge, or leaves *id_out alone. */
-static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, const char *kind,
-                               const char *table, int64_t *id_out, struct dr_err *err)
+/* The summary of the last operation on the table since the purge that has this fact, or NULL. */
+static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, const char *fact,
+                               const char *table, json_t **summary_out, struct dr_err *err)
 {
     struct dr_op op = {.id = INT64_MAX};
     while (op.id > purge->id) {
         uint32_t count = 0;
-        const enum dr_code rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
+        enum dr_code rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
         if (rc != DR_OK || count == 0) {
             return rc;
         }
-        if (strcmp(op.kind, kind) == 0 && strcmp(op.target, table) == 0 && op.status == DR_O_DONE) {
-            *id_out = op.id;
-            break;
+        if (strcmp(op.target, table) != 0 || op.status != DR_O_DONE) {
+            continue;
         }
+        rc = dr_job_read_summary(q, op.id, summary_out, err);
+        if (rc != DR_OK || fact_of(*summary_out, fact) != NULL) {
+            return rc;
+        }
+        json_decref(*summary_out);
+        *summary_out = NULL;
     }
     return DR_OK;
 }
@@ -70,18 +75,15 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
 {
     json_t *found = NULL;
     const char *url = NULL;
-    int64_t id = 0;
-    enum dr_code rc = find_later(q, op, "table.drop", table, &id, err);
-    if (rc != DR_OK || id != 0) { /* a table of that name is another one */
+    enum dr_code rc = find_later(q, op, "dropped", table, &found, err);
+    if (rc != DR_OK || found != NULL) { /* a table of that name is another one */
+        json_decref(found);
         return rc;
     }
     rc = dr_sharded_map(table, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
-        rc = find_later(q, op, "table.undistribute", table, &id, err);
-        if (id != 0) {
-            rc = dr_job_read_summary(q, id, &found, err);
-        }
+        rc = find_later(q, op, "into", table, &found, err);
         url = fact_of(found, "into");
     } else if (rc == DR_OK && !is_in_place(found, purged, op->store_url)) {
         url = json_string_value(json_object_get(found, "front"));

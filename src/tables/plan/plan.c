@@ -337,10 +337,13 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
     uint64_t moves = is_move(p) ? dr_place_moves(&p->from, &p->to) : 0;
     p->plan->facts = json_pack("{s:s,s:i,s:I,s:o}", "engine", p->engine, "rf", (int)p->rf,
                                "copies_moved", (json_int_t)moves, "shards", shards);
+    if (p->job->what == DR_TABLE_DROP) { /* this and "into" are for engine/undo/shard.h */
+        dr_json_put(&p->plan->facts, "dropped", json_string(p->job->table));
+    }
     const char *home = dr_record_text(json_object_get(p->plan->extra, "plain"), "node");
     for (uint32_t n = 0; p->job->what == DR_TABLE_UNDISTRIBUTE && n < p->node_count; n++) {
         char url[PATH_MAX];
-        if (strcmp(p->node[n].name, home) == 0) { /* for engine/undo/shard.h */
+        if (strcmp(p->node[n].name, home) == 0) {
             dr_json_put(&p->plan->facts, "into",
                         json_string(dr_url_redact(p->node[n].url, url, sizeof url)));
         }
