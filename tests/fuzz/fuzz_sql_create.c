@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as the declared type of an archived column. In every engine the CREATE TABLE has just
- * the two columns. SQLite runs it, and they have no default and no constraint. */
+ * the two columns, and on MariaDB and MySQL an invisible key. SQLite runs it, and they have no
+ * default and no constraint. */
 #include <sqlite3.h>
 
 #include "fuzz/harness.h"
@@ -25,7 +26,7 @@ static void check_form(enum dr_dialect dialect, const char *sql)
         commas += depth == 1 && *at == ',';
         must(*at != ';' && depth >= 0);
     }
-    must(depth == 0 && lists == 1 && commas == 1);
+    must(depth == 0 && lists == 1 && commas == (dialect == DR_SQL_MARIADB ? 2 : 1));
 }
 
 static void check_on_sqlite(const char *sql)
