@@ -229,7 +229,7 @@ static void test_what_a_trigger_changes_is_repaired_or_taken_back(void **state)
     run("DELETE FROM t");
     stamp_inserts("insert");
     expect("RRR", load(&f, 0));
-    expect("table_triggers:", differed());
+    expect("trigger_effects: table_triggers:", differed());
     assert_int_equal(digest("SELECT * FROM t"), before);
 
     run("DELETE FROM t;; DELETE FROM u");
@@ -248,7 +248,7 @@ static void test_triggers_are_kept_from_firing(void **state)
     stamp_inserts("insert");
     use_connection(admin);
     expect("RR", load(&f, .as = admin));
-    expect("", differed());
+    expect("trigger_effects:", differed());
     assert_int_equal(number("SELECT count(*) FROM u"), 0);
     run_on(admin, "INSERT INTO t VALUES (3, 3)");
     assert_int_equal(number("SELECT count(*) FROM u"), 1);
