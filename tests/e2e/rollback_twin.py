@@ -17,6 +17,7 @@ from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases  # noqa: E4
 
 ZONE = os.environ["TZ"] = "America/New_York"
 REFUSED, BLOCKED = 3, 9
+SEEDS = range(50) if IS_LONG else (0, 1, 2, 3, 39)
 TABLES = ("users", "profiles", "notes")
 TIMES = ["'2024-01-01 22:00:00'", "'2024-07-01 23:30:00'", "'2024-11-03 01:30:00'"]
 # A type, its values, and the types that it may become.
@@ -264,7 +265,7 @@ class Trial:
 @case(*ALL)
 def test_each_row_equals_its_twin(site):
     failures = []
-    for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else range(50 if IS_LONG else 4):
+    for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else SEEDS:
         site.forget()
         trial = Trial(site, seed)
         try:

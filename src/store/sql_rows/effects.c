@@ -79,19 +79,20 @@ bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *
 }
 
 /* A deferred DELETE trigger runs after the parent has been archived. */
-bool sql_rows_only_counts(const struct sql_triggers *all, const struct dr_sql_table *t)
+bool sql_rows_only_counts(const struct sql_triggers *all, const struct sql_target *t)
 {
     const struct sql_effects *e = &all->insert;
     bool counts = false;
     for (size_t i = 0; i < e->count; i++) {
         const struct sql_write *w = &e->at[i];
         const bool is_undone = sql_rows_sets(&all->delete, w->table, w->column) != SQL_LEAVES;
-        if (w->verb == SQL_INSERTS || w->verb == SQL_DELETES || !is_undone) {
+        const bool is_repaired = w->verb == SQL_UPDATES && sql_rows_has_relative(t, w->table);
+        if (w->verb == SQL_INSERTS || w->verb == SQL_DELETES || !(is_undone || is_repaired)) {
             return false;
         }
-        counts |= w->verb == SQL_UPDATES && !w->is_clock;
+        counts |= is_undone && w->verb == SQL_UPDATES && !w->is_clock;
     }
-    return counts && !e->signals && !e->is_unclear && !t->has_deferrable_trigger;
+    return counts && !e->signals && !e->is_unclear && !t->table->has_deferrable_trigger;
 }
 
 static void add_writes(const struct sql_effects *e, const char *table, struct dr_str *out)

@@ -32,8 +32,8 @@ static void study_triggers(struct sql_run *r, struct sql_target *t)
 {
     const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
     struct dr_str written = {0};
-    t->needs_triggers |= sql_rows_only_counts(all, t->table);
     sql_rows_find_relatives(r, t);
+    t->needs_triggers |= sql_rows_only_counts(all, t);
     sql_rows_add_effects(all, t->table->name, &written);
     const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
                                     .table = t->shown,

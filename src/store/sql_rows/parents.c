@@ -173,6 +173,15 @@ void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
     }
 }
 
+bool sql_rows_has_relative(const struct sql_target *t, const char *table)
+{
+    bool has = false;
+    for (size_t i = 0; i < t->relative_count; i++) {
+        has |= dr_sql_has_name(table, t->relative[i].target.table->name);
+    }
+    return has;
+}
+
 /* A row with nothing else to compare could be a new one that was given the same key. */
 bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item)
 {

@@ -265,8 +265,9 @@ bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *
 /* Whether they cannot have moved the application's data into `child` for a new row of `t`. */
 bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *t,
                         const char *child);
-/* Whether the INSERT triggers make up for the DELETE triggers, and do nothing but update. */
-bool sql_rows_only_counts(const struct sql_triggers *all, const struct dr_sql_table *t);
+/* Whether the INSERT triggers make up for the DELETE triggers, and otherwise only update relatives.
+ */
+bool sql_rows_only_counts(const struct sql_triggers *all, const struct sql_target *t);
 /* Lists what the INSERT and DELETE triggers write beyond their own row. */
 void sql_rows_add_effects(const struct sql_triggers *all, const char *table, struct dr_str *out);
 
@@ -415,6 +416,7 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
 struct sql_watch;
 /* Sets t->relative, and perhaps t->needs_triggers. */
 void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t);
+bool sql_rows_has_relative(const struct sql_target *t, const char *table);
 /* Whether the row with the item's key differs only by what the triggers of its children do. */
 bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item);
 /* Before and after the items are written. The second may leave triggers off. */
