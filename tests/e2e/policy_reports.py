@@ -30,7 +30,6 @@ def prepare(site):
     site.fill("other", "id INTEGER PRIMARY KEY", "n", 9000)
     if site.kind == "sqlite":
         site.sql("PRAGMA journal_mode = WAL;")
-        site.shell = [*site.shell[:1], "-cmd", ".timeout 120000", *site.shell[-2:]]
 
 
 def keep_state_in_folder(site):
