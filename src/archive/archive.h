@@ -127,7 +127,8 @@ DR_MUST enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
                                           struct dr_archive_reader **out, struct dr_err *err);
 uint64_t dr_archive_frame_count(const struct dr_archive_reader *r);
 struct dr_archive_frame dr_archive_frame_at(const struct dr_archive_reader *r, uint64_t n);
-void dr_archive_assume_void(struct dr_archive_reader *r, uint64_t n); /* for this reader only */
+/* Gives a verdict for this reader only. */
+void dr_archive_assume(struct dr_archive_reader *r, uint64_t n, enum dr_archive_verdict verdict);
 struct dr_archive_summary dr_archive_summary(const struct dr_archive_reader *r);
 const char *dr_archive_context(const struct dr_archive_reader *r); /* "" if it is lost */
 /* Checks and unpacks frame `n`, with its outcomes. Items are borrowed until the next call or close.

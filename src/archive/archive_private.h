@@ -201,6 +201,7 @@ enum archive_depth { ARCHIVE_BY_HEADER, ARCHIVE_BY_CHECKSUM };
 DR_MUST enum dr_code archive_scan(struct archive_segment *s, const char *context,
                                   enum archive_depth depth, struct dr_err *err);
 void archive_note_damage(struct archive_segment *s, uint64_t offset, uint64_t bytes);
+void archive_set_verdict(struct archive_entry *e, enum dr_archive_verdict verdict);
 /* DR_CORRUPT with a message from the summary. */
 enum dr_code archive_refuse_damage(const struct archive_segment *s, struct dr_err *err);
 

@@ -280,11 +280,9 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
     return DR_OK;
 }
 
-void dr_archive_assume_void(struct dr_archive_reader *r, uint64_t n)
+void dr_archive_assume(struct dr_archive_reader *r, uint64_t n, enum dr_archive_verdict verdict)
 {
-    struct dr_archive_frame *frame = &r->segment.entry[n].frame;
-    frame->verdict = DR_ARCHIVE_VOID;
-    frame->stayed = frame->count;
+    archive_set_verdict(&r->segment.entry[n], verdict);
 }
 
 void dr_archive_read_close(struct dr_archive_reader *r)

@@ -86,6 +86,17 @@ static void count_outcomes(struct dr_archive_frame *frame, const uint8_t *run, u
     }
 }
 
+void archive_set_verdict(struct archive_entry *e, enum dr_archive_verdict verdict)
+{
+    if (verdict == DR_ARCHIVE_VOID) {
+        e->frame.stayed = e->frame.count;
+    } else if (e->frame.verdict == DR_ARCHIVE_VOID) { /* its note becomes a guess */
+        e->is_note_certain = e->frame.has_returned = false;
+        e->frame.stayed = 0;
+    }
+    e->frame.verdict = verdict;
+}
+
 static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_record *record,
                               struct dr_err *err)
 {
@@ -100,7 +111,7 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     if (record->type == ARCHIVE_VERDICT) {
         const bool is_void = w->s->payload.bytes == 1 && *w->s->payload.data == DR_ARCHIVE_VOID &&
                              e->frame.stayed == e->frame.count;
-        e->frame.verdict = is_void ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE;
+        archive_set_verdict(e, is_void ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE);
         return DR_OK;
     }
     e->frame.has_returned = e->is_note_certain && record->type == ARCHIVE_GUESSES;

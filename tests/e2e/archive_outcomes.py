@@ -133,6 +133,22 @@ def a_row_that_the_application_deleted_after_a_kill_stays_deleted(db):
             assert contents(db, tables) == expected, (kind, way)
         assert kind != "moved" or not db.rows(tables[0] + "_old")
         assert "not committed" in db.drover("report", "1"), (kind, way)
+        db.drover("rollback", "1", "--dry-run", "--undo-later")
+        assert contents(db, tables) == expected, (kind, way)
+        db.drover("rollback", "1", "--yes", "--undo-later")
+        assert contents(db, tables).total() == 16 * len(tables), (kind, way)
+
+
+@case("sqlite", long=ALL)
+def a_batch_that_was_wrongly_judged_void_can_come_back(db):
+    for kind, way in itertools.product(("plain", "moved", "family"), ("rollback", "run")):
+        tables = interrupt(db, kind, True)
+        for table, value in zip(reversed(tables), (1, 0)):
+            db.sql(f"INSERT INTO {table} VALUES " + ", ".join(f"({n}, {value})" for n in range(2, 17)) + ";")
+        db.drover(way, "1", "--yes")
+        assert "--undo-later" in db.drover("report", "1"), (kind, way)
+        db.drover("rollback", "1", "--yes", "--undo-later")
+        assert contents(db, tables).total() == 16 * len(tables), (kind, way)
 
 
 @case("sqlite", long=ALL)

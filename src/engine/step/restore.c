@@ -10,6 +10,7 @@
 #include "base/fault.h"
 #include "engine/erasure/sieve.h"
 #include "engine/step/step_private.h"
+#include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
@@ -151,8 +152,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_step_open_reader(run, &run->reader, err);
     }
-    if (rc == DR_OK && choice != NULL) {
-        rc = aim_range(run, err);
+    if (rc == DR_OK) {
+        rc = choice != NULL ? aim_range(run, err)
+                            : dr_step_reopen_frames(run->env, l, run->reader, err);
     }
     if (rc == DR_OK && empties_history(run)) {
         rc = dr_move_begin_undo(run, err);

@@ -3,12 +3,19 @@
  * step's thread. */
 #include "engine/step/verdict.h"
 
+#include "engine/undo/later.h"
+
 /* The application may have inserted a few deleted rows again, exactly as they were. */
 enum { WITNESSES_MIN = 3, SURVIVORS_PER_LOSS = 2 };
 
 static bool has_survived(const struct dr_tally *t)
 {
     return t->witnesses >= WITNESSES_MIN && t->same > SURVIVORS_PER_LOSS * (t->absent + t->changed);
+}
+
+static bool undoes_later(const struct dr_undo *undo)
+{
+    return undo != NULL && json_object_get(undo->restore.fit, DR_LATER_OPTION) != NULL;
 }
 
 /* With a new URL the database may be an older copy. An archive may lack verdicts if it is imported
@@ -19,9 +26,9 @@ static bool can_judge(const struct dr_step_doubt *d)
     const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
     const bool is_restore = undo != NULL && undo->choice != NULL;
     const bool is_peeked = is_restore || (undo != NULL && undo->restore.mode != DR_RESTORE_WRITE);
-    return l->origin.op_id == 0 && dr_archive_summary(d->reader).damaged_bytes == 0 &&
-           (is_restore || !l->has_new_url) && l->mark.undo_position == 0 &&
-           l->undo_round <= (is_peeked ? 1U : 0U);
+    return !undoes_later(undo) && l->origin.op_id == 0 &&
+           dr_archive_summary(d->reader).damaged_bytes == 0 && (is_restore || !l->has_new_url) &&
+           l->mark.undo_position == 0 && l->undo_round <= (is_peeked ? 1U : 0U);
 }
 
 /* A commit may land between the statements of a probe, so a second probe must agree. */
@@ -48,19 +55,21 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
                                            .bytes = d->lease->mark.archive_bytes};
     struct dr_archive_writer *own = NULL;
     enum dr_code rc = DR_OK;
-    if (d->writer == NULL &&
-        (d->env->undo->restore.mode != DR_RESTORE_WRITE || d->lease->origin.op_id != 0)) {
+    if (d->writer == NULL && d->env->undo->restore.mode != DR_RESTORE_WRITE) {
         return DR_OK;
     }
     if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {
         rc = dr_queue_note(
             d->env->queue, d->lease->op_id, DR_NOTE_PLAIN,
             "most rows of an interrupted batch were still there, so it counts as not committed; "
-            "a rollback does not bring back those that were missing",
+            "a rollback brings back those that were missing only with --undo-later",
             err);
     }
     if (rc == DR_OK && d->writer == NULL) {
-        rc = dr_archive_open(&d->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &own, err);
+        rc = dr_archive_open(&d->env->archive, &known,
+                             undoes_later(d->env->undo) ? DR_ARCHIVE_ACCEPT_DAMAGE
+                                                        : DR_ARCHIVE_REFUSE_DAMAGE,
+                             &own, err);
     }
     if (rc == DR_OK) {
         rc = dr_archive_put_verdict(own != NULL ? own : d->writer, n, verdict, err);
@@ -89,16 +98,36 @@ enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *
         if (rc != DR_OK) {
             return rc;
         }
-        rc = verdict == f.verdict ? DR_OK : save_verdict(d, n, verdict, err);
+        rc = verdict == f.verdict || (undo != NULL && d->lease->origin.op_id != 0)
+                 ? DR_OK
+                 : save_verdict(d, n, verdict, err);
         /* An undo goes on with an archive that is damaged, full or read-only. */
         if (rc != DR_OK && (undo == NULL || rc == DR_BUSY || rc == DR_UNREACHABLE)) {
             return rc;
         }
         dr_err_clear(err);
         if (rc == DR_OK && verdict == DR_ARCHIVE_VOID) {
-            dr_archive_assume_void(d->reader, n);
+            dr_archive_assume(d->reader, n, verdict);
         }
         is_last_try = verdict == DR_ARCHIVE_VOID || (is_last_try && f.stayed == f.count);
+    }
+    return DR_OK;
+}
+
+/* The new verdict must be durable first, so that the readers that look for erased people see it. */
+enum dr_code dr_step_reopen_frames(const struct dr_step_env *env, const struct dr_lease *lease,
+                                   struct dr_archive_reader *reader, struct dr_err *err)
+{
+    const struct dr_step_doubt d = {.env = env, .lease = lease, .reader = reader};
+    for (uint64_t n = 0; undoes_later(env->undo) && n < dr_archive_frame_count(reader); n++) {
+        if (dr_archive_frame_at(reader, n).verdict != DR_ARCHIVE_VOID) {
+            continue;
+        }
+        const enum dr_code rc = save_verdict(&d, n, DR_ARCHIVE_UNDECIDABLE, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        dr_archive_assume(reader, n, DR_ARCHIVE_UNDECIDABLE);
     }
     return DR_OK;
 }

@@ -17,5 +17,9 @@ struct dr_step_doubt {
 /* Gives a verdict on each frame in doubt that has a missing row. Call it before any row is put
  * back. The verdicts are durable, except in a dry run. Blocks. */
 DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, struct dr_err *err);
+/* In a rollback that undoes later deletions too, takes back the verdicts that frames are void. */
+DR_MUST enum dr_code dr_step_reopen_frames(const struct dr_step_env *env,
+                                           const struct dr_lease *lease,
+                                           struct dr_archive_reader *reader, struct dr_err *err);
 
 #endif
