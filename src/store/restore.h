@@ -25,7 +25,8 @@
     X(DEFINITION, "definition_differs", MISFIT)     /* an index or option of a dropped table */    \
     X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */        \
     X(LATER, "later_operation", CONFLICT)           /* see engine/undo/later.h */                  \
-    X(LATER_UNKNOWN, "later_unknown", MISFIT)       /* the same, if it may never have been back */
+    X(LATER_UNKNOWN, "later_unknown", MISFIT)       /* the same, if it may never have been back */ \
+    X(TRIGGERED, "trigger_changed", CONFLICT)       /* it is there, but a trigger changed it */
 /* clang-format on */
 enum dr_reject_cause {
 #define X(name, text, fate) DR_REJECT_##name,
@@ -37,7 +38,7 @@ const char *dr_reject_cause_name(enum dr_reject_cause cause);
 enum dr_fate dr_reject_fate(enum dr_reject_cause cause);
 const char *dr_fate_name(enum dr_fate fate);
 
-/* Why an item was not put back. The store holds no altered copy of it. */
+/* Why an item was not put back. The store holds no altered copy of it, unless it is TRIGGERED. */
 struct dr_reject {
     enum dr_reject_cause cause;
     const char *key;    /* JSON text: an object of the key's names and values */

@@ -145,6 +145,11 @@ DR_MUST enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_s
 DR_MUST enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 
+/* Gives each PENDING row's values to the row with its key, inside the caller's transaction. Rejects
+ * it as TRIGGERED if it still differs. The shapes may have only some of the columns. */
+DR_MUST enum dr_code dr_sql_mend(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                                 struct dr_err *err);
+
 /* Deletes one equal row for each PENDING row, inside the caller's transaction, and makes it SAME.
  * Of several it takes the newest, as far as the database can tell. A row that is not there stays
  * PENDING. It compares like dr_sql_look. */

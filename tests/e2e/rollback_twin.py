@@ -5,6 +5,7 @@
 A twin database is never purged, and gets the same migrations, triggers and writes. After a rollback each row equals its
 twin or is listed, and the next INSERT works. With --long, a subscriber or replica must have the same rows."""
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -334,6 +335,63 @@ def test_counters_rise_again_and_do_not_make_a_parent_a_conflict(site):
             site.sql(change)
             site.drover("rollback", str(op), "--yes")
     assert site.content() == before, site.content()
+
+
+def make_posts(site, up, down):
+    """Posts p with totals s and comments c, whose triggers change both by the assignments `up` and `down`."""
+    site.forget()
+    site.each(f"DROP TABLE IF EXISTS {table}" for table in "csp")
+    site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, b int, n int, twice int GENERATED ALWAYS AS (2 * n) STORED);"
+             "CREATE TABLE s (id int PRIMARY KEY, a int, b int, n int, FOREIGN KEY (id) REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE INDEX by_p ON c (p); INSERT INTO p (id, a, n) VALUES (1, 1, 5), (2, 2, 5), (3, 3, 5);"
+             "INSERT INTO s SELECT id, a, b, n FROM p;"
+             "INSERT INTO c VALUES " + ", ".join(f"({n}, {n // 5})" for n in range(5, 20)))
+    for event, row, change in ("INSERT", "NEW", up), ("DELETE", "OLD", down):
+        body = "; ".join(f"UPDATE {table} SET {change} WHERE id = {row}.p" for table in "ps")
+        site.each(site.trigger(f"on_{row}", f"AFTER {event}", "c", body) if change else [])
+
+
+def purge_posts(site, batch="50"):
+    site.purge("--table", "p", "--where", "id < 3", "--with-children", "--allow-triggers", "--batch-min", batch,
+               "--batch-max", batch)
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def test_parents_get_the_values_from_before_the_triggers_ran(site):
+    changes = ("n = n + 2", "n = n - 1"), (None, "n = n - 1, a = NULL")
+    for (up, down), batch in itertools.product(changes, ("50", "2")):
+        make_posts(site, up, down)
+        before = site.content()
+        purge_posts(site, batch)
+        site.drover("restore", "1", "--key", "2", "--yes")
+        assert site.numbers("SELECT n FROM p UNION SELECT n FROM s") == [5], (down, batch)
+        site.start("rollback", "1", "--yes", DROVER_FAULT="family.committed@1=kill").communicate(timeout=600)
+        for _ in range(2):
+            site.drover("rollback", "1", "--yes")
+            assert site.content() == before and not site.listed(), (down, batch, site.content(), site.listed())
+
+
+@case("sqlite", "postgres", long=ALL)
+def test_a_parent_is_not_mended_over_a_gap_or_the_applications_value(site):
+    make_posts(site, "n = n + 1", "n = n - 1")
+    purge_posts(site)
+    site.sql("INSERT INTO c VALUES (5, NULL)")
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT n FROM p") == [4, 5, 5]
+    site.sql("DELETE FROM c WHERE id = 5; UPDATE p SET n = 70 WHERE id = 2")
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT n FROM p WHERE id = 2") == [70]
+
+
+@case("postgres", long=SERVERS)
+def test_a_value_that_a_trigger_keeps_changing_is_listed(site):
+    make_posts(site, "n = n + 1", "n = n - 1")
+    site.each(site.trigger("revise", "BEFORE UPDATE", "p", "SET " * (site.kind in INNODB) + "NEW.a = OLD.a + 1"))
+    purge_posts(site)
+    site.drover("rollback", "1", "--yes")
+    assert [line["cause"] for line in site.listed()] == ["trigger_changed"] * 2, site.listed()
+    assert site.numbers("SELECT n FROM p UNION SELECT count(*) FROM c GROUP BY p") == [5]
 
 
 @case("postgres", "mariadb", long=SERVERS)

@@ -34,6 +34,9 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     if (!what->is_stored) {
         return;
     }
+    if (what->layout->reset == NULL) {
+        family_originals_note(r, what->table, value);
+    }
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
     const void *copy =

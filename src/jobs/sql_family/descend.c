@@ -63,8 +63,7 @@ static void lock_index_entries(struct family_db *db, const struct family_link *l
     }
 }
 
-/* The condition for the children of locked rows. No more of them can arrive after this call. */
-static const char *children_of(struct family_run *r, const struct family_link *l,
+const char *family_children_of(struct family_run *r, const struct family_link *l,
                                const struct family_rows *parents, struct dr_str *buffer)
 {
     if (r->db.sql->engine == DR_SQL_MARIADB && l->is_declared) {
@@ -129,7 +128,7 @@ static void clear_children(struct family_run *r, const struct family_rows *group
             for (const struct family_link *l = g->table->links; l != NULL && is_going(r);
                  l = l->next) {
                 if (l->action == action && !is_in_cycle(l) && !family_link_is_empty(l)) {
-                    clear_link(r, l, children_of(r, l, g, &buffer));
+                    clear_link(r, l, family_children_of(r, l, g, &buffer));
                 }
             }
         }
@@ -193,8 +192,9 @@ static uint64_t find_closure(struct family_run *r, struct family_rows start, uin
         for (const struct family_link *l = level->table->links; l != NULL && c->seen.count <= limit;
              l = l->next) {
             if (is_in_cycle(l)) {
-                add_level(&r->db, c,
-                          lock_rows(r, l->child, children_of(r, l, level, &buffer), limit + 1));
+                add_level(
+                    &r->db, c,
+                    lock_rows(r, l->child, family_children_of(r, l, level, &buffer), limit + 1));
             }
         }
     }

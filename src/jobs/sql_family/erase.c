@@ -91,6 +91,7 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     }
     family_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
     family_set(&r->db, r->db.sql->use_indexes);
+    family_originals_read(r, &locked);
     family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
     family_purge_rows(r, locked);
     family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
@@ -183,6 +184,9 @@ static void erase(struct family_run *r, const struct family_rows *keys,
     }
     erase_families(r, keys);
     bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
+    if (r->stop == FAMILY_GOING || is_part) {
+        family_originals_complete(r);
+    }
     if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {
         commit(r, keys->count, report);
     } else if (family_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {

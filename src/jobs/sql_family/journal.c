@@ -155,6 +155,8 @@ static void release_frame(struct family_run *r)
     json_decref(r->frame.sections);
     json_decref(r->frame.tables);
     json_decref(r->frame.witnesses);
+    json_decref(r->frame.originals.groups);
+    family_counts_clear(&r->frame.originals.by_key);
     json_decref(r->before);
     r->before = NULL;
 }
@@ -216,9 +218,11 @@ static void put_frame(struct family_run *r, json_t *twins)
     struct dr_archive_item alone = {.value = ""};
     struct dr_archive_item *item = f->item_count == 0 ? &alone : f->item;
     json_t *schema = family_frame_schema(r);
-    json_t *manifest = json_pack("{s:O, s:o, s:O, s:I, s:O*, s:b}", "before", r->before, "after",
-                                 family_state_json(r), "witnesses", f->witnesses, "history",
-                                 r->history, "twins", twins, "verdicts", true);
+    json_t *manifest =
+        json_pack("{s:O, s:o, s:O, s:I, s:O*, s:b, s:b, s:O*}", "before", r->before, "after",
+                  family_state_json(r), "witnesses", f->witnesses, "history", r->history, "twins",
+                  twins, "verdicts", true, "triggers",
+                  f->rows > 0 && family_fires_triggers(r->model), "originals", f->originals.groups);
     char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
     char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {

@@ -5,7 +5,7 @@
 
 #include "base/json_build.h"
 
-static bool is_in_key(const struct dr_sql_table *described, uint32_t k)
+bool family_is_in_key(const struct dr_sql_table *described, uint32_t k)
 {
     for (uint32_t i = 0; i < described->key.count; i++) {
         if (described->key.at[i] == k) {
@@ -29,7 +29,7 @@ static bool is_wanted(const struct family_table *t, const struct family_link *re
     for (const struct family_link *l = t->links_up; l != NULL && is_whole; l = l->next_up) {
         is_linked = is_linked || is_in_link(l, c);
     }
-    return is_linked || family_columns_have(&t->key, c) || is_in_key(t->described, k) ||
+    return is_linked || family_columns_have(&t->key, c) || family_is_in_key(t->described, k) ||
            (is_whole && t->described->column[k].is_archived);
 }
 

@@ -233,6 +233,7 @@ uint64_t family_legal_total(const struct family_model *m);
 
 /* ---- layout.c ---- */
 
+bool family_is_in_key(const struct dr_sql_table *described, uint32_t k); /* of archived rows */
 /* Whole rows or only handles; with `reset`, at least the columns of that link. Never NULL. */
 const struct family_layout *family_layout_of(struct family_model *m, struct family_table *t,
                                              const struct family_link *reset, bool is_whole);

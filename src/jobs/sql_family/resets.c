@@ -153,10 +153,11 @@ static uint64_t count_where(const struct undoing *u, const char *rows, const cha
 static struct dr_reject explain(const struct undoing *u, uint64_t updated)
 {
     if (!family_is_refusal(u->db)) {
-        return updated > 0 ? (struct dr_reject){DR_REJECT_ALTERED, NULL,
-                                                "its reference would not be read back equal"}
-                           : (struct dr_reject){DR_REJECT_KEY_TAKEN, NULL,
-                                                "it has changed since its reference was reset"};
+        return updated > 0
+                   ? (struct dr_reject){DR_REJECT_ALTERED, NULL,
+                                        "its reference would not be read back equal"}
+                   : (struct dr_reject){DR_REJECT_KEY_TAKEN, NULL,
+                                        "it has changed or gone since its reference was reset"};
     }
     enum dr_refusal_kind kind = dr_sqldb_refusal(u->db->server).kind;
     (void)family_result(u->db, NULL);
@@ -359,42 +360,22 @@ void family_resets_note(struct family_restorer *x, const struct family_section *
     }
 }
 
-/* The shape without the reset columns. Sets kept[] to the positions of the others. */
-static struct dr_sql_shape narrow_shape(const struct undoing *u, uint32_t *kept)
-{
-    const struct dr_sql_shape *whole = &u->section->shape;
-    struct dr_sql_shape shape = {
-        .schema = whole->schema,
-        .table = whole->table,
-        .column = family_alloc(u->db, whole->column_count, sizeof *shape.column),
-        .key = {whole->key.count, family_alloc(u->db, whole->key.count, sizeof *shape.key.at)}};
-    for (uint32_t k = 0; shape.column != NULL && shape.key.at != NULL && k < whole->column_count;
-         k++) {
-        for (uint32_t i = 0; i < whole->key.count; i++) {
-            shape.key.at[i] = whole->key.at[i] == k ? shape.column_count : shape.key.at[i];
-        }
-        if (!is_reset(u, k) && !whole->column[k].is_generated) {
-            kept[shape.column_count] = k;
-            shape.column[shape.column_count++] = whole->column[k];
-        }
-    }
-    return shape;
-}
-
 static void look_without_references(const struct undoing *u, struct dr_sql_row **row, size_t count)
 {
-    uint32_t *kept = family_alloc(u->db, u->section->shape.column_count, sizeof *kept);
+    const struct dr_sql_shape *whole = &u->section->shape;
+    struct dr_sql_columns kept = {.at = family_alloc(u->db, whole->column_count, sizeof *kept.at)};
     struct dr_sql_row *narrow = family_alloc(u->db, count, sizeof *narrow);
-    if (kept == NULL || narrow == NULL) {
+    if (kept.at == NULL || narrow == NULL) {
         return;
     }
-    const struct dr_sql_shape shape = narrow_shape(u, kept);
-    for (size_t i = 0; i < count; i++) {
-        struct dr_value *value = family_alloc(u->db, shape.column_count, sizeof *value);
-        for (uint32_t k = 0; value != NULL && k < shape.column_count; k++) {
-            value[k] = row[i]->value[kept[k]];
+    for (uint32_t k = 0; k < whole->column_count; k++) {
+        if (!is_reset(u, k) && !whole->column[k].is_generated) {
+            kept.at[kept.count++] = k;
         }
-        narrow[i].value = value;
+    }
+    const struct dr_sql_shape shape = family_shape_narrow(u->db, whole, &kept);
+    for (size_t i = 0; i < count; i++) {
+        narrow[i].value = family_row_narrow(u->db, row[i]->value, &kept);
     }
     family_look(u->restorer, &(struct dr_sql_part){&shape, narrow, count});
     for (size_t i = 0; i < count; i++) {

@@ -16,8 +16,9 @@ void family_restorer_init(struct family_restorer *x, struct family_db *db,
 
 void family_restorer_fini(struct family_restorer *x)
 {
-    struct family_counts *const sets[] = {&x->lost,       &x->present, &x->missing,     &x->assumed,
-                                          &x->reset_rows, &x->twins,   &x->family_twins};
+    struct family_counts *const sets[] = {&x->lost,         &x->present,    &x->missing,
+                                          &x->assumed,      &x->reset_rows, &x->twins,
+                                          &x->family_twins, &x->awaited};
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
         family_counts_clear(sets[i]);
     }

@@ -45,7 +45,7 @@ struct family_restorer {
     const char *schema;       /* replaces the archived ones, unless it is NULL */
     json_t *purged, *earlier; /* see dr_sql_load; NULL in a rehearsal */
     bool had_triggers;
-    /* Is told each row that stays out. `marks` is borrowed; it has what the row added to `lost`. */
+    /* Is told each row that stays out. `marks`, if not NULL, has what the row added to `lost`. */
     void (*list)(void *arg, const struct family_section *s, const struct dr_reject *reject,
                  json_t *marks);
     void *arg;
@@ -65,6 +65,11 @@ struct family_restorer {
     json_t *reset_columns;
     /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
     struct family_counts twins, family_twins;
+    /* The original values in the frame at hand, and its missing rows by parent; see mend.c. */
+    struct family_patch *patch;
+    size_t patch_count;
+    struct family_counts awaited;
+    uint64_t awaited_rows;
 };
 
 /* ---- sections.c ---- */
@@ -78,6 +83,11 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
 /* The position of a column, or shape->column_count. */
 uint32_t family_shape_find(const struct family_db *db, const struct dr_sql_shape *shape,
                            const char *name);
+/* Some of the columns, among them those of the key. */
+struct dr_sql_shape family_shape_narrow(struct family_db *db, const struct dr_sql_shape *whole,
+                                        const struct dr_sql_columns *kept);
+const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_value *whole,
+                                         const struct dr_sql_columns *kept);
 /* Today's table and columns. Valid until the loader's next call. */
 struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_shape *shape);
 /* Finds out which rows of a section are there, and writes nothing. */
@@ -130,6 +140,14 @@ void family_resets_undo(struct family_restorer *x, struct family_section *s);
 void family_resets_note(struct family_restorer *x, const struct family_section *s);
 /* Finds those deleted rows that are back, and have their references back as well. */
 void family_resets_find_restored(struct family_restorer *x, struct family_section *s);
+
+/* ---- mend.c ---- */
+
+/* Before family_restore, with all rows of the frame and its "originals", which may be NULL. */
+void family_mend_begin(struct family_restorer *x, const json_t *groups,
+                       const struct family_sections *all);
+/* After it and the deferred triggers, with the rows that it was given. */
+void family_mend(struct family_restorer *x, const struct family_sections *all);
 
 /* ---- restore.c ---- */
 

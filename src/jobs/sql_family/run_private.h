@@ -25,6 +25,15 @@ struct family_state {
     json_t *deleted, *changed; /* counts by table */
 };
 
+/* Rows as they were when the transaction began; see originals.c. */
+struct family_originals {
+    struct family_original *at;
+    size_t count, room;
+    uint64_t bytes;
+    struct family_counts by_key; /* 1 + the position in `at` */
+    json_t *groups;              /* for the manifest, or NULL */
+};
+
 /* What the open transaction has done. */
 struct family_frame {
     struct dr_archive_item *item;
@@ -33,6 +42,7 @@ struct family_frame {
     json_t *sections;  /* which items belong to which table */
     json_t *witnesses; /* [query, count after the commit] */
     json_t *tables;    /* the entries that the sections refer to */
+    struct family_originals originals;
 };
 
 /* A frame of the journal, as it is read. */
@@ -158,6 +168,16 @@ bool family_witness_says_committed(struct family_db *db, const json_t *witnesses
 void family_witness_judge(struct family_run *r);
 bool family_witness_has_voided(const struct family_run *r, uint64_t n);
 
+/* ---- originals.c ---- */
+
+bool family_fires_triggers(const struct family_model *m); /* during the purge */
+/* Call it with the locked chosen rows, before anything is deleted. */
+void family_originals_read(struct family_run *r, const struct family_rows *roots);
+/* Takes a deleted row that is about to become the frame's next item. */
+void family_originals_note(struct family_run *r, const struct family_table *t,
+                           const struct dr_value *value);
+void family_originals_complete(struct family_run *r); /* after all changes */
+
 /* ---- keys.c ---- */
 
 void family_collect(struct family_run *r);
@@ -203,6 +223,9 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
 
 /* ---- descend.c: these go on until they are done or r->stop is set ---- */
 
+/* The condition for the children of locked rows. No more of them can arrive after this call. */
+const char *family_children_of(struct family_run *r, const struct family_link *l,
+                               const struct family_rows *parents, struct dr_str *buffer);
 void family_purge_rows(struct family_run *r, struct family_rows locked);
 void family_purge_where(struct family_run *r, struct family_table *t, const char *condition);
 void family_follow(struct family_run *r, const struct family_link *l, const char *condition);

@@ -83,6 +83,32 @@ uint32_t family_shape_find(const struct family_db *db, const struct dr_sql_shape
     return i;
 }
 
+struct dr_sql_shape family_shape_narrow(struct family_db *db, const struct dr_sql_shape *whole,
+                                        const struct dr_sql_columns *kept)
+{
+    struct dr_sql_shape shape = *whole;
+    shape.column_count = kept->count;
+    shape.column = family_alloc(db, kept->count, sizeof *shape.column);
+    shape.key.at = family_alloc(db, whole->key.count, sizeof *shape.key.at);
+    for (uint32_t k = 0; shape.column != NULL && shape.key.at != NULL && k < kept->count; k++) {
+        shape.column[k] = whole->column[kept->at[k]];
+        for (uint32_t i = 0; i < whole->key.count; i++) {
+            shape.key.at[i] = whole->key.at[i] == kept->at[k] ? k : shape.key.at[i];
+        }
+    }
+    return shape;
+}
+
+const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_value *whole,
+                                         const struct dr_sql_columns *kept)
+{
+    struct dr_value *value = family_alloc(db, kept->count, sizeof *value);
+    for (uint32_t k = 0; value != NULL && k < kept->count; k++) {
+        value[k] = whole[kept->at[k]];
+    }
+    return value;
+}
+
 struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_shape *shape)
 {
     struct family_db *db = x->db;

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
+#include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 
 enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50 };
@@ -36,7 +37,7 @@ static void list_row(void *arg, const struct family_section *s, const struct dr_
 {
     struct family_run *r = arg;
     json_t *more = s->reset != NULL ? json_pack("{s:b}", "reference", true)
-                                    : json_pack("{s:O}", "hashes", marks);
+                                    : json_pack("{s:O*}", "hashes", marks);
     if (family_have(&r->db, more != NULL)) {
         dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
     }
@@ -353,6 +354,21 @@ static void commit(struct family_run *r)
     }
 }
 
+/* Sets *awaiting_out to the result of family_choose_rows. */
+static struct family_sections restore_chosen(struct family_run *r, const struct family_entry *e,
+                                             uint64_t *awaiting_out)
+{
+    struct family_restorer *x = &r->restorer;
+    struct family_sections all = family_frame_sections(r, e);
+    const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
+    x->had_triggers = family_flag(r->job, "allow_triggers") &&
+                      !json_is_false(json_object_get(e->manifest, "triggers"));
+    family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
+    *awaiting_out = family_choose_rows(r, e, &all);
+    family_restore(x, &all);
+    return all;
+}
+
 /* Deferred triggers are asked at the end of the frame, since they may need a whole family. If one
  * objects, the frame is done again with each row checked at once, so that the others come back. */
 static struct family_sections restore_checked(struct family_run *r, const struct family_entry *e)
@@ -362,12 +378,11 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     const struct family_walk before = r->walk;
     const size_t listed_bytes = lines->len;
     bool may_defer = db->sql->engine == DR_SQL_POSTGRES;
-    struct family_sections all = family_frame_sections(r, e);
-    const uint64_t awaiting = family_choose_rows(r, e, &all);
+    uint64_t awaiting = 0;
+    family_set(db, may_defer ? "SAVEPOINT frame" : NULL);
+    struct family_sections all = restore_chosen(r, e, &awaiting);
     r->walk.undone += r->restorer.is_void ? 0 : awaiting;
     r->walk.written += awaiting;
-    family_set(db, may_defer ? "SAVEPOINT frame" : NULL);
-    family_restore(&r->restorer, &all);
     if (!may_defer || !family_ok(db)) {
         return all;
     }
@@ -385,9 +400,8 @@ static struct family_sections restore_checked(struct family_run *r, const struct
         lines->len = listed_bytes;
         lines->data[listed_bytes] = '\0';
     }
-    all = sections_of(r, e);
     r->restorer.checks_at_once = true;
-    family_restore(&r->restorer, &all);
+    all = restore_chosen(r, e, &awaiting);
     r->restorer.checks_at_once = false;
     family_exec(db, "RELEASE SAVEPOINT frame");
     return all;
@@ -405,6 +419,7 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
         *e = family_journal_read(r, n);
     }
     struct family_sections all = restore_checked(r, e);
+    family_mend(&r->restorer, &all);
     if (is_writing(r)) {
         commit(r);
     }
@@ -503,7 +518,6 @@ void family_undo_open(struct family_run *r)
     family_restorer_init(&r->restorer, db, &r->env->undo->restore);
     r->restorer.list = list_row;
     r->restorer.arg = r;
-    r->restorer.had_triggers = family_flag(r->job, "allow_triggers");
     r->restorer.earlier = json_object();
     family_have(db, r->restorer.earlier != NULL);
     if (family_ok(db) && is_writing(r) && !is_restore) {
@@ -512,6 +526,9 @@ void family_undo_open(struct family_run *r)
     bool has_end = family_journal_inspect(r);
     if (is_comparing && !is_restore) {
         return;
+    }
+    if (family_ok(db)) {
+        db->rc = dr_step_reopen_frames(r->env, r->lease, r->reader, &db->err);
     }
     if (has_end && !r->state.is_undo && !is_restore && m->undo_position == 0) {
         begin_first_round(r, family_journal_is_last_void(r));

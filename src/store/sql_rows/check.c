@@ -194,6 +194,25 @@ void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, str
     }
 }
 
+void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_try)
+{
+    const struct sql_list items = sql_rows_select(r, t, SQL_TODO);
+    sql_rows_scan_and_repair(r, t, items);
+    for (size_t i = 0; is_last_try && sql_rows_ok(r) && i < items.count; i++) {
+        struct sql_item *item = items.at[i];
+        bool can_repair = false;
+        const struct sql_pair *p =
+            item->found == 0 && item->differs != NULL ? find_culprit(item, &can_repair) : NULL;
+        if (p != NULL) {
+            sql_rows_reject(item, DR_REJECT_TRIGGERED,
+                            sql_rows_format(r,
+                                            "it is in the table, but a trigger has changed %s, and "
+                                            "the old value cannot be set again",
+                                            p->to->name));
+        }
+    }
+}
+
 /* The row was not found, so something has changed its identity, or has dropped or hidden it. */
 static void reject_unseen(struct sql_run *r, struct sql_item *item)
 {

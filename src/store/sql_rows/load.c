@@ -13,7 +13,7 @@
 
 enum { RETRIES_MAX = 8 };
 
-enum purpose { TO_WRITE, TO_LOOK, TO_REMOVE };
+enum purpose { TO_WRITE, TO_LOOK, TO_REMOVE, TO_MEND };
 
 /* False at the end of the targets, and after a failure. */
 static bool is_target(const struct sql_run *r, const struct sql_target *t)
@@ -304,6 +304,22 @@ static void remove_all(struct sql_run *r)
     }
 }
 
+/* An UPDATE may fire a trigger that changes a row which was mended before it. */
+static void mend_all(struct sql_run *r)
+{
+    sql_rows_mute(r, r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    for (int pass = 0; pass < 2; pass++) {
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            t->fires = true;
+            if (t->obstacle == NULL && t->key.count > 0 &&
+                (t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE)) {
+                sql_rows_mend(r, t, pass > 0);
+            }
+        }
+    }
+    sql_rows_mute(r, false);
+}
+
 /* ---- results ---- */
 
 /* Format 1 names no key, so today's stands in for it. */
@@ -414,6 +430,8 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
         prepare_items(r);
         if (purpose == TO_REMOVE) {
             remove_all(r);
+        } else if (purpose == TO_MEND) {
+            mend_all(r);
         } else {
             look_all(r, mutes || !is_writing);
         }
@@ -437,6 +455,12 @@ enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load 
                          struct dr_err *err)
 {
     return run_load(loader, load, TO_LOOK, err);
+}
+
+enum dr_code dr_sql_mend(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, TO_MEND, err);
 }
 
 enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr_sql_load *load,

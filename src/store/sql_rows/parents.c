@@ -193,8 +193,8 @@ bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item)
     uint32_t equal = 0;
     for (uint32_t k = 0; k < t->compared.count; k++) {
         const struct dr_sql_column *c = t->pair[t->compared.at[k]].to;
-        const bool is_touched =
-            c->is_stamped || sql_rows_sets(e, t->table->name, c->name) != SQL_LEAVES;
+        const bool is_touched = c->is_stamped || c->is_generated ||
+                                sql_rows_sets(e, t->table->name, c->name) != SQL_LEAVES;
         if (!is_touched && item->differs[t->compared.at[k]]) {
             return false;
         }

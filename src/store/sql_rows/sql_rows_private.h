@@ -242,7 +242,7 @@ struct sql_effects {
 
 struct sql_triggers {
     struct sql_effects insert, update, delete;
-    struct sql_effects any; /* of an INSERT into any table */
+    struct sql_effects any; /* of an INSERT or DELETE in any table */
     bool is_read, is_any_read;
 };
 
@@ -380,6 +380,8 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t);
 void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item);
 /* Like sql_rows_scan, after putting back what triggers have changed, as far as that is possible. */
 void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items);
+/* The same for the items that are to do. The last try rejects those that still differ. */
+void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_try);
 /* Reads the written items back, and repairs them if it can. Rejects the others, and returns how
  * many they are. In a table with transactions their copies are still there. */
 size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);

@@ -142,8 +142,11 @@ static void read_code(struct reader *x, const struct piece *p, const char *code)
     struct dr_sql_token before = {code, 0};
     const char *into = "";
     for (struct dr_sql_token t = next(x, before); t.len > 0; before = t, t = next(x, t)) {
-        if (dr_sql_token_is(t, "into") &&
-            dr_sql_token_is(before, "insert ignore abort replace merge")) {
+        const bool lacks_into = x->run->dialect == DR_SQL_MARIADB &&
+                                dr_sql_token_is(before, "insert replace") &&
+                                !dr_sql_token_is(t, "( on") && !dr_sql_token_is(next(x, t), "into");
+        if (lacks_into || (dr_sql_token_is(t, "into") &&
+                           dr_sql_token_is(before, "insert ignore abort replace merge"))) {
             into = keep(x, t.at, skip_to(x, next(x, t), "( values select using set").at);
             add_write(x, (struct sql_write){.verb = SQL_INSERTS, .tables = into});
             if (dr_sql_token_is(before, "replace merge")) {
@@ -252,7 +255,7 @@ const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct s
                 x.piece[i].events &= DR_SQL_ON_UPDATE;
             }
         }
-        read_event(&x, NULL, DR_SQL_ON_INSERT, &k->triggers.any);
+        read_event(&x, NULL, DR_SQL_ON_INSERT | DR_SQL_ON_DELETE, &k->triggers.any);
         k->triggers.is_any_read = sql_rows_ok(r);
     }
     return &k->triggers.any;

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out what triggers do to a family while it is being deleted, such as lowering a counter in a
+ * parent. Rows that have children, or belong to their parent one to one, are read before anything
+ * is deleted. The frame records the values that have changed since, for mend.c. */
+#include "jobs/sql_family/run_private.h"
+
+#include <inttypes.h>
+
+#include "base/array.h"
+#include "base/hash.h"
+#include "base/json_build.h"
+
+enum { SPARE_ROWS = 1000 }; /* read beyond the size of the batch */
+
+struct family_original {
+    const struct family_table *table;
+    struct dr_value *handle;
+    const struct dr_value *was,
+        *is; /* in the table's whole layout; `is` is NULL until it is read */
+    bool is_deleted;
+    uint64_t item; /* of a deleted row */
+};
+
+struct reading {
+    struct family_run *run;
+    struct family_rows *rows;
+};
+
+static const struct family_layout *whole(struct family_run *r, const struct family_table *t)
+{
+    return family_layout_of(r->model, r->model->table[t->number], NULL, true);
+}
+
+static uint64_t hash_key(struct family_run *r, const struct family_table *t,
+                         const struct dr_value *value)
+{
+    const struct family_columns *columns = &whole(r, t)->columns;
+    uint64_t hash = dr_fnv1a(DR_FNV_START, &t->number, sizeof t->number);
+    for (size_t k = 0; k < columns->count; k++) {
+        hash = family_columns_have(&t->key, columns->at[k]) ? family_value_hash(hash, &value[k])
+                                                            : hash;
+    }
+    return hash | 1;
+}
+
+/* ---- before the batch ---- */
+
+static void take_original(void *arg, const struct dr_value *value, uint32_t count)
+{
+    const struct reading *x = arg;
+    struct family_db *db = &x->run->db;
+    struct family_originals *o = &x->run->frame.originals;
+    const struct family_table *t = x->rows->table;
+    const uint64_t hash = hash_key(x->run, t, value + t->handle.count);
+    if (family_counts_get(&o->by_key, hash) > 0 || o->bytes > x->run->bytes_max) {
+        return;
+    }
+    for (uint32_t k = 0; k < count; k++) {
+        o->bytes += value[k].type == DR_V_TEXT || value[k].type == DR_V_BLOB ? value[k].len : 0;
+    }
+    family_rows_copy(db, x->rows, value, count);
+    if (family_have(db, DR_ARRAY_GROW_IN(db->arena, o->at, o->count, o->room)) && family_ok(db)) {
+        struct dr_value *row = x->rows->at[x->rows->count - 1];
+        o->at[o->count++] =
+            (struct family_original){.table = t, .handle = row, .was = row + t->handle.count};
+        family_counts_set(db, &o->by_key, hash, o->count);
+    }
+}
+
+/* Locks and reads rows, and appends the new ones to a list. Returns the end of that list. */
+static struct family_rows **read_level(struct family_run *r, struct family_table *t,
+                                       const char *condition, struct family_rows **end)
+{
+    struct family_rows *level = family_alloc(&r->db, 1, sizeof *level);
+    if (level == NULL || !family_has_own_key(t) || t->described->key.count == 0) {
+        return end;
+    }
+    level->table = t;
+    family_query(&r->db, take_original, &(struct reading){r, level},
+                 "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", t->handle.text,
+                 whole(r, t)->reads, t->quoted, condition, r->rows_max + SPARE_ROWS,
+                 r->db.sql->lock);
+    *end = level->count > 0 ? level : NULL;
+    return level->count > 0 ? &level->next : end;
+}
+
+static bool is_one_to_one(const struct family_link *l)
+{
+    const struct dr_sql_table *t = l->child->described;
+    bool is_unique = false;
+    for (uint32_t i = 0; !is_unique && i < t->unique_count; i++) {
+        is_unique = l->action == FAMILY_DELETE;
+        for (uint32_t k = 0; k < t->unique[i].columns.count; k++) {
+            is_unique &=
+                family_columns_have(&l->from, &l->child->column[t->unique[i].columns.at[k]]);
+        }
+    }
+    return is_unique;
+}
+
+bool family_fires_triggers(const struct family_model *m)
+{
+    bool fires = false;
+    for (size_t i = 0; i < m->order_count; i++) {
+        fires |= dr_sql_table_fires_users(m->order[i]->described, DR_SQL_ON_DELETE);
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            fires |= l->action >= FAMILY_SET_NULL &&
+                     dr_sql_table_fires_users(l->child->described, DR_SQL_ON_UPDATE);
+        }
+    }
+    return fires;
+}
+
+void family_originals_read(struct family_run *r, const struct family_rows *roots)
+{
+    struct family_rows *first = NULL;
+    struct dr_str buffer = {0};
+    if (roots->count == 0 || !r->with_archive || !family_fires_triggers(r->model)) {
+        return;
+    }
+    struct family_rows **end = read_level(r, roots->table, family_by_key(&r->db, roots), &first);
+    for (const struct family_rows *level = first; level != NULL; level = level->next) {
+        for (const struct family_link *l = level->table->links; l != NULL; l = l->next) {
+            const bool has_room = r->frame.originals.count < 2 * (r->rows_max + SPARE_ROWS);
+            if (l->action == FAMILY_DELETE &&
+                (l->child->links != NULL ? has_room : is_one_to_one(l))) {
+                end = read_level(r, l->child, family_children_of(r, l, level, &buffer), end);
+            }
+        }
+    }
+    dr_str_fini(&buffer);
+}
+
+/* ---- during and after it ---- */
+
+static void note(struct family_run *r, const struct family_table *t, const struct dr_value *value,
+                 bool is_deleted)
+{
+    struct family_originals *o = &r->frame.originals;
+    struct family_rows copy = {0};
+    const uint64_t n = o->count == 0 ? 0 : family_counts_get(&o->by_key, hash_key(r, t, value));
+    if (n > 0) {
+        family_rows_copy(&r->db, &copy, value, (uint32_t)whole(r, t)->columns.count);
+        o->at[n - 1].is = copy.count > 0 ? copy.at[0] : NULL;
+        o->at[n - 1].is_deleted = is_deleted;
+        o->at[n - 1].item = r->frame.item_count;
+    }
+}
+
+void family_originals_note(struct family_run *r, const struct family_table *t,
+                           const struct dr_value *value)
+{
+    note(r, t, value, true);
+}
+
+static void take_survivor(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count)
+{
+    const struct reading *x = arg;
+    note(x->run, x->rows->table, value, false);
+}
+
+static void read_survivors(struct family_run *r, struct family_table *t)
+{
+    const struct family_originals *o = &r->frame.originals;
+    struct family_rows rows = {.table = t};
+    for (size_t i = 0; i < o->count; i++) {
+        if (o->at[i].table == t && !o->at[i].is_deleted) {
+            family_rows_add(&r->db, &rows, o->at[i].handle);
+        }
+    }
+    if (rows.count > 0) {
+        family_set(&r->db,
+                   r->db.sql->engine == DR_SQL_POSTGRES ? "SET CONSTRAINTS ALL IMMEDIATE" : NULL);
+        family_query(&r->db, take_survivor, &(struct reading){r, &rows},
+                     "SELECT %s FROM %s WHERE %s", whole(r, t)->reads, t->quoted,
+                     family_by_key(&r->db, &rows));
+    }
+}
+
+/* The rows of one table that were deleted, or those that were not. */
+struct group {
+    const struct family_original **row;
+    size_t count, room;
+    json_t *columns, *changed; /* positions in the layout */
+};
+
+static bool is_reference(const struct family_table *t, const struct family_column *c)
+{
+    bool is_so = family_columns_have(&t->handle, c);
+    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        is_so |= family_columns_have(&l->from, c);
+    }
+    for (uint32_t i = 0; i < t->described->foreign_key_count; i++) {
+        const struct dr_sql_columns *key = &t->described->foreign_key[i].columns;
+        for (uint32_t k = 0; k < key->count; k++) {
+            is_so |= &t->column[key->at[k]] == c;
+        }
+    }
+    return is_so;
+}
+
+/* A changed reference is left out: its row may be gone by then, and resets have their own undo. */
+static void choose_columns(const struct family_table *t, const struct family_columns *all,
+                           struct group *g)
+{
+    for (size_t k = 0; k < all->count; k++) {
+        const struct family_column *c = all->at[k];
+        const bool is_key = family_is_in_key(t->described, (uint32_t)(c - t->column));
+        bool has_changed = false;
+        for (size_t i = 0; !has_changed && i < g->count; i++) {
+            has_changed = dr_value_compare(&g->row[i]->was[k], &g->row[i]->is[k]) != 0;
+        }
+        const bool is_wanted = !is_key && !c->described->is_generated && !c->described->is_rowid &&
+                               (has_changed ? !is_reference(t, c) : g->row[0]->is_deleted);
+        if (is_key || is_wanted) {
+            dr_json_push(&g->columns, json_integer((json_int_t)k));
+        }
+        if (is_wanted && has_changed) {
+            dr_json_push(&g->changed, json_integer((json_int_t)k));
+        }
+    }
+}
+
+static json_t *encode(struct family_run *r, const struct dr_value *value, const json_t *positions)
+{
+    struct dr_str *bytes = &r->encoded;
+    const uint32_t count = (uint32_t)json_array_size(positions);
+    struct dr_value *some = family_alloc(&r->db, count, sizeof *some);
+    if (some == NULL) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        some[i] = value[json_integer_value(json_array_get(positions, i))];
+    }
+    dr_str_clear(bytes);
+    dr_values_encode(some, count, bytes);
+    return dr_value_to_json(&(struct dr_value){
+        .type = DR_V_BLOB, .data = family_view(&r->db, bytes), .len = bytes->len});
+}
+
+static void add_group(struct family_run *r, const struct family_table *t, bool is_deleted)
+{
+    struct family_originals *o = &r->frame.originals;
+    struct group g = {0};
+    bool is_single = false;
+    for (size_t i = 0; i < o->count; i++) {
+        if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
+            family_have(&r->db, DR_ARRAY_GROW_IN(r->db.arena, g.row, g.count, g.room))) {
+            g.row[g.count++] = &o->at[i];
+        }
+    }
+    if (g.count == 0) {
+        return;
+    }
+    json_t *rows = json_array();
+    g.columns = json_array();
+    g.changed = json_array();
+    choose_columns(t, &whole(r, t)->columns, &g);
+    for (size_t i = 0; (is_deleted || json_array_size(g.changed) > 0) && i < g.count; i++) {
+        json_t *now = is_deleted ? json_integer((json_int_t)g.row[i]->item)
+                                 : encode(r, g.row[i]->is, g.columns);
+        dr_json_push(&rows, json_pack("[o, o]", now, encode(r, g.row[i]->was, g.changed)));
+    }
+    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        is_single |= is_one_to_one(l);
+    }
+    dr_json_push(&o->groups,
+                 json_pack("{s:O, s:s, s:b, s:o, s:o, s:o}", "table", whole(r, t)->entry, "shown",
+                           t->shown, "one_to_one", is_single, "columns", g.columns, "changed",
+                           g.changed, "rows", rows));
+}
+
+void family_originals_complete(struct family_run *r)
+{
+    struct family_originals *o = &r->frame.originals;
+    if (o->count == 0) {
+        return;
+    }
+    o->groups = json_array();
+    for (size_t i = 0; family_ok(&r->db) && i < r->model->order_count; i++) {
+        read_survivors(r, r->model->order[i]);
+        add_group(r, r->model->order[i], true);
+        add_group(r, r->model->order[i], false);
+    }
+    family_have(&r->db, o->groups != NULL);
+}
