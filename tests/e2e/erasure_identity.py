@@ -71,6 +71,19 @@ def the_former_owner_of_an_archived_id_keeps_her_items(site):
 
 
 @case("sqlite")
+def a_rename_does_not_bring_the_person_back(site):
+    for options in (), ("--with-children",):
+        shop = open_shop(site, ORDERS + "DROP TABLE notes; CREATE TABLE memos (id INTEGER PRIMARY KEY, who INT);"
+                                        "INSERT INTO memos VALUES (1, 1), (3, 3), (9, 1);")
+        memos = shop.purge("memos", "id < 9", *options)
+        shop.db.sql("ALTER TABLE memos RENAME TO notes; ALTER TABLE notes RENAME who TO user_id;")
+        erase_finally(shop, "email=ann@x")
+        for command in "restore", "rollback":
+            shop.json(command, memos, "--rename-table", "memos=notes", "--rename-column", "who=user_id", "--yes")
+            assert ids(shop, "notes") == [1, 9], (command, options)
+
+
+@case("sqlite")
 def the_id_of_an_order_may_be_given_out_again(site):
     shop = open_shop(site)
     purge(shop, "orders", 3)

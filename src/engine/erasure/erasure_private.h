@@ -82,6 +82,7 @@ DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_
 struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
     const struct dr_archived_row *row;
     dr_wall_ms at;         /* only erasures that were done after this count */
+    const json_t *fit;     /* the options of an undo, or NULL */
     json_t *fitting;       /* after a fit: {IDENTIFIER: VALUE} */
     const json_t *columns; /* of the place that was tried last */
     json_t *document;

@@ -30,7 +30,9 @@ bool erasure_place_has_table(const json_t *place, const struct dr_archived_table
         return table->kind != DR_ARCHIVED_SQL_ROW && table->kind != DR_ARCHIVED_DOCUMENT &&
                table->kind != DR_ARCHIVED_POINT;
     }
+    const char *former = member(place, "archived_as");
     return strcmp(name, table->shape.table) == 0 ||
+           (former != NULL && strcmp(former, table->shown) == 0) ||
            (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
             strcmp(name + bytes + 1, table->shape.table) == 0);
 }
@@ -129,12 +131,17 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
     const struct dr_archived_row *row = item->row;
     const struct dr_sql_shape *shape = &row->table->shape;
     const struct dr_value *found = NULL;
+    const struct dr_fit_place fit = {item->fit, shape->schema, shape->table, NULL};
     const bool is_nameless = shape->column_count > 0 && shape->column[0].type == NULL &&
                              strcmp(shape->column[0].name, "column_1") == 0;
     for (uint32_t i = 0; i < shape->column_count; i++) {
         const char *listed = json_string_value(json_array_get(item->columns, i));
         const char *own = is_nameless && listed != NULL ? listed : shape->column[i].name;
-        if (strcmp(own, name) == 0 || (found == NULL && strcasecmp(own, name) == 0)) {
+        const char *renamed =
+            item->fit == NULL || shape->schema == NULL ? NULL : dr_fit_column_name(&fit, own);
+        const bool is_like =
+            strcasecmp(own, name) == 0 || (renamed != NULL && strcasecmp(renamed, name) == 0);
+        if (strcmp(own, name) == 0 || (found == NULL && is_like)) {
             found = &row->value[i];
             *column_out = i;
         }

@@ -21,9 +21,10 @@ struct sieve {
     struct erasure_marks *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
     bool needs_trace, is_rollback;
-    json_t *mentions; /* in an undo: for dr_restore.mentions, by their place or document */
-    bool is_aimed;    /* the rows go to another table */
-    bool is_copy;     /* or to another database */
+    json_t *mentions;  /* in an undo: for dr_restore.mentions, by their place or document */
+    const json_t *fit; /* its options */
+    bool is_aimed;     /* the rows go to another table */
+    bool is_copy;      /* or to another database */
     struct erasure_listing shared; /* items that the undo leaves, although others own them too */
     struct erasure_listing mentioning; /* items that it puts back without a mention */
     struct dr_archive_item cleared;    /* the last document that has lost a mention */
@@ -281,8 +282,8 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
 static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
                           enum erasure_owner *out, struct dr_err *err)
 {
-    struct erasure_item item = {.row = row,
-                                .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    struct erasure_item item = {
+        .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
     *out = ERASURE_OTHER;
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
@@ -375,6 +376,30 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
                         "To keep it, that erasure must be rolled back first", err);
 }
 
+/* An erasure that came after a migration knows the table by its new name. */
+static bool follow_rename(const struct sieve *s, const struct dr_archived_table *table)
+{
+    struct dr_archived_table today = *table;
+    const char *name = table->shape.schema == NULL
+                           ? NULL
+                           : dr_fit_table_name(&(struct dr_fit_place){s->fit, table->shape.schema,
+                                                                      table->shape.table, NULL});
+    bool is_good = true;
+    for (const struct erasure_marks *m = s->list; name != NULL && m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            json_t *place = json_array_get(m->nearby, i);
+            today.shape.table = name;
+            const bool is_named = erasure_place_has_table(place, &today);
+            today.shape.table = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
+            if (is_named || erasure_place_has_table(place, &today)) {
+                is_good &=
+                    json_object_set_new(place, "archived_as", json_string(table->shown)) == 0;
+            }
+        }
+    }
+    return is_good;
+}
+
 static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
                                   struct dr_err *err)
 {
@@ -382,6 +407,9 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     bool is_concerned = false;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
+        if (!follow_rename(s, dr_rows_table_at(rows, i))) {
+            return dr_fail_nomem(err);
+        }
         is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
     }
     while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
@@ -429,6 +457,7 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
     if (rows != NULL) {
         dr_rows_name_store(rows, op.store_url);
         s->mentions = json_object();
+        s->fit = env->undo->restore.fit;
         s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
         s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
         rc = s->mentions == NULL ? dr_fail_nomem(err) : list_rejected(s, rows, out, err);
