@@ -122,6 +122,8 @@ struct dr_sql_load {
     /* {"[schema.]table": rows} as archived, or NULL: the tables whose rows follow their parents
      * from the archive. The children that a trigger makes there for a written row are deleted. */
     json_t *purged;
+    const struct dr_sql_foreign_key *relation; /* nameless keys for that, which no table declares */
+    size_t relation_count;
     /* {NAME: entry of a schema}, or NULL: the tables whose rows have come back before these. What a
      * trigger does to the parents in them is taken back, unless it makes up for a DELETE trigger.
      */

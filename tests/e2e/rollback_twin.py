@@ -408,6 +408,17 @@ def test_a_triggers_row_gives_way_although_it_touches_and_rebuilds(site):
     assert site.numbers("SELECT a FROM c") == [7]
 
 
+@case("mariadb", long=SERVERS)
+def test_a_triggers_row_gives_way_under_a_relation(site):
+    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (p int PRIMARY KEY, a int);"
+             "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 7), (8, 8)")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", "--relation", "c.p=p")
+    site.each(site.trigger("welcome", "AFTER INSERT", "p",
+                           f"INSERT {'INTO' * (site.kind == 'postgres')} c VALUES (NEW.id, 0)"))
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT a FROM c") == [7, 8]
+
+
 @case("postgres")
 def test_replies_are_not_counted_twice_after_a_plain_purge(site):
     site.sql("CREATE TABLE t (id int PRIMARY KEY, up int REFERENCES t, n int); CREATE INDEX ON t (up);"

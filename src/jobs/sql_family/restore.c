@@ -28,6 +28,39 @@ void family_restorer_fini(struct family_restorer *x)
     json_decref(x->earlier);
 }
 
+static const char **columns_of(struct family_db *db, const json_t *end)
+{
+    const json_t *names = json_object_get(end, "columns");
+    const char **name = family_alloc(db, json_array_size(names), sizeof *name);
+    for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {
+        name[i] = json_string_value(json_array_get(names, i));
+    }
+    return name;
+}
+
+/* Adds the links that the database does not enforce. */
+static void add_relations(struct family_restorer *x, struct dr_sql_load *request)
+{
+    struct dr_sql_foreign_key *k = family_alloc(x->db, json_array_size(x->links), sizeof *k);
+    request->relation = k;
+    for (size_t i = 0; k != NULL && i < json_array_size(x->links); i++) {
+        const json_t *link = json_array_get(x->links, i);
+        const json_t *child = json_object_get(link, "child");
+        const json_t *parent = json_object_get(link, "parent");
+        if (!family_flag(link, "enforced") && !family_flag(link, "resets") &&
+            json_object_size(json_object_get(link, "when")) == 0) {
+            k[request->relation_count++] = (struct dr_sql_foreign_key){
+                .child_schema = family_string(child, "schema"),
+                .child_table = family_string(child, "table"),
+                .child_column = columns_of(x->db, child),
+                .parent_schema = family_string(parent, "schema"),
+                .parent_table = family_string(parent, "table"),
+                .parent_column = columns_of(x->db, parent),
+                .columns.count = (uint32_t)json_array_size(json_object_get(child, "columns"))};
+        }
+    }
+}
+
 static void load(struct family_restorer *x, const struct family_sections *group,
                  bool expects_parents)
 {
@@ -45,6 +78,9 @@ static void load(struct family_restorer *x, const struct family_sections *group,
         request.purged = s->children != NULL ? x->purged : request.purged;
         request.part[request.part_count++] =
             (struct dr_sql_part){&s->shape, s->row, s->row == NULL ? 0 : s->count};
+    }
+    if (request.purged != NULL) {
+        add_relations(x, &request);
     }
     if (family_is_connected(db)) {
         db->rc = dr_sql_load(x->loader, &request, &db->err);

@@ -50,6 +50,7 @@ struct family_restorer {
                  json_t *marks);
     void *arg;
     /* The frame at hand. */
+    const json_t *links;
     bool is_void;         /* its transaction seems not to have committed */
     bool follows_damage;  /* its parents may have been in a damaged frame */
     bool is_root_damaged; /* it is a part of a family whose last part is damaged */

@@ -361,11 +361,13 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     struct family_restorer *x = &r->restorer;
     struct family_sections all = family_frame_sections(r, e);
     const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
+    x->links = json_object_get(e->manifest, "links");
     x->had_triggers = family_flag(r->job, "allow_triggers") &&
                       !json_is_false(json_object_get(e->manifest, "triggers"));
     family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
     *awaiting_out = family_choose_rows(r, e, &all);
     family_restore(x, &all);
+    x->links = NULL;
     return all;
 }
 

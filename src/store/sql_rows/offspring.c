@@ -86,20 +86,27 @@ const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k,
     return sql_rows_take(r, &sql);
 }
 
-/* MariaDB lets a key refer to values that several rows share, which proves nothing here. */
+/* A relation, or a key of MariaDB, may refer to values that several rows share. */
 bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent)
 {
     bool is_unique = false;
     for (uint32_t n = 0; !is_unique && n < parent->unique_count; n++) {
         const struct dr_sql_columns *u = &parent->unique[n].columns;
         is_unique = u->count <= k->columns.count;
-        for (uint32_t i = 0; is_unique && parent->dialect == DR_SQL_MARIADB && i < u->count; i++) {
+        for (uint32_t i = 0;
+             is_unique && (parent->dialect == DR_SQL_MARIADB || k->name == NULL) && i < u->count;
+             i++) {
             is_unique =
                 dr_sql_table_column(parent, k->parent_column[i]) == &parent->column[u->at[i]];
         }
     }
     return is_unique && strcmp(k->parent_table, parent->listed_name) == 0 &&
            strcmp(k->parent_schema, parent->schema) == 0;
+}
+
+static bool is_from(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
+{
+    return strcmp(k->child_table, t->name) == 0 && strcmp(k->child_schema, t->schema) == 0;
 }
 
 /* Adds the children in purged tables: of the rows of `parent`, or without those of the items. */
@@ -113,16 +120,22 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
     {
         const struct dr_sql_table *t =
             json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : NULL;
-        for (uint32_t i = 0; t != NULL && t != parent.table && i < t->foreign_key_count; i++) {
-            const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-            if (!sql_rows_names_one_row(k, parent.table)) {
+        for (size_t i = 0;
+             t != NULL && t != parent.table && i < r->load->relation_count + t->foreign_key_count;
+             i++) {
+            const bool is_declared = i < t->foreign_key_count;
+            const struct dr_sql_foreign_key *k =
+                is_declared ? &t->foreign_key[i] : &r->load->relation[i - t->foreign_key_count];
+            if (!(is_declared || is_from(k, t)) || !sql_rows_names_one_row(k, parent.table)) {
                 continue;
             }
             const char *rows = sql_rows_format(r, "%s%s WHERE %s", dr_sql_table_only(t), t->quoted,
                                                sql_rows_join(r, k, false, parent.rows, items));
             const int64_t found = read_sum(r, "SELECT count(*) FROM ", rows);
+            const bool may_be_orphans =
+                parent.rows != NULL && (!is_declared || r->dialect == DR_SQL_SQLITE);
             tree->is_doubtful |= found < 0 || tree->count == BRANCHES_MAX ||
-                                 (found > 0 && t == items.at[0]->target->table);
+                                 (found > 0 && (t == items.at[0]->target->table || may_be_orphans));
             if (found > 0 && !tree->is_doubtful) {
                 tree->at[tree->count++] = (struct branch){t, rows};
             }
@@ -161,12 +174,9 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
     const struct sql_target *t = items.at[0]->target;
     struct tree tree = {0};
     find_children(r, (struct branch){t->table, NULL}, items, &tree);
-    const size_t children = tree.count;
     for (size_t i = 0; i < tree.count && !tree.is_doubtful; i++) {
         find_children(r, tree.at[i], items, &tree);
     }
-    /* On SQLite a grandchild may have been there as an orphan. */
-    tree.is_doubtful |= r->dialect == DR_SQL_SQLITE && tree.count > children;
     bool is_added = true;
     for (size_t i = 0; i < tree.count; i++) {
         const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;
