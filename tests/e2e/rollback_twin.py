@@ -254,9 +254,14 @@ class Trial:
         for column, events in ("ever", 1), ("live", 2):
             if self.has_counters and self.maybe():
                 self.count_notes(column, self.draw.choice(TABLES[:2]), events)
+        loses_trigger = self.has_counters and self.maybe()
+        if loses_trigger:
+            self.count_notes("former", self.draw.choice(TABLES[:2]), 2)
         self.site.purge("--table", "users", "--where", "due = 1", "--allow-scan", "--batch-min", "1", "--batch-max",
                         self.draw.choice(["3", "50"]), *["--with-children"] * self.with_children,
                         *["--allow-triggers"] * self.has_counters)
+        if loses_trigger:
+            self.both("DROP TRIGGER former_NEW" + " ON notes" * (self.site.kind == "postgres"))
         self.migrate()
         with self.site.privileged(self.maybe()), self.site.subscribed():
             self.put_back()
