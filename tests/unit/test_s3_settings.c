@@ -11,6 +11,9 @@
     "<AccessKeyId>" id "</AccessKeyId><SecretAccessKey>secret-" id "</SecretAccessKey>"            \
     "<SessionToken>t" id "</SessionToken><Expiration>2999-01-01T00:00:00.123456Z</Expiration>"     \
     "</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>\n"
+#define BAD_TOKEN                                                                                  \
+    "400|<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>secret-jwt"               \
+    "</Message></Error></ErrorResponse>\n"
 
 static void forget_keys(void)
 {
@@ -43,6 +46,7 @@ static void wrong_urls_and_settings_are_refused(DR_UNUSED void **state)
         {"AWS_REGION", "eu/west"},
         {"AWS_PROFILE", "absent"},
         {"AWS_MAX_ATTEMPTS", "0"},
+        {"AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true"},
         {"DROVER_S3_ADDRESSING", "dns"}};
     for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++) {
         expect_refusal(urls[i]);
@@ -69,11 +73,32 @@ static void expect_address(const char *url, const char *region, const char *want
     dr_s3_destroy(client);
 }
 
+static void expect_sts(const char *region, const char *wanted)
+{
+    char url[S3_AMAZON_URL_BYTES];
+    struct dr_s3 *client = NULL;
+    expect(dr_s3_create("s3://b", &client, &err), DR_OK);
+    assert_string_equal(s3_amazon_sts(client, region, url), wanted);
+    dr_s3_destroy(client);
+}
+
 static void addresses_of_amazon_follow_region_and_bucket(DR_UNUSED void **state)
 {
     set("AWS_ENDPOINT_URL", "");
     expect_address("s3://b/p//", "eu-west-1", "https://b.s3.eu-west-1.amazonaws.com/p/a");
     expect_address("S3://b.c/", "cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/b.c/a");
+    expect_address("s3://b", "us-isob-east-1", "https://b.s3.us-isob-east-1.sc2s.sgov.gov/a");
+    expect_address("s3://b", "eusc-de-east-1", "https://b.s3.eusc-de-east-1.amazonaws.eu/a");
+    set("AWS_USE_FIPS_ENDPOINT", "True");
+    expect_address("s3://b", "us-east-2", "https://b.s3-fips.us-east-2.amazonaws.com/a");
+    expect_sts("us-gov-west-1", "https://sts.us-gov-west-1.amazonaws.com/");
+    set("AWS_USE_DUALSTACK_ENDPOINT", "true");
+    expect_address("s3://b", "us-east-2", "https://b.s3-fips.dualstack.us-east-2.amazonaws.com/a");
+    expect_sts("us-gov-west-1", "https://sts-fips.us-gov-west-1.api.aws/");
+    set("AWS_REGION", "cn-north-1");
+    expect_refusal("s3://b");
+    set("AWS_ENDPOINT_URL", "http://localhost");
+    expect_address("s3://b", "us-east-2", "http://localhost/b/a");
 }
 
 static void a_profile_gives_endpoint_region_and_keys(DR_UNUSED void **state)
@@ -145,18 +170,18 @@ static void a_web_identity_is_traded_again_when_it_has_expired(DR_UNUSED void **
     set("AWS_ROLE_ARN", "arn:aws:iam::1:role/r");
     set("AWS_WEB_IDENTITY_TOKEN_FILE", "jwt");
     write_file("jwt", "one+\n");
-    script("400|<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>secret-jwt"
-           "</Message></Error></ErrorResponse>\n");
+    script(BAD_TOKEN BAD_TOKEN BAD_TOKEN);
     expect(put(), DR_DENIED);
     assert_names(err.msg, "InvalidIdentityToken");
-    script("503|\n" STS_KEYS("A") STORED FAILS(400, ExpiredToken) STS_KEYS("B") STORED);
+    script("503|\n" BAD_TOKEN STS_KEYS("A") STORED FAILS(400, ExpiredToken) STS_KEYS("B") STORED);
     expect(put(), DR_OK);
     assert_true(s3->credentials.expires_at > 0);
     write_file("jwt", "two");
     expect(put(), DR_OK);
-    expect_requests("POST *\nPOST 127.0.0.1/ auth= new Action=AssumeRoleWithWebIdentity&RoleArn="
-                    "arn%3Aaws%3Aiam%3A%3A1%3Arole%2Fr&RoleSessionName=drover&*Token=one%2B\n"
-                    "*key=A token=tA *\n*key=A *\nPOST *Token=two\n*key=B token=tB *\n");
+    expect_requests(
+        "POST *\nPOST *\nPOST 127.0.0.1/ auth= new Action=AssumeRoleWithWebIdentity&RoleArn="
+        "arn%3Aaws%3Aiam%3A%3A1%3Arole%2Fr&RoleSessionName=drover&*Token=one%2B\n"
+        "*key=A token=tA *\n*key=A *\nPOST *Token=two\n*key=B token=tB *\n");
 }
 
 static void container_credentials_are_renewed_before_they_expire(DR_UNUSED void **state)

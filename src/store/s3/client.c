@@ -37,9 +37,35 @@ void s3_copy_region(struct dr_s3 *s3, char region_out[S3_REGION_BYTES])
     pthread_mutex_unlock(&s3->lock);
 }
 
-const char *s3_amazon_domain(const char *region)
+static const struct partition {
+    const char *region_prefix, *domain, *dualstack_domain;
+} partitions[] = {
+    {"cn-", "amazonaws.com.cn", "api.amazonwebservices.com.cn"},
+    {"eusc-", "amazonaws.eu", "api.amazonwebservices.eu"},
+    {"us-iso-", "c2s.ic.gov", "api.aws.ic.gov"},
+    {"us-isob-", "sc2s.sgov.gov", "api.aws.scloud"},
+    {"eu-isoe-", "cloud.adc-e.uk", "api.cloud-aws.adc-e.uk"},
+    {"us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"},
+    {"", "amazonaws.com", "api.aws"},
+};
+
+static const struct partition *partition_of(const char *region)
 {
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+    const struct partition *p = partitions;
+    while (strncmp(region, p->region_prefix, strlen(p->region_prefix)) != 0) {
+        p++;
+    }
+    return p;
+}
+
+char *s3_amazon_sts(const struct dr_s3 *s3, const char *region, char url[S3_AMAZON_URL_BYTES])
+{
+    const struct partition *p = partition_of(region);
+    const bool is_fips_anyway = !s3->is_sts_dualstack && strncmp(region, "us-gov-", 7) == 0;
+    (void)snprintf(url, S3_AMAZON_URL_BYTES, "https://sts%s.%s.%s/",
+                   s3->is_fips && !is_fips_anyway ? "-fips" : "", region,
+                   s3->is_sts_dualstack ? p->dualstack_domain : p->domain);
+    return url;
 }
 
 bool s3_is_loopback(const char *url)
@@ -73,8 +99,9 @@ static void add_path(const char *text, struct dr_str *out)
 void s3_add_address(const struct dr_s3 *s3, const char *region, const char *name,
                     struct dr_str *out)
 {
-    char amazon[2 * S3_REGION_BYTES];
-    (void)snprintf(amazon, sizeof amazon, "https://s3.%s.%s", region, s3_amazon_domain(region));
+    char amazon[S3_AMAZON_URL_BYTES];
+    (void)snprintf(amazon, sizeof amazon, "https://s3%s%s.%s.%s", s3->is_fips ? "-fips" : "",
+                   s3->is_dualstack ? ".dualstack" : "", region, partition_of(region)->domain);
     const char *endpoint = s3->endpoint == NULL ? amazon : s3->endpoint;
     const char *host = strchr(endpoint, ':') + strlen("://");
     if (s3->is_virtual_host) {
@@ -182,6 +209,35 @@ static enum dr_code read_addressing(struct dr_s3 *s3, const struct s3_profile *p
     return DR_OK;
 }
 
+static bool is_on(const char *value)
+{
+    return value != NULL && strcasecmp(value, "true") == 0;
+}
+
+/* As in the AWS CLI, an endpoint that is named wins over FIPS and dual-stack. */
+static enum dr_code read_variants(struct dr_s3 *s3, const struct s3_profile *profile,
+                                  struct dr_err *err)
+{
+    static const char dualstack[] = "AWS_USE_DUALSTACK_ENDPOINT";
+    static const char ignore[] = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
+    const char *for_s3 = s3_setting(profile, dualstack, "s3.use_dualstack_endpoint");
+    s3->is_fips = is_on(s3_setting(profile, "AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"));
+    s3->is_sts_dualstack = is_on(s3_setting(profile, dualstack, "use_dualstack_endpoint"));
+    s3->is_dualstack = for_s3 != NULL ? is_on(for_s3) : s3->is_sts_dualstack;
+    if (s3->is_fips && s3->endpoint == NULL && strncmp(s3->region, "cn-", 3) == 0) {
+        return dr_fail(err, DR_INPUT, "AWS_USE_FIPS_ENDPOINT: %s has no such endpoint", s3->region);
+    }
+    /* Either server may have a bucket of this name, so do not guess. */
+    if ((s3->endpoint != NULL || s3->sts_endpoint != NULL) &&
+        is_on(s3_setting(profile, ignore, "ignore_configured_endpoint_urls"))) {
+        return dr_fail(err, DR_INPUT,
+                       "%s (or its key in the profile) is true, but an endpoint is set; set it to "
+                       "false, or remove the endpoint",
+                       ignore);
+    }
+    return DR_OK;
+}
+
 static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *profile,
                                   struct dr_err *err)
 {
@@ -228,6 +284,7 @@ enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *er
     enum dr_code rc = s3->arena == NULL ? dr_fail_nomem(err) : read_url(s3, url, err);
     if (rc != DR_OK || (rc = s3_profile_init(&profile, err)) != DR_OK ||
         (rc = read_settings(s3, &profile, err)) != DR_OK ||
+        (rc = read_variants(s3, &profile, err)) != DR_OK ||
         (rc = s3_http_create(s3, false, &probe, err)) != DR_OK) {
         dr_s3_destroy(s3);
         s3 = NULL;

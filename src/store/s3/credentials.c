@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -20,11 +21,14 @@ enum {
     ANSWER_BYTES_MAX = 256 * 1024,
 };
 
+enum { TOKEN_ATTEMPTS = 3, TOKEN_PAUSE_MS = 200 };
+
 struct search {
     struct dr_s3 *s3;
     struct s3_profile profile;
     dr_mono_ms deadline;
     struct s3_credentials *found; /* key_id is "" until a source has some */
+    bool is_token_rejected;
 };
 
 /* Copies a value that will stand in a header. NULL is empty. */
@@ -99,8 +103,8 @@ static enum dr_code explain_status(struct search *s, const struct dr_http_answer
     const struct s3_xml *xml = s3_xml_parse(s->profile.arena, answer->body, answer->body_bytes);
     s3_printable(s3_xml_text(s3_xml_child(xml, "Error"), "Code"), code, sizeof code);
     const bool is_passing = answer->status >= 500 || answer->status == 429 ||
-                            strcmp(code, "Throttling") == 0 ||
-                            strcmp(code, "IDPCommunicationError") == 0;
+                            answer->status == 408 || s3_is_transient(code);
+    s->is_token_rejected = strcmp(code, "InvalidIdentityToken") == 0;
     return dr_fail(err, is_passing ? DR_UNREACHABLE : DR_DENIED, "HTTP %u%s%s", answer->status,
                    code[0] == '\0' ? "" : " ", code);
 }
@@ -176,6 +180,7 @@ static enum dr_code from_variables(struct search *s, struct dr_err *err)
 static enum dr_code assume_role(struct search *s, const struct dr_str *form, struct dr_err *err)
 {
     char region[S3_REGION_BYTES];
+    char amazon[S3_AMAZON_URL_BYTES];
     char *body = NULL;
     s3_copy_region(s->s3, region);
     struct dr_http_request request = {.method = "POST",
@@ -184,13 +189,20 @@ static enum dr_code assume_role(struct search *s, const struct dr_str *form, str
                                       .body_bytes = form->len,
                                       .content_type = "application/x-www-form-urlencoded"};
     if (request.url == NULL) {
-        request.url = dr_arena_printf(s->profile.arena, "https://sts.%s.%s/", region,
-                                      s3_amazon_domain(region));
+        request.url = s3_amazon_sts(s->s3, region, amazon);
     }
-    if (request.url == NULL || form->is_short) {
+    if (form->is_short) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
+    /* STS also rejects a good token when it cannot get the keys of the token's issuer. */
+    for (uint64_t n = 1;
+         rc == DR_DENIED && s->is_token_rejected && n < TOKEN_ATTEMPTS && n < s->s3->attempts_max &&
+         dr_mono_now() + (int64_t)n * TOKEN_PAUSE_MS < s->deadline;
+         n++) {
+        (void)dr_wait_ms(n * TOKEN_PAUSE_MS, NULL, NULL);
+        rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

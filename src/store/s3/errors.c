@@ -33,15 +33,6 @@ static const struct meaning meanings[] = {
     {"PermanentRedirect", 0, DR_INPUT, S3_GIVE_UP, CHECK_REGION},
     {"NotImplemented", 0, DR_UNSUPPORTED, S3_GIVE_UP, ""},
     {"QuotaExceeded", 0, DR_FULL, S3_GIVE_UP, ""},
-    {"InternalError", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"ServiceUnavailable", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"SlowDown", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"RequestTimeout", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"OperationAborted", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"ConditionalRequestConflict", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"IncompleteBody", 0, DR_UNREACHABLE, S3_REPEAT, ""},
-    {"BadDigest", 0, DR_UNREACHABLE, S3_REPEAT, ""}, /* damaged on the way */
-    {"XAmzContentSHA256Mismatch", 0, DR_UNREACHABLE, S3_REPEAT, ""},
     {NULL, 307, DR_UNREACHABLE, S3_REPEAT, CHECK_REGION},
     {NULL, 401, DR_DENIED, S3_RENEW_CREDENTIALS, CHECK_KEYS},
     {NULL, 403, DR_DENIED, S3_GIVE_UP, ""},
@@ -52,8 +43,40 @@ static const struct meaning meanings[] = {
     {NULL, 507, DR_FULL, S3_GIVE_UP, ""},
 };
 
+/* What Amazon's SDKs repeat, and uploads that were damaged on the way. */
+bool s3_is_transient(const char *error_code)
+{
+    static const char *const codes[] = {"InternalError",
+                                        "ServiceUnavailable",
+                                        "SlowDown",
+                                        "RequestTimeout",
+                                        "RequestTimeoutException",
+                                        "PriorRequestNotComplete",
+                                        "TooManyRequestsException",
+                                        "RequestLimitExceeded",
+                                        "BandwidthLimitExceeded",
+                                        "LimitExceededException",
+                                        "ProvisionedThroughputExceededException",
+                                        "TransactionInProgressException",
+                                        "IDPCommunicationError",
+                                        "OperationAborted",
+                                        "ConditionalRequestConflict",
+                                        "IncompleteBody",
+                                        "BadDigest",
+                                        "XAmzContentSHA256Mismatch"};
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        if (strcmp(codes[i], error_code) == 0) {
+            return true;
+        }
+    }
+    return strstr(error_code, "Throttl") != NULL; /* Throttling, RequestThrottled and others */
+}
+
 static struct meaning find_meaning(const char *error_code, uint32_t status)
 {
+    if (s3_is_transient(error_code)) {
+        return (struct meaning){.code = DR_UNREACHABLE, .remedy = S3_REPEAT, .advice = ""};
+    }
     for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
         const struct meaning *m = &meanings[i];
         if (m->error_code != NULL ? strcmp(m->error_code, error_code) == 0 : m->status == status) {
@@ -118,6 +141,12 @@ enum dr_code s3_judge(const struct s3_request *request, const struct s3_reply *r
     }
     if (is_success(request, reply)) {
         return DR_OK;
+    }
+    if (request->root != NULL && strcmp(request->root, "ListVersionsResult") == 0 &&
+        s3_xml_is(reply->xml, "ListBucketResult")) {
+        return dr_fail(
+            err, DR_UNSUPPORTED,
+            "this server does not list versions as S3 does; use a bucket without versioning");
     }
     char code[64];
     char message[400];

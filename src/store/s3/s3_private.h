@@ -13,6 +13,7 @@
 
 enum {
     S3_REGION_BYTES = 64,
+    S3_AMAZON_URL_BYTES = 128,
     S3_IDLE_MAX = 32,   /* kept connections */
     S3_LINES_MAX = 400, /* S3 allows 2 kB of metadata */
     S3_OWN_LINES_MAX = 8,
@@ -74,6 +75,7 @@ struct dr_s3 {
     const char *endpoint, *sts_endpoint; /* NULL: Amazon's */
     const char *ca_file;
     bool is_virtual_host;
+    bool is_fips, is_dualstack, is_sts_dualstack; /* which of Amazon's endpoints */
     uint64_t attempts_max;
     _Atomic enum s3_versioning versioning;
 
@@ -91,7 +93,8 @@ bool s3_is_region(const char *text);
 /* Whether a part between slashes is "." or "..". */
 bool s3_has_dot_part(const char *path);
 void s3_copy_region(struct dr_s3 *s3, char region_out[S3_REGION_BYTES]);
-const char *s3_amazon_domain(const char *region);
+/* The URL of Amazon's STS. Returns `url`. */
+char *s3_amazon_sts(const struct dr_s3 *s3, const char *region, char url[S3_AMAZON_URL_BYTES]);
 /* Whether the URL's host is this machine. */
 bool s3_is_loopback(const char *url);
 /* Adds the URL of an object, or of the bucket if `name` is NULL. */
@@ -151,6 +154,7 @@ DR_MUST enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_requ
 
 enum s3_remedy { S3_GIVE_UP, S3_REPEAT, S3_RENEW_CREDENTIALS };
 
+bool s3_is_transient(const char *error_code);
 /* What a reply means. DR_OK only if it is the success that the request expects. */
 DR_MUST enum dr_code s3_judge(const struct s3_request *request, const struct s3_reply *reply,
                               const struct s3_credentials *credentials, enum s3_remedy *remedy_out,
