@@ -247,6 +247,23 @@ def the_archives_in_the_bucket_are_spared(s):
     assert s.objects()["file"] == before["file"]
 
 
+@case
+def archives_below_any_other_prefix_are_spared(s):
+    s.put("file")
+    s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}earlier"}
+    s.purge()
+    s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--reason", "test")
+    s.drover("key", "create", "--key-file", s.data + ".key")
+    s.put("second")
+    s.purge()
+    archives = set(s.objects())
+    s.put(f"{'a' * 32}/{'b' * 32}/manifest.json")  # an application's
+    s.put(f"legal-holds/{'a' * 32}.pdf")
+    s.data, s.variables = s.data + "-other", {}
+    s.purge()
+    assert set(s.objects()) == archives and any(name.endswith("/key") for name in archives)
+
+
 def main():
     counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
     chosen = [function for function in cases if any(word in function.__name__ for word in sys.argv[2:] or [""])]

@@ -69,6 +69,11 @@ static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
     if (spared != NULL) {
         dr_plan_add_scope(p, "except", "drover's archives in %s", spared);
     }
+    const json_int_t others = json_integer_value(json_object_get(p->extra, "of_archives"));
+    if (others > 0) {
+        dr_plan_add_scope(p, "left out", "%s objects that belong to archives of drover",
+                          dr_plan_count_text(p, (uint64_t)others));
+    }
     dr_plan_add_scope(p, "size", "%s", dr_human_bytes((uint64_t)bytes, size, sizeof size));
     if (json_is_true(json_object_get(p->extra, "versioned"))) {
         dr_plan_add_scope(p, "versions", "all %s versions and delete markers of these objects",

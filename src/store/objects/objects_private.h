@@ -58,6 +58,9 @@ DR_MUST enum dr_code objects_names(const struct dr_batch *batch, const char ***o
 bool objects_has_dot_part(const char *name);
 /* For a name that an entry covers, with the time of its last change. */
 bool objects_is_selected(const struct objects_store *s, const char *name, dr_wall_ms changed_at);
+/* Whether the object belongs to the archives of any installation. May ask the bucket. */
+DR_MUST enum dr_code objects_is_of_archive(const struct objects_store *s, const char *name,
+                                           bool *out, struct dr_err *err);
 
 bool objects_is_held(const struct objects_store *s, const char *name);
 

@@ -32,7 +32,7 @@ struct listing {
 
     struct found *found;
     size_t count, room;
-    uint64_t names, bytes, versions, held;
+    uint64_t names, bytes, versions, held, spared;
     dr_wall_ms oldest;
     char *example;        /* a name that can be read */
     const char *obstacle; /* to erasing `odd_name` */
@@ -74,6 +74,12 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
     struct found *f = &l->current;
     if (f->versions == 0 || !objects_is_selected(l->store, l->name, f->changed_at)) {
         return DR_OK;
+    }
+    bool is_spared = false;
+    const enum dr_code rc = objects_is_of_archive(l->store, l->name, &is_spared, err);
+    if (rc != DR_OK || is_spared) {
+        l->spared++;
+        return rc;
     }
     const bool is_inverted = l->store->holds != NULL && l->store->holds->is_inverted;
     if (objects_is_held(l->store, l->name) != is_inverted) {
@@ -274,7 +280,7 @@ struct census {
     struct dr_collection *collection;
     struct dr_chunk *chunk;
     bool is_archived, is_tried;
-    uint64_t bytes, versions;
+    uint64_t bytes, versions, spared;
     dr_wall_ms oldest;
 };
 
@@ -298,6 +304,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     all->rows_matched += l->names;
     c->bytes += l->bytes;
     c->versions += l->versions;
+    c->spared += l->spared;
     all->rows_held += l->held;
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
     if (l->obstacle != NULL && (c->is_archived || !l->is_obstacle_of_archive)) {
@@ -314,10 +321,10 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
 static const char *describe_census(const struct objects_store *s, const struct census *c)
 {
     json_t *json =
-        json_pack("{s:I, s:I, s:b, s:b, s:I, s:s}", "bytes", (json_int_t)c->bytes, "versions",
+        json_pack("{s:I, s:I, s:b, s:b, s:I, s:s, s:I}", "bytes", (json_int_t)c->bytes, "versions",
                   (json_int_t)c->versions, "versioned", objects_has_versions(s), "suspended",
                   s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms", (json_int_t)c->oldest,
-                  "planned_on", dr_s3_endpoint(s->s3));
+                  "planned_on", dr_s3_endpoint(s->s3), "of_archives", (json_int_t)c->spared);
     char *text = json == NULL ? NULL : dr_json_text(json);
     const char *kept = text == NULL ? NULL : dr_arena_strdup(c->arena, text);
     dr_free(text);
