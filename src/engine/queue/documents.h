@@ -11,6 +11,7 @@
 #define DR_DOCUMENT_ALERTS "alerts.json"
 #define DR_DOCUMENT_LEGAL_HOLDS "legal-hold-counts.json"
 #define DR_DOCUMENT_NOTIFICATIONS "notifications.json"
+#define DR_DOCUMENT_OLD_KEYS "old-keys.json"
 
 /* *out is NULL if there is none. Release it with json_decref. */
 DR_MUST enum dr_code dr_queue_load_document(struct dr_queue *q, const char *name, json_t **out,

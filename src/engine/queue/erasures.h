@@ -22,7 +22,7 @@ struct dr_erasure {
     uint64_t people;
     dr_wall_ms received_at, due_at;
     dr_wall_ms started_at, done_at; /* 0: not yet */
-    dr_wall_ms final_at; /* when its undo period ends, or has ended; 0 while it is open */
+    dr_wall_ms final_at; /* when its undo period ends, or it became final; 0 while it is open */
     bool is_closing;     /* no rollback is possible any more */
     bool is_closed;      /* and its keys are destroyed */
     bool is_traced;      /* its hashes include what only older archives knew */

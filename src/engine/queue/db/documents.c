@@ -293,7 +293,7 @@ enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, 
                                      struct dr_err *err)
 {
     static const char *const own[] = {DR_DOCUMENT_ALERTS, DR_DOCUMENT_NOTIFICATIONS,
-                                      DR_DOCUMENT_LEGAL_HOLDS};
+                                      DR_DOCUMENT_LEGAL_HOLDS, DR_DOCUMENT_OLD_KEYS};
     const struct document_copy c = {.data_dir = data_dir, .to = to, .op_shift = op_shift};
     enum dr_code rc = copy_folder(&c, "certificates", err);
     /* A state that is already in use has its own. */

@@ -349,7 +349,7 @@ static enum dr_code run_begin_closing(struct dr_queue *q, struct queue_job *job,
     }
     rc = expire_family(q, op.id, err);
     return rc == DR_OK ? dr_q_audit(q, op.id, w->by,
-                                    is_done ? "made the erasure final" : "archive expired", err)
+                                    is_done ? "ended the undo period" : "archive expired", err)
                        : rc;
 }
 
@@ -361,7 +361,8 @@ enum dr_code dr_queue_begin_closing(struct dr_queue *q, int64_t op_id, const cha
 
 static enum dr_code run_end_closing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] = "UPDATE erasures SET closed_at=? WHERE op_id=? AND closed_at=0";
+    static const char sql[] =
+        "UPDATE erasures SET closed_at=?1, final_at=?1 WHERE op_id=?2 AND closed_at=0";
     return dr_q_run(&q->w, err, sql, "ii", dr_queue_now(q), *(const int64_t *)job->arg);
 }
 

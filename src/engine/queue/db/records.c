@@ -215,7 +215,8 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
  * step that has begun may have erased more than it has counted. */
 /* An atomic operation that was stopped half way still holds what it has begun. A rollback must know
- * an archive's restores, and what ran after its items came back (later.h), so those stay too. */
+ * an archive's restores, and what ran after its items came back (later.h), so those stay too.
+ * So does an operation of which expiry has still to remove something from a bucket. */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
@@ -226,6 +227,8 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
     " (SELECT op_id, started_at FROM rollbacks UNION ALL SELECT source_op, started_at FROM"        \
     " operations WHERE source_op>0 AND started_at>0) r JOIN operations a ON a.id=r.op_id WHERE"    \
     " a.archive_days>0 AND a.archive_expired=0 AND a.items_done>0), ended_at+1))"                  \
+    " AND NOT (archive_url<>'' AND (archive_expired=1 OR (archive_days=0 AND is_rolling_back=0"    \
+    " AND wish<>{wish_stop})))"                                                                    \
     " AND NOT (atomic=1 AND wish={wish_stop} AND started_at>0)"                                    \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 
