@@ -27,6 +27,13 @@ typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_place
 DR_MUST enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void *arg,
                                            struct dr_err *err);
 
+/* Removing a segment only hides the pieces that Object Lock protects. This removes all that is
+ * hidden in the operation's folder, whoever hid it, and fails while some of that is left. */
+DR_MUST enum dr_code dr_remote_remove_hidden(const struct dr_repository *r, struct dr_err *err);
+/* Removes the versions of an object that later puts have replaced. */
+DR_MUST enum dr_code dr_remote_remove_older(const struct dr_repository *r, const char *name,
+                                            struct dr_err *err);
+
 /* Follows the requests of one thread. */
 struct dr_remote_watcher {
     /* Asked before a segment is first written, or removed. DR_OK: this thread holds its step. */

@@ -76,6 +76,10 @@ DR_MUST enum dr_code dr_s3_list(struct dr_s3 *s3, const struct dr_s3_listing *li
  * some may be gone. */
 DR_MUST enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t count,
                                   uint64_t limit_ms, struct dr_err *err);
+/* The same for the objects that begin with `prefix` and are hidden by a delete marker. */
+DR_MUST enum dr_code dr_s3_remove_hidden(struct dr_s3 *s3, const char *prefix, struct dr_err *err);
+/* Removes all versions of an object but the current one. DR_CONFLICT if none of them is current. */
+DR_MUST enum dr_code dr_s3_remove_older(struct dr_s3 *s3, const char *name, struct dr_err *err);
 
 struct dr_s3_version {
     const char *name;

@@ -75,6 +75,16 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
     return CALL(dr_s3_remove)(s3, names, count, limit_ms, err);
 }
 
+enum dr_code dr_s3_remove_hidden(struct dr_s3 *s3, const char *prefix, struct dr_err *err)
+{
+    return CALL(dr_s3_remove_hidden)(s3, prefix, err);
+}
+
+enum dr_code dr_s3_remove_older(struct dr_s3 *s3, const char *name, struct dr_err *err)
+{
+    return CALL(dr_s3_remove_older)(s3, name, err);
+}
+
 enum dr_code dr_s3_delete(struct dr_s3 *s3, struct dr_s3_version *versions, size_t count,
                           struct dr_err *err)
 {

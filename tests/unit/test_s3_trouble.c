@@ -48,6 +48,8 @@ static void each_reply_has_its_code(DR_UNUSED void **state)
         {FAILS(403, RequestTimeTooSkewed), DR_DENIED, "clock"},
         {FAILS(404, NoSuchBucket), DR_INPUT, "NoSuchBucket"},
         {FAILS(200, InternalError), DR_UNREACHABLE, "InternalError"},
+        {FAILS(400, ThrottlingException), DR_UNREACHABLE, "Throttling"},
+        {FAILS(403, RequestLimitExceeded), DR_UNREACHABLE, "Limit"},
         {FAILS(400, BadDigest), DR_UNREACHABLE, "BadDigest"},
         {FAILS(501, NotImplemented), DR_UNSUPPORTED, "NotImplemented"},
         {"404|<html>Not found</html>", DR_INPUT, "AWS_ENDPOINT_URL"},
@@ -63,6 +65,25 @@ static void each_reply_has_its_code(DR_UNUSED void **state)
         assert_names(err.msg, cases[i].named);
         expect_requests("PUT *\n");
     }
+}
+
+static void old_versions_go_only_where_the_listing_is_clear(DR_UNUSED void **state)
+{
+#define VERSIONED                                                                                  \
+    "200|<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>\n"
+#define DENIED FAILS(403, AccessDenied)
+    script(DENIED DENIED PAGE(false, OBJECT("p/a"))); /* a login without rights on versions */
+    expect(dr_s3_remove_older(s3, "a", &err), DR_OK);
+    script(DENIED DENIED DENIED);
+    expect(dr_s3_remove_older(s3, "a", &err), DR_DENIED);
+    script(VERSIONED DENIED);
+    expect(dr_s3_remove_hidden(s3, "a", &err), DR_DENIED);
+    script(VERSIONED PAGE(false, ""));
+    expect(dr_s3_remove_hidden(s3, "a", &err), DR_UNSUPPORTED);
+    script(VERSIONED "200|<ListVersionsResult>" VERSION(DeleteMarker, "a", "2", true)
+               VERSION(Version, "a", "1", false) "</ListVersionsResult>\n");
+    expect(dr_s3_remove_older(s3, "a", &err), DR_CONFLICT);
+    expect_requests("GET *\nGET *\n");
 }
 
 static void a_silent_or_absent_server_means_try_later(DR_UNUSED void **state)
@@ -224,6 +245,7 @@ int main(void)
         TEST(odd_keys_are_signed_on_a_kept_connection),
         TEST(passing_faults_are_repeated),
         TEST(each_reply_has_its_code),
+        TEST(old_versions_go_only_where_the_listing_is_clear),
         TEST(a_silent_or_absent_server_means_try_later),
         TEST(the_region_of_the_bucket_is_followed),
         TEST(a_short_read_is_never_the_end_of_the_object),

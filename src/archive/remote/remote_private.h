@@ -79,6 +79,10 @@ DR_MUST enum dr_code remote_map_make(const struct remote_object *object, size_t 
 
 /* --- repository.c --- */
 
+/* dr_s3_remove, but what Object Lock protects gets a delete marker. */
+DR_MUST enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, size_t count,
+                                           uint64_t limit_ms, struct dr_err *err);
+
 struct remote_segment {
     struct dr_s3 *s3;
     char prefix[REMOTE_NAME_BYTES];

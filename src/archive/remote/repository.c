@@ -52,7 +52,7 @@ enum dr_code remote_segment_find(const struct dr_repository *r, const char *name
 
 struct call {
     struct remote_request request;
-    enum { PUT, GET, STAT, REMOVE } verb;
+    enum { PUT, GET, STAT, REMOVE, REMOVE_OLDER, REMOVE_HIDDEN } verb;
     char key[REMOTE_NAME_BYTES];
     const void *source;
     void *target;
@@ -71,6 +71,10 @@ static enum dr_code run_call(struct remote_request *r, struct dr_err *err)
         return plain.ops->get(&plain, c->key, c->offset, c->target, c->bytes, &c->bytes, err);
     case STAT:
         return plain.ops->stat(&plain, c->key, &c->size, err);
+    case REMOVE_OLDER:
+        return dr_s3_remove_older(r->s3, c->key, err);
+    case REMOVE_HIDDEN:
+        return dr_s3_remove_hidden(r->s3, c->key, err);
     case REMOVE:
         break;
     }
@@ -163,6 +167,25 @@ static enum dr_code list_folder(const struct dr_repository *r, const char *folde
     return rc;
 }
 
+enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, size_t count,
+                                   uint64_t limit_ms, struct dr_err *err)
+{
+    enum dr_code rc = dr_s3_remove(s3, keys, count, limit_ms, err);
+    if (rc != DR_REFUSED) {
+        return rc;
+    }
+    struct dr_s3_version *current = dr_calloc(count, sizeof *current);
+    if (current == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < count; i++) {
+        current[i].name = keys[i];
+    }
+    rc = dr_s3_delete(s3, current, count, err);
+    dr_free(current);
+    return rc;
+}
+
 struct removal {
     struct remote_request request;
     const char **key;
@@ -172,7 +195,7 @@ struct removal {
 static enum dr_code run_removal(struct remote_request *r, struct dr_err *err)
 {
     const struct removal *x = (const struct removal *)r;
-    return dr_s3_remove(r->s3, x->key, x->count, 0, err);
+    return remote_remove_or_hide(r->s3, x->key, x->count, 0, err);
 }
 
 /* Removes either the claims below `prefix`, or all else. */
@@ -232,6 +255,17 @@ static const struct dr_repository_ops ops = {.put = put_object,
 bool dr_remote_is_repository(const struct dr_repository *r)
 {
     return r->ops == &ops;
+}
+
+enum dr_code dr_remote_remove_hidden(const struct dr_repository *r, struct dr_err *err)
+{
+    return call(r, "/", &(struct call){.verb = REMOVE_HIDDEN}, err);
+}
+
+enum dr_code dr_remote_remove_older(const struct dr_repository *r, const char *name,
+                                    struct dr_err *err)
+{
+    return call(r, name, &(struct call){.verb = REMOVE_OLDER}, err);
 }
 
 struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_place *place)

@@ -77,7 +77,7 @@ enum dr_code dr_remote_check(const char *url, struct dr_err *err)
     }
     if (rc == DR_OK) {
         const enum dr_code read = read_back(s3, key, err);
-        rc = dr_s3_remove(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
+        rc = remote_remove_or_hide(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
         rc = read == DR_OK ? rc : read;
     }
     if (rc != DR_OK) {

@@ -45,6 +45,9 @@ DR_MUST enum dr_code dr_custody_catch_up(struct dr_queue *q, const struct dr_op 
 /* Whether its archive may be removed at all, and whether it is time to. Pure. */
 bool dr_custody_has_ended(const struct dr_op *op);
 bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now);
+/* Whether its bucket still has objects or versions that should be gone: of an expired archive, or
+ * of an operation without an archive that was done before that time. Pure. */
+bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before);
 /* Ends the possibility of a rollback now, and removes the archive. */
 DR_MUST enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                        uint64_t *bytes_out, struct dr_err *err);

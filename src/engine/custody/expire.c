@@ -5,6 +5,7 @@
 #include "archive/keys.h"
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/keys.h"
 #include "engine/erasure/erasure.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -22,6 +23,13 @@ bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now)
 {
     return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op) &&
            op->needed_by == 0;
+}
+
+bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before)
+{
+    return op->origin.archive_url[0] != '\0' &&
+           (op->is_archive_expired ||
+            (op->archive_until == 0 && op->status == DR_O_DONE && op->ended_at < ended_before));
 }
 
 /* Segments of format 1 do not name their operation, but those of other steps are not its own. */
@@ -209,7 +217,11 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
         rc = dr_each_op(q, sweep_child, &s, err);
     }
     dr_free(s.folders.at);
-    return rc == DR_OK && !expiry->is_dry_run ? dr_erasure_redact(q, err) : rc;
+    if (rc != DR_OK || expiry->is_dry_run) {
+        return rc;
+    }
+    rc = dr_erasure_redact(q, err);
+    return rc == DR_OK && !s.is_bucket_away ? dr_custody_remove_old_keys(q, err) : rc;
 }
 
 bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)

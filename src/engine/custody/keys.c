@@ -2,10 +2,12 @@
 /* Visits the data keys of a queue's operations. No state; any thread. */
 #include "engine/custody/keys.h"
 
+#include "archive/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/documents.h"
 
 struct visit {
     struct dr_queue *queue;
@@ -46,6 +48,90 @@ enum dr_code dr_custody_count_keys(struct dr_queue *q, json_t **out, struct dr_e
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
+/* ---- old versions in a bucket ---- */
+
+static bool has_key_in_bucket(const struct dr_op *op)
+{
+    return may_have_key(op) && op->origin.archive_url[0] != '\0';
+}
+
+static enum dr_code save_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *err)
+{
+    if (json_array_size(ids) == 0) {
+        return dr_queue_remove_document(q, DR_DOCUMENT_OLD_KEYS, err);
+    }
+    json_t *note = json_pack("{s:I, s:O}", "at", (json_int_t)dr_wall_now(), "operations", ids);
+    char *text = note == NULL ? NULL : dr_json_text(note);
+    const enum dr_code rc = text == NULL
+                                ? dr_fail_nomem(err)
+                                : dr_queue_save_document(q, DR_DOCUMENT_OLD_KEYS, text, err);
+    dr_free(text);
+    json_decref(note);
+    return rc;
+}
+
+/* If the current version is damaged, an old one may be the only way to the archive. */
+static enum dr_code remove_old_key(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    struct dr_cipher_key key;
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc != DR_OK || !has_key_in_bucket(&op) || dr_custody_is_left_in_bucket(&op, INT64_MAX)) {
+        return rc == DR_NOT_FOUND ? DR_OK : rc; /* expiry removes all versions */
+    }
+    const struct dr_archive_place place = dr_custody_place(q, &op);
+    rc = dr_data_key_load(&place, &key, err);
+    dr_cipher_key_wipe(&key);
+    return rc == DR_OK || rc == DR_REFUSED
+               ? dr_remote_remove_older(&place.repository, dr_data_key_name(op_id, name), err)
+               : rc;
+}
+
+/* Leaves the operations in `ids` that still have old versions. */
+static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *failure_out)
+{
+    for (size_t i = json_array_size(ids); i-- > 0 && failure_out->code != DR_UNREACHABLE;) {
+        struct dr_err why = {0};
+        if (remove_old_key(q, json_integer_value(json_array_get(ids, i)), &why) == DR_OK) {
+            (void)json_array_remove(ids, i);
+        } else {
+            dr_wrap(&why, "old versions of a data key may remain, which its former keys can open "
+                          "(drover archive expire --due tries again)");
+            *failure_out = why;
+        }
+    }
+}
+
+enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, struct dr_err *err)
+{
+    json_t *note = NULL, *newest = NULL;
+    struct dr_err failure = {0};
+    enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err);
+    if (note == NULL) {
+        return rc;
+    }
+    json_t *ids = json_object_get(note, "operations");
+    remove_old_keys(q, ids, &failure);
+    rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &newest, err);
+    if (json_equal(json_object_get(note, "at"), json_object_get(newest, "at"))) {
+        rc = save_old_keys(q, ids, err); /* nobody has resealed meanwhile */
+    }
+    json_decref(note);
+    json_decref(newest);
+    return rc == DR_OK && failure.code != DR_OK ? dr_fail(err, failure.code, "%s", failure.msg)
+                                                : rc;
+}
+
+/* ---- resealing ---- */
+
+static enum dr_code list_op(void *ids, const struct dr_op *op, struct dr_err *err)
+{
+    return has_key_in_bucket(op) && json_array_append_new(ids, json_integer(op->id)) != 0
+               ? dr_fail_nomem(err)
+               : DR_OK;
+}
+
 /* The archive may have expired meanwhile, and its key must not come back. */
 static enum dr_code confirm_change(const struct visit *v, const struct dr_archive_place *place,
                                    struct dr_err *err)
@@ -84,7 +170,29 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
     return is_changed ? confirm_change(v, &place, err) : DR_OK;
 }
 
+/* The operations are noted first, so that a crash leaves no old version unreported, and listed
+ * again for those that have begun meanwhile. */
 enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
 {
-    return dr_each_op(q, reseal_op, &(struct visit){.queue = q, .resealing = r}, err);
+    struct visit v = {.queue = q, .resealing = r};
+    struct dr_err failure = {0};
+    json_t *ids = json_array();
+    enum dr_code rc = dr_each_op(q, list_op, ids, err);
+    if (rc != DR_OK || (rc = save_old_keys(q, ids, err)) != DR_OK ||
+        (rc = dr_each_op(q, reseal_op, &v, err)) != DR_OK) {
+        goto out;
+    }
+    (void)json_array_clear(ids);
+    if ((rc = dr_each_op(q, list_op, ids, err)) != DR_OK) {
+        goto out;
+    }
+    remove_old_keys(q, ids, &failure);
+    if (r->failed == 0 && json_array_size(r->removed) > 0) {
+        r->failed = json_array_size(ids);
+        r->failure = failure;
+    }
+    rc = save_old_keys(q, ids, err);
+out:
+    json_decref(ids);
+    return rc;
 }

@@ -17,8 +17,13 @@ struct dr_resealing {
     uint64_t changed, unchanged, failed; /* operations */
     struct dr_err failure;               /* the first; it does not hold up the others */
 };
-/* dr_data_key_reseal for every operation that has a data key. Durable; in the audit. */
+/* dr_data_key_reseal for every operation that has a data key. Durable; in the audit. Taking a key
+ * away has failed where a bucket keeps an old version of the data key. */
 DR_MUST enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r,
                                        struct dr_err *err);
+
+/* Tries again to remove the versions that DR_DOCUMENT_OLD_KEYS lists, and fails while any is left.
+ * That document is {"at": MS, "operations": [ID]}, or does not exist. */
+DR_MUST enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, struct dr_err *err);
 
 #endif

@@ -24,7 +24,11 @@ enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op, st
     if (!dr_remote_is_repository(&local.repository)) {
         return DR_OK;
     }
+    const struct dr_repository bucket = local.repository;
     local.repository = dr_custody_repository(q);
     enum dr_code rc = dr_archive_remove(&local, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_remote_remove_hidden(&bucket, err);
+    }
     return rc == DR_OK ? dr_queue_set_archive_url(q, op->id, "", err) : rc;
 }

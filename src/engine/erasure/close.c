@@ -176,6 +176,12 @@ static bool has_all_identities(const struct erasure_marks *m, const struct erasu
     return count > 0;
 }
 
+static bool is_half_removed(struct dr_queue *q, int64_t op_id)
+{
+    struct dr_erasure e;
+    return dr_queue_erasure(q, op_id, &e, NULL) != DR_OK || (e.is_closing && !e.is_closed);
+}
+
 /* An earlier attempt for the same people has them in its archives. */
 static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
@@ -190,7 +196,7 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
     if (rc == DR_OK && has_all_identities(s->marks, other) &&
         erasure_marks_cover(s->marks, other) &&
         dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
-        why.code != DR_REFUSED) {
+        (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
         rc = dr_fail(err, why.code, "%s", why.msg);
     }
     erasure_marks_destroy(other);

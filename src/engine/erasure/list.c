@@ -34,8 +34,15 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     struct dr_op op;
     struct dr_err why = {0};
     const bool has_op = e->op_id != 0 && dr_queue_op(q, e->op_id, &op, NULL) == DR_OK;
-    const bool is_waiting =
+    bool is_waiting =
         e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED;
+    if (!is_waiting && e->is_closing && !e->is_closed) {
+        is_waiting = true;
+        (void)dr_fail(&why, DR_REFUSED,
+                      "the archives of erasure %" PRId64 " are not removed yet; drover subject "
+                      "finalize %" PRId64 " removes them, or says why not",
+                      e->op_id, e->op_id);
+    }
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
     dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));

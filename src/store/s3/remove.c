@@ -21,8 +21,9 @@ struct removal {
     uint64_t limit_ms;
     struct dr_arena *arena;
     const char **names; /* sorted */
-    size_t count;
+    size_t count, room;
     struct versions older, latest;
+    bool has_current;
 };
 
 /* Reads one element of a bucket's setting, such as ?versioning. */
@@ -306,6 +307,76 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
         rc = remove_names(&r, err);
     }
     dr_free(r.names);
+    dr_arena_destroy(r.arena);
+    return rc;
+}
+
+/* Visits nothing in a bucket without versions. They may have been turned on since the last call,
+ * and a login needs no rights on versions until then. */
+static enum dr_code list_if_versioned(struct removal *r, struct dr_s3_listing listing,
+                                      dr_s3_visit visit, struct dr_err *err)
+{
+    enum dr_s3_versioning state = DR_S3_VERSIONING_ENABLED;
+    const enum dr_code asked =
+        r->s3->versioning == S3_VERSIONED ? DR_OK : dr_s3_versioning(r->s3, &state, err);
+    if (asked == DR_OK ? state == DR_S3_NEVER_VERSIONED : dr_code_retry(asked) != DR_RETRY_NEVER) {
+        return asked;
+    }
+    listing.with_versions = true;
+    const enum dr_code rc =
+        r->arena == NULL ? dr_fail_nomem(err) : dr_s3_list(r->s3, &listing, visit, r, err);
+    if (asked != DR_OK && (rc == asked || rc == DR_UNSUPPORTED)) {
+        /* A login that is rejected altogether has found out nothing. */
+        listing.with_versions = false;
+        return dr_s3_list(r->s3, &listing, visit, r, err);
+    }
+    return rc;
+}
+
+static enum dr_code note_hidden(void *arg, const struct dr_s3_object *v, struct dr_err *err)
+{
+    struct removal *r = arg;
+    if (!v->is_latest || !v->is_marker) {
+        return DR_OK;
+    }
+    r->s3->versioning = S3_VERSIONED;
+    const char *name = dr_arena_strdup(r->arena, v->name);
+    if (name == NULL || !DR_ARRAY_GROW_IN(r->arena, r->names, r->count, r->room)) {
+        return dr_fail_nomem(err);
+    }
+    r->names[r->count++] = name;
+    return DR_OK;
+}
+
+enum dr_code dr_s3_remove_hidden(struct dr_s3 *s3, const char *prefix, struct dr_err *err)
+{
+    struct removal r = {.s3 = s3, .arena = dr_arena_create(16384)};
+    const struct dr_s3_listing listing = {.prefix = prefix, .is_recursive = true};
+    enum dr_code rc = list_if_versioned(&r, listing, note_hidden, err);
+    if (rc == DR_OK) {
+        rc = dr_s3_remove(s3, r.names, r.count, 0, err);
+    }
+    dr_arena_destroy(r.arena);
+    return rc;
+}
+
+static enum dr_code note_older(void *arg, const struct dr_s3_object *v, struct dr_err *err)
+{
+    struct removal *r = arg;
+    r->has_current |= v->is_latest && !v->is_marker;
+    return v->version == NULL ? DR_OK : note_version(r, v, err);
+}
+
+enum dr_code dr_s3_remove_older(struct dr_s3 *s3, const char *name, struct dr_err *err)
+{
+    struct removal r = {.s3 = s3, .arena = dr_arena_create(1024), .names = &name, .count = 1};
+    const struct dr_s3_listing listing = {.prefix = name, .is_one_name = true};
+    enum dr_code rc = list_if_versioned(&r, listing, note_older, err);
+    if (rc == DR_OK && r.older.count > 0) {
+        rc = r.has_current
+                 ? delete_all(&r, &r.older, err)
+                 : dr_fail(err, DR_CONFLICT, "%.300s/%s has no current version", s3->url, name);
+    }
     dr_arena_destroy(r.arena);
     return rc;
 }
