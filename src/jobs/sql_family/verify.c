@@ -225,6 +225,10 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
     }
     if (!r->with_archive && family_ok(&r->db)) {
         r->db.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
+        if (r->db.rc == DR_REFUSED) { /* Object Lock; expiry removes the rest */
+            dr_err_clear(&r->db.err);
+            r->db.rc = DR_OK;
+        }
     }
     return true;
 }
