@@ -418,6 +418,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
         rc = dr_findings_of_erasures(q, out, err);
     }
     if (rc == DR_OK) {
+        rc = dr_findings_of_keys(q, out, err);
+    }
+    if (rc == DR_OK) {
         rc = dr_findings_of_policies(q, out, err);
     }
     if (rc == DR_OK) {

@@ -220,7 +220,7 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
     }
     if (is_kept && v->is_queue_behind) {
         add_detail(l, OUTDATED, describe_folder(&v->place));
-    } else if (is_late && has_own_segment(v)) {
+    } else if (is_late && !dr_custody_is_left_in_bucket(op, 0) && has_own_segment(v)) {
         json_t *detail = describe_folder(&v->place);
         dr_json_put(&detail, "until",
                     json_string(dr_wall_text(op->archive_until, when, sizeof when)));
@@ -235,6 +235,10 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     struct dr_inventory v;
     struct harm harm = {0};
     const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
+    if (dr_custody_is_left_in_bucket(op, l->now - grace_ms)) {
+        const struct dr_archive_place place = dr_custody_place(l->queue, op);
+        add_detail(l, OVERDUE, describe_folder(&place));
+    }
     if (folder != NULL) {
         l->folders.at[folder - l->folders.at].items = 1;
     } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {

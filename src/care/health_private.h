@@ -29,6 +29,9 @@ DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_healt
 /* health_holds.c */
 DR_MUST enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores,
                                           struct dr_health_report *r, struct dr_err *err);
+/* health_keys.c */
+DR_MUST enum dr_code dr_findings_of_keys(struct dr_queue *q, struct dr_health_report *r,
+                                         struct dr_err *err);
 /* health_partitions.c: connects to stores. */
 DR_MUST enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,
                                                struct dr_err *err);

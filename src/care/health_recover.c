@@ -242,6 +242,7 @@ static const struct answer {
     {"overdue_policies", TELL},       {"waiting_policies", TELL},
     {"suspended_policies", TELL},     {"shrunken_holds", TELL},
     {"uncounted_holds", TELL},        {"detached_partitions", TELL},
+    {"old_key_versions", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,
