@@ -13,10 +13,12 @@ import sys
 import tempfile
 import time
 import urllib.parse
+from xml.etree import ElementTree
 
 from sql_site import DROVER, KILLED, REFUSED, SUPPORT, open_site, running, until
 from sql_cases import ALL, SERVERS, case, cases, run_cases
 from redis_site import Site as RedisSite
+from s3_client import send
 from tcp_proxy import Rule, TcpProxy
 
 INPUT, STORE, DAMAGED, BLOCKED, UNHEALTHY = 4, 5, 7, 9, 13
@@ -315,6 +317,98 @@ def installations_share_a_prefix(db):
     for number in "1", "2":
         db.drover("rollback", number, "--yes")
     assert db.rows(table) == whole
+
+
+def use_versioned_bucket(is_locked):
+    """Moves the case's prefix there. With is_locked, new objects have a retention of one day."""
+    if b"<Name>vault<" not in s3("/"):
+        send("PUT", "/vault", headers={"x-amz-bucket-object-lock-enabled": "true"})
+    rule = "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>" * is_locked
+    send("PUT", "/vault", f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}"
+         "</ObjectLockConfiguration>".encode(), object_lock="")
+    os.environ["DROVER_ARCHIVE"] = os.environ["DROVER_ARCHIVE"].replace("//drover/", "//vault/")
+
+
+def versions(suffix="", kind="*"):
+    """The paths and ids of the versions and delete markers in the operations' folders."""
+    prefix = os.environ["DROVER_ARCHIVE"].removeprefix("s3://vault/") + "/"
+    entries = ElementTree.fromstring(send("GET", "/vault", prefix=prefix, versions="")[1]).iterfind("{*}" + kind)
+    found = [(entry.findtext("{*}Key", ""), entry.findtext("{*}VersionId")) for entry in entries]
+    return [(f"/vault/{key}", version) for key, version in found
+            if re.search(r"/\w{32}/\w{32}/.*[^/]$", key) and key.endswith(suffix)]
+
+
+def end_retention():
+    for path, version in versions(kind="Version"):
+        end = int(time.time()) + 2
+        when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))
+        send("PUT", path, f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{when}</RetainUntilDate></Retention>".encode(),
+             {"x-amz-bypass-governance-retention": "true"}, retention="", versionId=version)
+    until(lambda: time.time() > end)
+
+
+def warnings(db):
+    return {found["type"] for found in ask(db, "health")["warnings"]}
+
+
+@case("sqlite")
+def rotation_and_expiry_leave_no_old_version(db):
+    table, whole = begin(db)
+    use_versioned_bucket(False)
+    with variables(DROVER_KEY_FILE=f"{db.folder}-{table}.key"):
+        db.drover("key", "create")
+        db.purge(table, "id <= 200")
+        db.drover("key", "rotate")
+        assert len(versions("/key")) == 1
+        db.drover("key", "rotate", fault="key.resealed=kill", code=KILLED)
+        assert warnings(db) == {"old_key_versions"}
+        db.drover("archive", "expire", "--due")
+        assert len(versions("/key")) == 1 and not warnings(db)
+        db.drover("rollback", "1", "--yes")
+        assert db.rows(table) == whole
+        send("PUT", versions("/key")[0][0], b"damaged")
+        db.drover("key", "reseal", code=DAMAGED)
+        assert len(versions("/key")) == 2
+        for path, _ in versions():
+            send("DELETE", path)
+        db.drover("archive", "expire", "1", "--yes")
+        assert versions() == []
+
+
+@case("sqlite")
+def what_object_lock_keeps_is_reported_until_it_is_gone(db):
+    table, rows = family(db)
+    whole = rows()
+    use_versioned_bucket(True)
+    db.purge(table, "id <= 100", "--with-children", fault="family.collected=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    db.drover("rollback", "1", "--yes")
+    assert rows() == whole
+    db.drover("archive", "expire", "1", "--yes", code=REFUSED)
+    db.drover("cleanup", "--queue", "--older-than", "0s")
+    assert warnings(db) == {"overdue_archives"}
+    with variables(DROVER_KEY_FILE=f"{db.folder}-{table}.key"):
+        db.drover("key", "create")
+        purge = "sql", "purge", "--url", db.url, "--table", table, "--with-children", "--allow-scan", "--yes"
+        db.drover(*purge, "--where", "id = 1")
+        db.drover(*purge, "--where", "id = 2", "--irreversible")
+        with open(db.folder + "-map.json", "w") as file:
+            json.dump({"identities": ["user"], "stores": {"app": db.url},
+                       "places": {f"{table}c": {"store": "app", "find": [{"id": "user"}]}}}, file)
+        db.drover("subject", "erase", "--map", file.name, "user=7", "--yes")
+        db.drover("subject", "finalize", "4", "--yes", code=REFUSED)
+        [erasure] = ask(db, "subject", "list")["erasures"]
+        assert erasure["state"] != "final" and erasure["waits_because"]
+        db.drover("key", "rotate", code=REFUSED)
+        db.drover("archive", "expire", "--due", code=REFUSED)
+        assert warnings(db) == {"overdue_archives", "old_key_versions"}
+        db.drover("archive", "list")
+        end_retention()
+        db.drover("archive", "expire", "--due")
+        assert ask(db, "subject", "list")["erasures"][0]["state"] == "final"
+        assert len(versions("/key")) == 1 and not warnings(db)
+        db.drover("archive", "expire", "2", "--yes")
+        assert versions() == []
 
 
 @case(long=("sqlite",))
