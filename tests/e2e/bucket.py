@@ -342,8 +342,8 @@ def end_retention():
     for path, version in versions(kind="Version"):
         end = int(time.time()) + 2
         when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))
-        send("PUT", path, f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{when}</RetainUntilDate></Retention>".encode(),
-             {"x-amz-bypass-governance-retention": "true"}, retention="", versionId=version)
+        body = f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{when}</RetainUntilDate></Retention>".encode()
+        send("PUT", path, body, {"x-amz-bypass-governance-retention": "true"}, retention="", versionId=version)
     until(lambda: time.time() > end)
 
 

@@ -256,9 +256,11 @@ def archives_below_any_other_prefix_are_spared(s):
     s.drover("key", "create", "--key-file", s.data + ".key")
     s.put("second")
     s.purge()
+    s.put(f"third/marks/{'c' * 32}", b'{"generation":1,"last_operation":1}')
     archives = set(s.objects())
     s.put(f"{'a' * 32}/{'b' * 32}/manifest.json")  # an application's
     s.put(f"legal-holds/{'a' * 32}.pdf")
+    s.put(f"marks/{'a' * 32}")
     s.data, s.variables = s.data + "-other", {}
     s.purge()
     assert set(s.objects()) == archives and any(name.endswith("/key") for name in archives)

@@ -35,10 +35,24 @@ static enum dr_code find_piece(void *is_found, const struct dr_s3_object *object
     return *(bool *)is_found ? DR_EXISTS : DR_OK;
 }
 
+/* The name of an installation's mark says too little, so its text decides. */
+static enum dr_code read_mark(const struct objects_store *s, const char *name, bool *is_mark_out,
+                              struct dr_err *err)
+{
+    char text[128] = "";
+    size_t got = 0;
+    const enum dr_code rc = dr_s3_get(s->s3, name, 0, text, sizeof text - 1, 0, &got, err);
+    *is_mark_out = fnmatch("{\"generation\":*,\"last_operation\":*", text, 0) == 0;
+    return rc == DR_NOT_FOUND || rc == DR_REFUSED ? DR_OK : rc; /* hidden, or in cold storage */
+}
+
 enum dr_code objects_is_of_archive(const struct objects_store *s, const char *name, bool *out,
                                    struct dr_err *err)
 {
     char prefix[DR_S3_KEY_BYTES_MAX + 1];
+    if (ends_with(name, 2, "marks/" ID)) {
+        return read_mark(s, name, out, err);
+    }
     *out = is_piece(name) || ends_with(name, 3, ID "/" ENCRYPTED_ID "/key") ||
            ends_with(name, 3, ID "/" ENCRYPTED_ID "/manifest.json") ||
            ends_with(name, 2, "legal-holds/" ID ".[0-9]*.added") ||
