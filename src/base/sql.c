@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/discreet.h"
 #include "base/mem.h"
 #include "base/str.h"
 
@@ -74,6 +75,10 @@ enum dr_code dr_sql_fail(struct dr_sql *s, int sqlite_rc, const char *what, stru
     /* The connection's own text is richer, but may belong to another call by now. */
     if (s->db != NULL && (sqlite3_extended_errcode(s->db) & 0xff) == (sqlite_rc & 0xff)) {
         detail = sqlite3_errmsg(s->db);
+    }
+    if (dr_is_discreet() && (rule == &other_rule || sqlite_rc == SQLITE_CONSTRAINT_TRIGGER) &&
+        strncmp(detail, "no such table:", strlen("no such table:")) != 0) {
+        detail = DR_DISCREET_NOTE;
     }
     return dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
                    s->path == NULL ? "database" : s->path, rule->plain, what, detail, rule->remedy);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "archive/remote.h"
+#include "base/discreet.h"
 #include "base/module.h"
 #include "base/text.h"
 #include "base/yaml.h"
@@ -154,6 +155,17 @@ static const char *default_data_dir(struct dr_cli *c)
     return c->state_dir;
 }
 
+/* Whether somebody who may not read rows can see this command's errors. */
+static bool are_errors_shared(const struct dr_cli *c)
+{
+    if (c->state_url != NULL) {
+        return !c->is_dry_run && !dr_command_is(c->command, "plan");
+    }
+    return dr_command_is(c->command, "serve") &&
+           (dr_args_has(c->args, "tokens") ||
+            !(c->config.allows_rows || dr_args_has(c->args, "allow-rows")));
+}
+
 enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
 {
     c->log_fd = -1;
@@ -184,6 +196,9 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     }
     if (rc == DR_OK) {
         rc = dr_cli_read_state_url(c, err);
+    }
+    if (are_errors_shared(c)) {
+        dr_discreet_begin();
     }
     return rc == DR_OK ? read_log_options(c, err) : rc;
 }

@@ -223,6 +223,23 @@ def a_daemon_lends_its_files_only_to_an_admin(db):
         db.drover(*db.job("t", "id = 1", db.url.rpartition("/")[0]), "--server", f"http://127.0.0.1:{port}", code=USAGE)
 
 
+@case("mariadb", "postgres")
+def a_daemon_withholds_messages_that_quote_rows(db):
+    value = "(SELECT concat('v', max(id) + 76523) FROM t)"
+    folder = Folder(DROVER, db.home)
+    with folder.daemon("--no-catalog") as port:
+        def plan(where):
+            return ask(port, "POST", "/plans", {"job": {"kind": "sql.purge", "store": db.url, "table": "t", "where": where}})[1]
+
+        for where in ([f"id = {value}::{to}::int" for to in ("text", "regclass", "regtype")] + [f"({value} || ' ' || {value})::regtype = 1"]
+                      if db.dialect == "postgres" else ["id = extractvalue(1, concat('~v', 76542 + 1))"]):
+            local = folder.run(*db.job("t", where, db.url), "--dry-run")
+            assert "v76543" in local.stderr, local
+            assert "v76543" not in plan(where), where
+        assert "misspelt" in plan("misspelt = 1")
+    assert "v76543" not in (db.home / "serve.log").read_text()
+
+
 # ---- TLS ----
 
 @case(*INNODB)

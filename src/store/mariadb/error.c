@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/mariadb/mariadb_private.h"
 
 /* MariaDB's own numbers above 4000 and MySQL's above 3000 overlap nowhere in this list. */
@@ -232,6 +233,27 @@ static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, co
     return refusal;
 }
 
+/* Whether the message can quote only names and the statement's own text. */
+static bool quotes_no_rows(unsigned number, const char *state, enum dr_code code)
+{
+    static const unsigned numbers[] = {1050, 1052, 1060, 1061, 1064, 1241,
+                                       1242, 1264, 1265, 1267, 1406};
+    if (number == 1644 || strncmp(state, "45", 2) == 0) {
+        return false; /* SIGNAL */
+    }
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (numbers[i] == number) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+        if (known[i].number == number) {
+            return code != DR_INPUT && code != DR_EXISTS;
+        }
+    }
+    return is_loss(number) || number == 1290 || (number >= CR_MIN_ERROR && number <= CR_MAX_ERROR);
+}
+
 enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, const char *state,
                                const char *text, struct dr_err *err)
 {
@@ -239,6 +261,9 @@ enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, con
     c->refusal = refusal_of(number, state, text);
     if (is_loss(number)) {
         c->is_lost = true;
+    }
+    if (dr_is_discreet() && !quotes_no_rows(number, state, code)) {
+        text = DR_DISCREET_NOTE;
     }
     return dr_fail(err, code, "%s: %s (error %u)", c->shown, text, number);
 }

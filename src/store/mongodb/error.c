@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/mongodb/mongodb_private.h"
 
 enum { TEXT_BYTES = 512, WRITE_CONCERN_CODE = 64 };
@@ -297,6 +298,13 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
     copy_message(text, sizeof text, said == NULL ? "no reason given" : said);
     int32_t number = mongodb_reply_code(reply);
     (void)s;
+    /* A query's script can fail with any number, so no number shows that a message is harmless. */
+    const bool is_of_server = number != 0 || (e != NULL && e->domain == MONGOC_ERROR_SERVER);
+    if (dr_is_discreet() && is_of_server) {
+        const char *name = reply == NULL ? NULL : find_text(reply, "codeName");
+        (void)snprintf(text, sizeof text, "%.64s; " DR_DISCREET_NOTE,
+                       name != NULL ? name : "failed");
+    }
     if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
         return dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, text);
     }

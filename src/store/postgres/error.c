@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/postgres/postgres_private.h"
 
 enum { STATE_BYTES = 5, MESSAGE_BYTES = 700 };
@@ -133,6 +134,29 @@ static void note_refusal(struct pg_conn *c, const PGresult *result, const char *
     dr_copy_text(c->refusal.name, sizeof c->refusal.name, name == NULL ? "" : name);
 }
 
+/* Whether the primary message can quote only names and the statement's own text. The state does
+ * not tell: a cast to regclass puts any value into "relation does not exist". */
+static bool quotes_no_rows(const PGresult *result, const char *state)
+{
+    static const char *const states[] = {"08", "21", "22012", "23", "25",    "28",
+                                         "2B", "40", "42P07", "53", "55P03", "57"};
+    const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
+    if (function != NULL && strcmp(function, "exec_stmt_raise") == 0) {
+        return false; /* RAISE chooses its own state */
+    }
+    if (function != NULL && strstr(function, "aclcheck_error") != NULL) {
+        return true;
+    }
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        if (strncmp(state, states[i], strlen(states[i])) == 0) {
+            return true;
+        }
+    }
+    return strncmp(state, "42", 2) == 0 &&
+           PQresultErrorField(result, PG_DIAG_STATEMENT_POSITION) != NULL &&
+           PQresultErrorField(result, PG_DIAG_CONTEXT) == NULL;
+}
+
 enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
@@ -141,6 +165,10 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
     if (state == NULL) {
         return postgres_fail_conn(c, err); /* from libpq itself: the connection broke */
+    }
+    if (dr_is_discreet()) {
+        primary = quotes_no_rows(result, state) ? primary : DR_DISCREET_NOTE;
+        detail = NULL;
     }
     copy_message(message, sizeof message, primary);
     note_refusal(c, result, state);
