@@ -34,6 +34,8 @@ struct dr_grant {
     enum dr_api_role role;    /* up to DR_ROLE_ADMIN */
     bool has_rows, has_holds; /* DR_ROLE_ROWS, DR_ROLE_HOLDS */
 };
+/* Whether a token below admin may name a store. Accepts NULL. */
+bool dr_tokens_have_senders(const struct dr_tokens *t);
 /* Roles and name of a token, DR_ROLE_NONE for none. Takes the same time whatever the token is. */
 struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
                                size_t name_bytes);
@@ -150,6 +152,10 @@ struct dr_route {
                       */
     bool is_peer;    /* for other peers only, by the peer token */
 };
+
+/* For the checks of care/access. */
+#define DR_API_CALLER(c)                                                                           \
+    (&(struct dr_command_call){.serve = (c)->api->serve, .call = (c), .need = dr_call_need})
 
 /* Plans and dry runs are the only heavy requests, so only a few run at a time; DR_BUSY otherwise.
  */

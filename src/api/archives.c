@@ -242,15 +242,13 @@ enum dr_code dr_api_archives_find(struct dr_call *c, struct dr_err *err)
 
 /* --- import ----------------------------------------------------------------------------------- */
 
-/* A path reaches the archives of every data folder that the daemon's user can read. */
-static enum dr_code check_path(const struct dr_call *c, const char *path, struct dr_err *err)
+static enum dr_code check_path(const char *path, struct dr_err *err)
 {
-    enum dr_code rc = dr_call_need(c, DR_ROLE_ROWS, "an import from a path", err);
-    return rc == DR_OK && path[0] != '/' && !dr_remote_is_url(path)
+    return path[0] != '/' && !dr_remote_is_url(path)
                ? dr_fail(
                      err, DR_INPUT,
                      "body.path: must be an absolute path on the daemon's machine, or an s3:// URL")
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
@@ -264,7 +262,7 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     (void)dr_jr_bool(&r, "dry_run", false, &request.is_dry_run);
     enum dr_code rc = dr_jr_finish(&r);
     if (rc == DR_OK && request.path != NULL) {
-        rc = check_path(c, request.path, err);
+        rc = check_path(request.path, err);
     }
     request.path = request.path != NULL ? request.path : request.archive_url;
     if (rc == DR_OK) {

@@ -355,6 +355,11 @@ static const struct dr_grpc_method methods[] = {
      IN(health_check_reply), NULL, NULL, body_plain, shape_health},
 };
 
+const struct dr_grpc_method *dr_grpc_method_at(size_t i)
+{
+    return i < sizeof methods / sizeof methods[0] ? &methods[i] : NULL;
+}
+
 const struct dr_grpc_method *dr_grpc_method_find(const char *path)
 {
     for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {

@@ -54,6 +54,7 @@ struct dr_grpc_method {
 };
 /* NULL: there is no such call. */
 const struct dr_grpc_method *dr_grpc_method_find(const char *path);
+const struct dr_grpc_method *dr_grpc_method_at(size_t i);
 
 struct dr_grpc_outcome {
     int status; /* of gRPC */

@@ -7,10 +7,10 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "care/access/access.h"
 #include "engine/operation/job.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/show.h"
-#include "store/connection/sqldb_url.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,
@@ -74,37 +74,19 @@ static enum dr_code may_choose_destination(const struct dr_call *c, const struct
                : DR_OK;
 }
 
-static bool borrows_login(json_t *j)
-{
-    const char *key;
-    json_t *value;
-    bool is_found = json_is_string(j) && dr_sqldb_url_borrows_login(json_string_value(j));
-    for (size_t i = 0; !is_found && i < json_array_size(j); i++) {
-        is_found = borrows_login(json_array_get(j, i));
-    }
-    json_object_foreach(j, key, value)
-    {
-        is_found = is_found || borrows_login(value);
-    }
-    return is_found;
-}
-
-static enum dr_code may_send(const struct dr_call *c, const struct dr_prepared *p,
+/* `asked` is the part of the job that came from the sender. */
+static enum dr_code may_send(struct dr_call *c, const struct dr_prepared *p, const json_t *asked,
                              struct dr_err *err)
 {
-    /* The sender chooses the server that the daemon's password or certificate would go to. */
-    enum dr_code rc =
-        borrows_login(p->job) || borrows_login(p->request->json)
-            ? dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
-            : DR_OK;
+    const enum dr_code rc = dr_access_check_job(DR_API_CALLER(c), asked, err);
     return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
 }
 
-static enum dr_code parse_job(const struct dr_call *c, json_t *job, struct dr_prepared *p,
-                              struct dr_err *err)
+static enum dr_code parse_job(struct dr_call *c, json_t *job, const json_t *asked,
+                              struct dr_prepared *p, struct dr_err *err)
 {
     enum dr_code rc = dr_job_parse(&c->api->serve->config->rules, job, "job", p, err);
-    return rc == DR_OK ? may_send(c, p, err) : rc;
+    return rc == DR_OK ? may_send(c, p, asked, err) : rc;
 }
 
 /* Comes before planning, since a dry run already tries rows at the destination. */
@@ -125,7 +107,7 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
 
 enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p, struct dr_err *err)
 {
-    enum dr_code rc = may_send(c, p, err);
+    enum dr_code rc = may_send(c, p, p->job, err);
     return rc == DR_OK && reveals_rows(p->request) ? audit_destination(c, p->request, err) : rc;
 }
 
@@ -225,7 +207,7 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
         rc = answer_op(c, op_id, true, err);
     } else if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        rc = parse_job(c, job, &p, err);
+        rc = parse_job(c, job, asked, &p, err);
         if (rc == DR_OK && p.request->irreversible) {
             rc = may_be_irreversible(c, is_configured, err);
         }
@@ -319,12 +301,11 @@ enum dr_code dr_api_plan(struct dr_call *c, struct dr_err *err)
     struct dr_prepared p = {0};
     struct plan_options options = {0};
     enum dr_code rc = read_plan_body(c, &p.job, &options, err);
-    if (rc == DR_OK && options.sample_rows > 0) {
-        rc = options.is_kept ? dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"")
-                             : dr_call_need(c, DR_ROLE_ROWS, "a sample", err);
+    if (rc == DR_OK && options.sample_rows > 0 && options.is_kept) {
+        rc = dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
     }
     if (rc == DR_OK) {
-        rc = parse_job(c, p.job, &p, err);
+        rc = parse_job(c, p.job, p.job, &p, err);
     }
     if (rc == DR_OK) {
         rc = options.is_kept ? plan_and_store(c, &p, &put, false, err)

@@ -2,7 +2,6 @@
 /* The routes of legal holds. Runs in the connection's thread. */
 #include "api/api_private.h"
 #include "engine/legal/legal_hold.h"
-#include "store/connection/sqldb_url.h"
 
 enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 {
@@ -23,14 +22,7 @@ enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 {
-    const char *url = dr_legal_text(c->json, "store");
-    enum dr_code rc =
-        url != NULL && dr_sqldb_url_borrows_login(url)
-            ? dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
-            : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_api_begin_plan(c->api, err);
-    }
+    enum dr_code rc = dr_api_begin_plan(c->api, err);
     if (rc != DR_OK) {
         return rc;
     }

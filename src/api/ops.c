@@ -232,17 +232,10 @@ enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
     return rc == DR_OK ? dr_api_get(c, err) : rc;
 }
 
-/* Operators may change the speed. max_items is a guard, so it needs an admin. */
 enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     struct dr_tuning checked;
-    if (json_object_get(c->json, "max_items") != NULL) {
-        enum dr_code may = dr_call_need(c, DR_ROLE_ADMIN, "changing max_items", err);
-        if (may != DR_OK) {
-            return may;
-        }
-    }
     dr_tuning_default(&checked);
     enum dr_code rc = dr_tuning_parse(c->json, "body", &checked, err);
     if (rc != DR_OK) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "care/access/access.h"
 #include "care/health.h"
 #include "care/mirror.h"
 #include "care/notify.h"
@@ -86,6 +87,10 @@ enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
     if (s->tokens_path == NULL) {
         dr_log(s->log, DR_LOG_WARN, "no tokens: every program on this machine may do everything",
                "remedy=%s", "--tokens FILE");
+    }
+    if (dr_access_record_open(s, dr_tokens_have_senders(api->tokens), err) != DR_OK) {
+        dr_log_err(s->log, DR_LOG_WARN, "health will not show what tokens can reach", err);
+        dr_err_clear(err);
     }
     announce(s, dr_api_port(api));
     dr_log(s->log, DR_LOG_INFO, "serving", "listen=%s port=%u data=%s", s->listen,

@@ -8,6 +8,7 @@
 
 #include "api/rest_private.h"
 #include "base/mem.h"
+#include "care/access/access.h"
 
 enum {
     CONNECTION_BYTES = 32 * 1024, /* libmicrohttpd's own limit, above ours */
@@ -360,6 +361,11 @@ static enum MHD_Result answer(struct dr_call *c)
     c->status = MHD_HTTP_OK;
     c->place = DR_AT_NOTHING;
     enum dr_code rc = parse_body(c, &err);
+    /* A body that is a job is checked after it has been parsed. */
+    if (rc == DR_OK && !c->route->is_catalog && !c->route->is_peer &&
+        c->route->run != dr_api_submit && c->route->run != dr_api_submit_form) {
+        rc = dr_access_check_body(DR_API_CALLER(c), c->route->info.name, c->json, &err);
+    }
     if (rc == DR_OK) {
         rc = c->route->run(c, &err);
     }

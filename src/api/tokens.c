@@ -237,6 +237,17 @@ void dr_tokens_destroy(struct dr_tokens *t)
     }
 }
 
+bool dr_tokens_have_senders(const struct dr_tokens *t)
+{
+    for (uint32_t i = 0; t != NULL && i < t->count; i++) {
+        const struct dr_grant *g = &t->token[i].grant;
+        if (g->role == DR_ROLE_OPERATE || (g->role == DR_ROLE_READ && g->has_holds)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* 0 when equal. No branch depends on the bytes. */
 static unsigned differ(const unsigned char *a, const unsigned char *b)
 {

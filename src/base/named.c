@@ -281,6 +281,10 @@ static void wipe(struct dr_str *s)
  * other option could send the password elsewhere. */
 static bool may_add(struct dr_url_part option, const char *url)
 {
+    /* In a Redis URL the host follows the last @, even if that stands in an option. */
+    if (dr_url_engine(url) != NULL && strcmp(dr_url_engine(url), "redis") == 0) {
+        return false;
+    }
     const struct dr_url_part name = dr_url_next(&option, '=');
     if (!dr_url_part_is(name, "w") && !dr_url_part_is(name, "journal") &&
         !dr_url_part_is(name, "wtimeoutMS") && !dr_url_part_is(name, "schema")) {

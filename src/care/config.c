@@ -163,6 +163,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
         return dr_fail_nomem(err);
     }
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
+    (void)dr_jr_bool(&r, "named_stores_only", false, &(bool){false}); /* for access/urls.c */
     (void)dr_jr_object(&r, "stores", false, &stores);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "encryption", false, &encryption);

@@ -9,7 +9,6 @@
 #include "engine/operation/paths.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/shared.h"
-#include "store/connection/sqldb_url.h"
 
 const struct dr_option dr_cli_legal_add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
@@ -59,9 +58,7 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
     if (c->served != NULL && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
     }
-    return dr_sqldb_url_borrows_login(url)
-               ? dr_cli_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err)
-               : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct dr_err *err)

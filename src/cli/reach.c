@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "care/access/access.h"
 #include "cli/erasure_cmd.h"
 #include "cli/served.h"
 #include "cli/subject_cmd.h"
@@ -100,21 +101,6 @@ static const struct dr_reach reaches[] = {
     LOCAL("version", describes),
 };
 
-static const struct {
-    const char *command, *option; /* NULL: any command */
-    enum dr_api_role role;
-} option_roles[] = {
-    {NULL, "sample", DR_ROLE_ROWS},
-    {"health", "recover", DR_ROLE_OPERATE},
-    {"policy list", "measure", DR_ROLE_OPERATE},
-    {"stores", "connect", DR_ROLE_OPERATE},
-    {"tune", "max-items", DR_ROLE_ADMIN},
-    /* Whoever chooses where the rows go can read the archive. */
-    {"rollback", "url", DR_ROLE_ADMIN},
-    {"rollback", "dest", DR_ROLE_ADMIN},
-    {"rollback", "rename-table", DR_ROLE_ADMIN},
-};
-
 const struct dr_reach *dr_reach_of(const struct dr_command *command)
 {
     if (command->kind != NULL || dr_command_is(command, "plan") || dr_command_is(command, "run") ||
@@ -129,6 +115,14 @@ const struct dr_reach *dr_reach_of(const struct dr_command *command)
         }
     }
     return &of_others;
+}
+
+static bool find_mark(const struct dr_cli *c, const struct dr_given *given,
+                      struct dr_access_mark *out)
+{
+    const char *scope = dr_reach_of(c->command) == &of_jobs ? "job command" : c->command->name;
+    return dr_access_find(scope, given->option->name, out) ||
+           dr_access_find("command", given->option->name, out);
 }
 
 static bool names_a_path(const struct dr_cli *c)
@@ -148,48 +142,48 @@ const char *dr_reach_why_local(const struct dr_cli *c)
     if (reach->way == DR_WAY_LOCAL) {
         return reach->why_local != NULL ? reach->why_local : "it has no remote form";
     }
-    if (reach->way == DR_WAY_SENT &&
-        (dr_args_has(c->args, "map") || dr_args_has(c->args, "people-from") ||
-         (dr_command_is(c->command, "subject export") && dr_args_has(c->args, "output")))) {
-        return "with --map, --people-from or --output, it uses files of this machine";
+    for (uint32_t i = 0; reach->way == DR_WAY_SENT && i < c->args->given_count; i++) {
+        struct dr_access_mark mark;
+        if (find_mark(c, &c->args->given[i], &mark) && dr_access_touches(&mark, "local")) {
+            return "with --map, --people-from or --output, it uses files of this machine";
+        }
     }
     return names_a_path(c) ? "with a path, it reads the archive from this machine" : NULL;
 }
 
-static bool is_command(const struct dr_cli *c, const char *name)
+/* A job's other options have become its keys on the client, and are dropped. */
+static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct dr_err *err)
 {
-    return name == NULL || strcmp(c->command->name, name) == 0;
-}
-
-static enum dr_code check_options(struct dr_cli *c, struct dr_err *err)
-{
-    char what[WHAT_BYTES];
+    uint32_t kept = 0;
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof option_roles / sizeof option_roles[0]; i++) {
-        if (is_command(c, option_roles[i].command) &&
-            dr_args_has(c->args, option_roles[i].option)) {
-            (void)snprintf(what, sizeof what, "--%s", option_roles[i].option);
-            rc = dr_cli_need(c, option_roles[i].role, what, err);
+    for (uint32_t i = 0; rc == DR_OK && i < args->given_count; i++) {
+        char what[WHAT_BYTES];
+        struct dr_access_mark mark;
+        const struct dr_given given = args->given[i];
+        (void)snprintf(what, sizeof what, "--%s", given.option->name);
+        if (find_mark(c, &given, &mark)) {
+            args->given[kept++] = given;
+            rc = dr_access_check_text(c->served->call, &mark, what, given.text, err);
+        } else if (dr_reach_of(c->command) != &of_jobs) {
+            rc = dr_fail(err, DR_USAGE, "%s is not marked as safe for a daemon's callers", what);
+        } else if (dr_cli_unit_warning(&given, what, sizeof what)) {
+            args->given[kept++] = given; /* a bare number, of which the plan warns */
         }
     }
-    for (uint32_t i = 0; rc == DR_OK && is_command(c, "tune") && i < c->args->given_count; i++) {
-        if (c->args->given[i].option->key != NULL) {
-            rc = dr_cli_need(c, DR_ROLE_OPERATE, "changing the tuning", err);
-        }
-    }
+    args->given_count = kept;
     return rc;
 }
 
-enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err)
+enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct dr_err *err)
 {
     char what[WHAT_BYTES];
     (void)snprintf(what, sizeof what, "drover %s", c->command->name);
     enum dr_code rc = dr_cli_need(c, dr_reach_of(c->command)->role, what, err);
-    if (rc == DR_OK && is_command(c, "cleanup") && !c->is_dry_run) {
+    if (rc == DR_OK && dr_command_is(c->command, "cleanup") && !c->is_dry_run) {
         rc = dr_cli_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
     }
     /* A path reaches the archives of every data folder that the daemon's user can read. */
-    if (rc == DR_OK && is_command(c, "archive import") && c->word_count > 0) {
+    if (rc == DR_OK && dr_command_is(c->command, "archive import") && c->word_count > 0) {
         rc = dr_cli_need(c, DR_ROLE_ROWS, "an import from a path", err);
         if (rc == DR_OK && c->word[0][0] != '/' && strstr(c->word[0], "://") == NULL) {
             rc = dr_fail(err, DR_USAGE,
@@ -197,7 +191,7 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err)
                          "URL");
         }
     }
-    return rc == DR_OK ? check_options(c, err) : rc;
+    return rc == DR_OK ? check_options(c, args, err) : rc;
 }
 
 /* A command may have an option of the same name. */

@@ -351,7 +351,8 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     (void)exit_out;
     dr_sqldb_skip_default_files();
-    enum dr_code rc = check_options(c, threads, err);
+    char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
+    enum dr_code rc = points_url == NULL ? dr_fail_nomem(err) : check_options(c, threads, err);
     if (rc == DR_OK) {
         rc = read_access(c->args, &given, err);
     }
@@ -391,6 +392,8 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,
         .place = &c->place,
+        .state_url = c->state_url,
+        .points_url = points_url,
         .cluster = cluster,
         .peer_token = given.peer_token,
         .grpc_listen = dr_args_text(c->args, "grpc-listen", NULL),
@@ -405,5 +408,6 @@ out:
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
     forget_access(&given);
+    forget(points_url);
     return rc;
 }

@@ -149,7 +149,7 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
     const struct dr_reach *reach = dr_reach_of(c->command);
     enum dr_code rc = check_way(r, err);
     if (rc == DR_OK) {
-        rc = dr_reach_check_roles(c, err);
+        rc = dr_reach_check_roles(c, &r->args, err);
     }
     if (rc != DR_OK) {
         return rc;

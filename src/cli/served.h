@@ -61,7 +61,8 @@ const struct dr_reach *dr_reach_of(const struct dr_command *command);
 /* Why this call cannot go to a daemon, or NULL. */
 const char *dr_reach_why_local(const struct dr_cli *c);
 /* DR_DENIED unless the client has the roles for the command and for each of its options. */
-DR_MUST enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_err *err);
+DR_MUST enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args,
+                                          struct dr_err *err);
 /* Sets c->server from --server or $DROVER_SERVER. */
 DR_MUST enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err);
 

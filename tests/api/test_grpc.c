@@ -585,6 +585,42 @@ static void tokens_are_asked_for_and_the_health_check_is_open(void **state)
     end(b);
 }
 
+/* The catalog's calls have no marks in care/access, so they must not take a place. */
+static void assert_names_no_place(const ProtobufCMessageDescriptor *m, unsigned depth)
+{
+    static const char *const words[] = {"url", "uri", "path", "file", "location", "host", "env"};
+    for (const ProtobufCFieldDescriptor *f = m->fields;
+         depth < 8 && f != NULL && f < m->fields + m->n_fields; f++) {
+        if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
+            assert_names_no_place(f->descriptor, depth + 1);
+        }
+        for (size_t i = 0; f->type == PROTOBUF_C_TYPE_STRING && i < sizeof words / sizeof words[0];
+             i++) {
+            assert_null(strstr(f->name, words[i]));
+        }
+    }
+}
+
+static void every_call_needs_its_role_and_takes_no_place(void **state)
+{
+    static const char *const tokens[] = {NULL, READER, OPERATOR};
+    struct bench *b = start(true);
+    const struct dr_grpc_method *m;
+    (void)state;
+    for (size_t i = 0; (m = dr_grpc_method_at(i)) != NULL; i++) {
+        assert_names_no_place(m->request, 0);
+        assert_true(m->role <= DR_ROLE_ADMIN && (m->role != DR_ROLE_NONE || m->verb == NULL));
+        for (unsigned role = DR_ROLE_NONE; role < m->role && role < DR_ROLE_ADMIN; role++) {
+            struct result r = send_bytes(b, m->path, tokens[role], (const uint8_t *)"", 0, false);
+            assert_int_equal(r.status, role == DR_ROLE_NONE ? GRPC_STATUS_UNAUTHENTICATED
+                                                            : GRPC_STATUS_PERMISSION_DENIED);
+            free(r.data);
+        }
+    }
+    assert_int_equal(fake.calls, 0);
+    end(b);
+}
+
 static void without_tokens_only_own_names_are_answered(void **state)
 {
     static const struct {
@@ -751,6 +787,7 @@ int main(void)
         cmocka_unit_test(filters_are_refused_and_never_ignored),
         cmocka_unit_test(classes_become_their_codes),
         cmocka_unit_test(tokens_are_asked_for_and_the_health_check_is_open),
+        cmocka_unit_test(every_call_needs_its_role_and_takes_no_place),
         cmocka_unit_test(without_tokens_only_own_names_are_answered),
         cmocka_unit_test(gzip_messages_are_inflated),
         cmocka_unit_test(rubbish_and_deep_messages_are_refused),

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 
+import roles as marks
 from client_lib import PATIENCE_S, Checks, Folder, ask, reserve_port, running, wait_for
 from tcp_proxy import Rule, TcpProxy
 
@@ -279,6 +280,17 @@ def test_roles_are_those_of_the_routes(folder):
         check.same(rows(folder), 70, "none of these changed a row")
 
 
+def test_every_option_needs_the_role_of_its_mark(folder):
+    marks.every_option(folder, LOCAL)
+
+
+test_every_route_and_body_key_needs_its_role = marks.every_route
+test_every_job_key_is_marked_and_checked = marks.every_job_key
+test_every_url_parameter_is_marked_and_checked = marks.every_url_parameter
+test_default_passwords_go_to_their_own_address = marks.default_passwords
+test_errors_quote_no_rows = marks.errors_quote_no_rows
+
+
 def test_a_restart_is_waited_out(folder):
     port = reserve_port()
     client = Client(folder, port)
@@ -355,6 +367,7 @@ def main():
                 folder = Folder(program, path)
                 prepare(folder)
                 test(folder)
+                check.that(True, name)  # some only assert
     check.finish()
 
 

@@ -26,6 +26,7 @@ config:
     log_file: {<<: *text, description: append the log to this file}
     allowed_hosts: {<<: *texts, description: further host names of a daemon without tokens}
     allow_rows: {<<: *flag, description: let a daemon without tokens serve rows}
+    named_stores_only: {<<: *flag, description: limit tokens below admin to the named stores}
     encryption:
       <<: *closed
       properties:

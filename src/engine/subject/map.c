@@ -592,6 +592,12 @@ static const char *find_default(char path[PATH_MAX])
     return default_path[0] != '\0' ? default_path : NULL;
 }
 
+bool dr_subject_map_has_default(void)
+{
+    char found[PATH_MAX];
+    return find_default(found) != NULL;
+}
+
 enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, struct dr_err *err)
 {
     char found[PATH_MAX];

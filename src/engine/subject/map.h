@@ -124,5 +124,6 @@ bool dr_subject_place_needs(const struct dr_subject_place *place,
 /* Sets the default map: `configured` (may be NULL), or else subject-map.yaml or .json in the data
  * folder. Call it before any thread starts. */
 void dr_subject_map_set_default(const char *configured, const char *data_dir);
+bool dr_subject_map_has_default(void);
 
 #endif

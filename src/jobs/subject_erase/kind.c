@@ -7,7 +7,6 @@
 #include "base/secret.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
-#include "store/connection/sqldb_url.h"
 
 enum { TELLING_DIGITS_MIN = 6 };
 
@@ -52,20 +51,6 @@ static enum dr_code check_note(const json_t *job, const json_t *people, struct d
     return DR_OK;
 }
 
-/* Whoever sends a map chooses its servers. The API checks this list for borrowed logins. */
-static json_t *borrowed_logins(const struct dr_subject_map *m)
-{
-    char shown[DR_URL_BYTES];
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < m->place_count; i++) {
-        if (dr_sqldb_url_borrows_login(m->place[i]->url)) {
-            dr_json_push(&list,
-                         json_string(dr_secret_hide_url(m->place[i]->url, shown, sizeof shown)));
-        }
-    }
-    return list;
-}
-
 /* What is stored says how many people there are, and not who they are. */
 static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr_request *r,
                                     struct dr_err *err)
@@ -77,9 +62,6 @@ static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr
         (void)json_object_del(r->json, left_out[i]);
     }
     dr_json_put(&r->json, "people_count", json_integer((json_int_t)count));
-    if (e->map != NULL && json_object_get(job, "map") != NULL) {
-        dr_json_put(&r->json, "map_logins", borrowed_logins(e->map));
-    }
     r->database = SUBJECT_RUNNER;
     r->target = count == 1 ? "1 person" : dr_arena_printf(r->arena, "%" PRIu64 " people", count);
     r->target = e->is_replay ? "erased people" : r->target;
@@ -101,7 +83,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_string(jr, "identity", false, &identity);
     (void)dr_jr_any(jr, "map", false, &map);
     (void)dr_jr_string(jr, "map_name", false, &name);
-    (void)dr_jr_any(jr, "map_logins", false, &ignored);
+    (void)dr_jr_any(jr, "map_logins", false, &ignored); /* in older stored jobs */
     (void)dr_jr_date(jr, "received", false, &received);
     e->received_ms = received.seconds * DR_SECOND_MS;
     e->replay_since_ms = since.seconds * DR_SECOND_MS;

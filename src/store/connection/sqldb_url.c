@@ -556,31 +556,19 @@ bool dr_sqldb_url_is_open_ended(const char *text)
     return is_open;
 }
 
-static bool has_option(const char *text, const char *names, bool looks_inside)
+bool dr_sqldb_url_ignores(const char *text, const char *name)
 {
     enum dr_dialect dialect;
-    struct dr_url_part rest = dr_url_split(text, true).options;
-    char *name = NULL;
-    char *value = NULL;
-    bool is_found = false;
-    while (!is_found && rest.len > 0 && find_dialect(text, &dialect)) {
-        struct dr_url_part option = dr_url_next(&rest, '&');
-        enum dr_code rc = dr_url_decode(dr_url_next(&option, '='), &name, NULL);
-        if (rc == DR_OK) {
-            rc = dr_url_decode(option, &value, NULL);
-        }
-        is_found = rc == DR_NOMEM ||
-                   (rc == DR_OK && name != NULL && value != NULL &&
-                    (is_among(name, names) || (looks_inside && has_option(value, names, false))));
+    if (!find_dialect(text, &dialect)) {
+        return false;
     }
-    dr_text_wipe(name);
-    dr_text_wipe(value);
-    return is_found;
-}
-
-bool dr_sqldb_url_borrows_login(const char *text)
-{
-    return has_option(text, " service passfile sslcert sslkey readdefaultfile defaultsfile ", true);
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        if (is_among(name, rules[i].names)) {
+            return rules[i].action == SKIP;
+        }
+    }
+    return strncasecmp(text, "jdbc:", 5) == 0 && strncmp(name, "drover.", 7) != 0 &&
+           is_harmless_to_skip(name);
 }
 
 void dr_sqldb_skip_default_files(void)

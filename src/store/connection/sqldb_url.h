@@ -58,8 +58,8 @@ void dr_sqldb_url_add(struct dr_str *options, const char *name, const char *valu
 bool dr_sqldb_url_is_keywords(const char *text); /* libpq's "host=db dbname=shop" */
 /* Whether `text` is an SQL server's URL that leaves its host or database to the environment. */
 bool dr_sqldb_url_is_open_ended(const char *text);
-/* Whether it, or the URL of a replica in it, logs in with a file that it names. */
-bool dr_sqldb_url_borrows_login(const char *text);
+/* Whether `text` is the URL of an SQL server in which the option `name` has no effect. */
+bool dr_sqldb_url_ignores(const char *text, const char *name);
 /* A daemon connects wherever its clients ask, so it reads ~/.my.cnf and the like only for a URL
  * that names the file. Call this before starting threads. */
 void dr_sqldb_skip_default_files(void);

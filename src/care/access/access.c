@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks bodies, jobs and single values by their marks. Any thread. */
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "care/access/access_private.h"
+#include "engine/subject/map.h"
+
+enum { WHAT_BYTES = 160 };
+
+static bool is_admin(const struct dr_command_call *c)
+{
+    return c->need(c->call, DR_ROLE_ADMIN, "", NULL) == DR_OK;
+}
+
+/* SQLite runs in the daemon, where a statement such as ATTACH opens any file. */
+static enum dr_code check_statement(const struct dr_command_call *c, const char *text,
+                                    struct dr_err *err)
+{
+    struct dr_access_mark mark;
+    char word[DR_ACCESS_NAME_BYTES] = "";
+    text += strspn(text, " \t\r\n");
+    for (size_t i = 0; i < sizeof word - 1 && isalpha((unsigned char)text[i]); i++) {
+        word[i] = (char)tolower((unsigned char)text[i]);
+    }
+    const char *end = strchrnul(text, ';');
+    return dr_access_find("statement", word, &mark) && end[strspn(end, "; \t\r\n")] == '\0'
+               ? access_check_unnamed(c, "an SQL statement", err)
+               : c->need(c->call, DR_ROLE_ADMIN, "this SQL statement", err);
+}
+
+enum dr_code dr_access_check_text(const struct dr_command_call *c,
+                                  const struct dr_access_mark *mark, const char *what,
+                                  const char *text, struct dr_err *err)
+{
+    const bool is_receiver = dr_access_touches(mark, "receiver");
+    const enum dr_code rc = is_receiver ? DR_OK : c->need(c->call, mark->role, what, err);
+    if (rc != DR_OK || text == NULL || is_admin(c)) {
+        return rc;
+    }
+    if (is_receiver || dr_access_touches(mark, "store")) {
+        return access_check_url(c, text, mark->role, err);
+    }
+    const bool is_log = dr_access_touches(mark, "log");
+    const char *ending = strrchr(text, '.');
+    if (is_log && (ending == NULL || strcmp(ending, ".log") != 0)) {
+        return c->need(c->call, DR_ROLE_ADMIN, "writing a file whose name does not end in .log",
+                       err);
+    }
+    if (is_log || dr_access_touches(mark, "file")) {
+        return access_check_file(c, text, err);
+    }
+    return dr_access_touches(mark, "statement") ? check_statement(c, text, err) : DR_OK;
+}
+
+/* A text, a node with a URL, or a list of those. */
+static enum dr_code check_value(const struct dr_command_call *c, const struct dr_access_mark *mark,
+                                const char *what, const json_t *value, struct dr_err *err)
+{
+    const json_t *text = json_is_object(value) ? json_object_get(value, "url") : value;
+    const size_t count = dr_access_touches(mark, "nothing") ? 0 : json_array_size(value);
+    enum dr_code rc = dr_access_check_text(c, mark, what, json_string_value(text), err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = check_value(c, mark, what, json_array_get(value, i), err);
+    }
+    return rc;
+}
+
+/* The map's name matters, because relative paths start at its folder. */
+static enum dr_code check_map(const struct dr_command_call *c, const json_t *job,
+                              const json_t *given, struct dr_err *err)
+{
+    struct dr_subject_map *map = NULL;
+    const char *name = json_string_value(json_object_get(job, "map_name"));
+    char *text =
+        json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
+    enum dr_code rc = text == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_subject_map_parse(name != NULL ? name : "map", text, &map, err);
+    for (uint32_t i = 0; rc == DR_OK && i < map->place_count; i++) {
+        rc = access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err);
+    }
+    dr_subject_map_destroy(map);
+    dr_free(text);
+    return rc;
+}
+
+/* The marks of `kind`, which may be NULL, come before those of `scope`. */
+static enum dr_code check_keys(const struct dr_command_call *c, const char *kind, const char *scope,
+                               const json_t *object, struct dr_err *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)object, key, value)
+    {
+        struct dr_access_mark mark;
+        char what[WHAT_BYTES], inner[WHAT_BYTES];
+        if (!dr_access_find(kind, key, &mark)) {
+            (void)dr_access_find(scope, key, &mark);
+        }
+        (void)snprintf(what, sizeof what, "the key \"%.64s\"", key);
+        (void)snprintf(inner, sizeof inner, "%.64s.%s", scope, mark.name);
+        const enum dr_code rc =
+            dr_access_touches(&mark, "keys")  ? check_keys(c, NULL, inner, value, err)
+            : dr_access_touches(&mark, "map") ? check_map(c, object, value, err)
+                                              : check_value(c, &mark, what, value, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *job,
+                                 struct dr_err *err)
+{
+    return check_keys(c, json_string_value(json_object_get(job, "kind")), "job", job, err);
+}
+
+enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *route,
+                                  const json_t *body, struct dr_err *err)
+{
+    struct dr_access_mark marks[DR_JSON_KEYS_MAX];
+    const json_t *ignored = NULL;
+    if (json_is_object(body) && !is_admin(c)) {
+        struct dr_jr reader;
+        dr_jr_init(&reader, body, "body", err);
+        const size_t count = access_list(route, NULL, DR_JSON_KEYS_MAX, marks);
+        for (size_t i = 0; i < count; i++) {
+            (void)dr_jr_any(&reader, marks[i].name, false, &ignored);
+        }
+        if (dr_jr_finish(&reader) != DR_OK) {
+            return reader.rc;
+        }
+    }
+    return check_keys(c, NULL, route, body, err);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides what a daemon's caller may send (README.md). Any thread; checks may read files. */
+#ifndef DR_CARE_ACCESS_ACCESS_H
+#define DR_CARE_ACCESS_ACCESS_H
+
+#include "care/command_call.h"
+
+#define DR_ACCESS_DOCUMENT "open-access.json"
+
+enum { DR_ACCESS_NAME_BYTES = 64 };
+
+struct dr_access_mark {
+    char name[DR_ACCESS_NAME_BYTES], touches[DR_ACCESS_NAME_BYTES];
+    enum dr_api_role role;
+};
+
+bool dr_access_find(const char *scope, const char *name, struct dr_access_mark *out);
+bool dr_access_touches(const struct dr_access_mark *mark, const char *what);
+
+/* These are DR_DENIED if the caller lacks a role. Of `c` they use `serve`, `call` and `need`. */
+
+/* `what` names the value in a message. */
+DR_MUST enum dr_code dr_access_check_text(const struct dr_command_call *c,
+                                          const struct dr_access_mark *mark, const char *what,
+                                          const char *text, struct dr_err *err);
+/* DR_INPUT for a key without a mark. */
+DR_MUST enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *route,
+                                          const json_t *body, struct dr_err *err);
+/* `job` is what the caller sent, and has passed the parser. */
+DR_MUST enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *job,
+                                         struct dr_err *err);
+
+/* Records for health what callers below admin can still reach, as [{"what"}] in the document. */
+DR_MUST enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_callers,
+                                           struct dr_err *err);
+
+#endif

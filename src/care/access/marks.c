@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Looks names up in marks.txt. Pure. */
+#include <stdio.h>
+#include <string.h>
+#include <text/care/access/marks.txt.h>
+
+#include "base/url.h"
+#include "care/access/access_private.h"
+
+static bool names_scope(struct dr_url_part heading, const char *scope)
+{
+    for (struct dr_url_part rest = {heading.at + 1, heading.len - 2}; rest.at != NULL;) {
+        if (dr_url_part_is(dr_url_next(&rest, ','), scope)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_api_role role_of(struct dr_url_part word)
+{
+    return dr_url_part_is(word, "-")         ? DR_ROLE_NONE
+           : dr_url_part_is(word, "operate") ? DR_ROLE_OPERATE
+           : dr_url_part_is(word, "rows")    ? DR_ROLE_ROWS
+                                             : DR_ROLE_ADMIN;
+}
+
+size_t access_list(const char *scope, const char *name, size_t count_max,
+                   struct dr_access_mark *out)
+{
+    size_t count = 0;
+    bool is_in_scope = false;
+    for (struct dr_url_part rest = {marks_txt, strlen(marks_txt)}; rest.len > 0;) {
+        struct dr_url_part line = dr_url_next(&rest, '\n');
+        if (line.at[0] == '[' || line.at[0] == '#') {
+            is_in_scope = line.at[0] == '[' && names_scope(line, scope);
+            continue;
+        }
+        const struct dr_url_part touches = dr_url_next(&line, ' ');
+        const struct dr_url_part role = dr_url_next(&line, ' ');
+        while (is_in_scope && line.at != NULL && count < count_max) {
+            const struct dr_url_part word = dr_url_next(&line, ' ');
+            if (name == NULL || dr_url_part_is(word, name)) {
+                struct dr_access_mark *m = &out[count++];
+                (void)snprintf(m->name, sizeof m->name, "%.*s", (int)word.len, word.at);
+                (void)snprintf(m->touches, sizeof m->touches, "%.*s", (int)touches.len, touches.at);
+                m->role = role_of(role);
+            }
+        }
+    }
+    return count;
+}
+
+bool dr_access_find(const char *scope, const char *name, struct dr_access_mark *out)
+{
+    *out = (struct dr_access_mark){.role = DR_ROLE_ADMIN};
+    return scope != NULL && access_list(scope, name, 1, out) == 1;
+}
+
+bool dr_access_touches(const struct dr_access_mark *mark, const char *what)
+{
+    return strcmp(mark->touches, what) == 0;
+}
