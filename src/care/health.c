@@ -421,6 +421,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
         rc = dr_findings_of_policies(q, out, err);
     }
     if (rc == DR_OK) {
+        rc = dr_findings_of_access(q, out, err);
+    }
+    if (rc == DR_OK) {
         rc = dr_findings_of_holds(q, rules->counts_holds, out, err);
     }
     if (rc == DR_OK && rules->asks_nodes) {

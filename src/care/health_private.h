@@ -23,6 +23,9 @@ DR_MUST enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_c
 DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
                                              struct dr_health_report *r, struct dr_err *err);
 
+/* health_access.c */
+DR_MUST enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *r,
+                                           struct dr_err *err);
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);
