@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "care/access/access.h"
 #include "engine/draft.h"
 
 static enum dr_code give_value(const struct dr_option *o, const json_t *value, json_t *given,
@@ -47,7 +48,7 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
     enum dr_code rc = DR_OK;
     dr_jr_init(&r, options, "body.options", err);
     for (const struct dr_option *o = form->options; rc == DR_OK && o->name != NULL; o++) {
-        if (o->type != DR_OPT_ALIAS && !dr_option_is_cli_only(o) &&
+        if (o->type != DR_OPT_ALIAS && !dr_access_is_cli_only(o) &&
             dr_jr_any(&r, name_in(options, o->name), o->is_required, &value)) {
             rc = give_option(o, value, given, err);
         }

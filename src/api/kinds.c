@@ -2,6 +2,7 @@
 /* GET /kinds and /stores: what a job may name. Runs in the connection's thread. */
 #include "api/api_private.h"
 #include "base/named.h"
+#include "care/access/access.h"
 #include "engine/draft.h"
 
 static const char *const type_names[] = {
@@ -25,7 +26,7 @@ static json_t *command_json(const struct dr_form *form)
             json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s, s:s?, s:b, s:b}", "name", o->name, "key",
                       o->key, "type", type_names[o->type], "required", o->is_required, "repeatable",
                       o->is_many, "help", o->help, "placeholder", o->value, "cli_only",
-                      dr_option_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
+                      dr_access_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
         if (json_array_append_new(options, one) != 0) {
             json_decref(options);
             return NULL;

@@ -32,19 +32,6 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
     return true;
 }
 
-bool dr_option_is_cli_only(const struct dr_option *o)
-{
-    static const char *const names[] = {"report", "idempotency-key", "dry-run",   "rehearse",
-                                        "live",   "sample",          "keys-from", "verbose",
-                                        "map",    "people-from"};
-    for (size_t i = 0; o->key == NULL && i < sizeof names / sizeof names[0]; i++) {
-        if (strcmp(o->name, names[i]) == 0) {
-            return true;
-        }
-    }
-    return o->is_question;
-}
-
 static json_t *real_of(const char *text)
 {
     char *end = NULL;

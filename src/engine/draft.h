@@ -10,8 +10,6 @@
 
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
-/* Whether it steers the command (where to report, whom to ask) and says nothing about the job. */
-bool dr_option_is_cli_only(const struct dr_option *o);
 
 /* The list in `given` for a repeatable option, made if necessary. NULL when memory is short. */
 json_t *dr_draft_list(json_t *given, const struct dr_option *o);

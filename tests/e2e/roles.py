@@ -103,6 +103,14 @@ def every_option(folder, local):
                     assert caller.denies(role, "/commands", {"arguments": [*words, option, *value]}) != has(role, needed), \
                         (name, option, role)
                     walked += 1
+        for kind in json.loads(caller.ask("read", "/kinds", None, "GET")[1])["kinds"]:
+            for option in kind["command"]["options"] if kind["command"] else ():
+                marks = MARKS["job"] | MARKS.get(kind["name"], {}) if option["key"] else MARKS["form"]
+                touches, _ = marks[(option["key"] or option["name"]).split(".")[0]]
+                assert option["placeholder"] not in ("FILE", "DIR") or touches in ("client", "file", "log"), option
+                assert option["cli_only"] or touches != "client", option
+        form = {"kind": "s3.purge", "options": {"url": "shop", "prefixes-from": "tokens"}}
+        assert "unknown key" in caller.ask("operate", "/plans", form)[1]
     assert walked > 200 and not (folder.path / "7").exists(), walked
 
 

@@ -4,6 +4,7 @@
 #define DR_CARE_ACCESS_ACCESS_H
 
 #include "care/command_call.h"
+#include "engine/option.h"
 
 #define DR_ACCESS_DOCUMENT "open-access.json"
 
@@ -16,6 +17,8 @@ struct dr_access_mark {
 
 bool dr_access_find(const char *scope, const char *name, struct dr_access_mark *out);
 bool dr_access_touches(const struct dr_access_mark *mark, const char *what);
+/* Whether a daemon refuses to build a job from this option of a kind. */
+bool dr_access_is_cli_only(const struct dr_option *o);
 
 /* These are DR_DENIED if the caller lacks a role. Of `c` they use `serve`, `call` and `need`. */
 

@@ -61,3 +61,10 @@ bool dr_access_touches(const struct dr_access_mark *mark, const char *what)
 {
     return strcmp(mark->touches, what) == 0;
 }
+
+bool dr_access_is_cli_only(const struct dr_option *o)
+{
+    struct dr_access_mark mark;
+    return o->is_question || (o->key == NULL && !(dr_access_find("form", o->name, &mark) &&
+                                                  dr_access_touches(&mark, "job")));
+}
