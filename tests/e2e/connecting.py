@@ -229,9 +229,11 @@ def a_daemon_withholds_messages_that_quote_rows(db):
     folder = Folder(DROVER, db.home)
     with folder.daemon("--no-catalog") as port:
         def plan(where):
-            return ask(port, "POST", "/plans", {"job": {"kind": "sql.purge", "store": db.url, "table": "t", "where": where}})[1]
+            return ask(port, "POST", "/plans",
+                       {"job": {"kind": "sql.purge", "store": db.url, "table": "t", "where": where}})[1]
 
-        for where in ([f"id = {value}::{to}::int" for to in ("text", "regclass", "regtype")] + [f"({value} || ' ' || {value})::regtype = 1"]
+        for where in ([f"id = {value}::{to}::int" for to in ("text", "regclass", "regtype")]
+                      + [f"({value} || ' ' || {value})::regtype = 1"]
                       if db.dialect == "postgres" else ["id = extractvalue(1, concat('~v', 76542 + 1))"]):
             local = folder.run(*db.job("t", where, db.url), "--dry-run")
             assert "v76543" in local.stderr, local

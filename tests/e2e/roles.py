@@ -11,7 +11,8 @@ from client_lib import ask, reserve_port
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ROLES = ("read", "read+holds", "read+rows", "operate", "operate+rows", "admin", "admin+rows+holds")
-TOUCHES = "nothing rows client local keys job store map receiver variable login address trust file log statement".split()
+TOUCHES = """nothing rows client local keys job store map receiver variable login address trust file log
+             statement""".split()
 
 
 def read_marks():
@@ -51,7 +52,8 @@ class Caller:
 
     def denies_hold(self, url):
         hold = ["legal-hold", "add", "h", "--reason", "x", "--table", "none", "--url", url]
-        answers = {self.denies("read+holds", "/legal-holds", {"name": "h", "reason": "x", "table": "none", "store": url}),
+        answers = {self.denies("read+holds", "/legal-holds",
+                               {"name": "h", "reason": "x", "table": "none", "store": url}),
                    self.denies("read+holds", "/commands", {"arguments": hold})}
         assert len(answers) == 1, url
         return answers.pop()
@@ -60,8 +62,9 @@ class Caller:
         """All ways of sending a job must agree. Only a refused one is submitted."""
         denies = self.denies(role, "/plans", {"job": job})
         done = self.folder.run("plan", self.folder.write("job.json", job), "--server", f"http://127.0.0.1:{self.port}",
-                               env={"DROVER_TOKEN": token_of(role)})
-        assert denies == ("needs the role" in done.stderr) and (not denies or self.denies(role, "/operations", job)), done
+                               "--json", env={"DROVER_TOKEN": token_of(role)})
+        assert denies == ('"DENIED"' in done.stderr), done
+        assert not denies or self.denies(role, "/operations", job), job
         return denies
 
     def open_access(self):
@@ -72,8 +75,10 @@ class Caller:
 @contextlib.contextmanager
 def daemon(folder, stores=(), env=(), **config):
     folder.write("data/drover.json", {"stores": {"shop": f"sqlite:{folder.path}/app.db", **dict(stores)}, **config})
-    (folder.path / folder.write("tokens", "".join(f"{role}:t{n}:{token_of(role)}\n" for n, role in enumerate(ROLES)))).chmod(0o600)
-    folder.env = {name: value for name, value in folder.env.items() if not name.startswith(("PG", "MYSQL", "QDRANT", "AWS"))}
+    folder.write("tokens", "".join(f"{role}:t{n}:{token_of(role)}\n" for n, role in enumerate(ROLES)))
+    (folder.path / "tokens").chmod(0o600)
+    folder.env = {name: value for name, value in folder.env.items()
+                  if not name.startswith(("PG", "MYSQL", "QDRANT", "AWS"))}
     folder.env |= {"HOME": str(folder.path), **dict(env)}
     with folder.daemon("--no-catalog", "--tokens", "tokens") as port:
         yield Caller(folder, port)
@@ -89,10 +94,12 @@ def every_option(folder, local):
     aliases, walked = ("--clusters", "--groups", "--collection"), 0
     with daemon(folder) as caller:
         for name, options in commands:
-            if name in local or "--idempotency-key" in options or name.startswith(("collection", "archive restore", "subject replay")):
+            if name in local or "--idempotency-key" in options \
+                    or name.startswith(("collection", "archive restore", "subject replay")):
                 continue  # local, a job, or sent to a route
             usage = re.search(rf"usage: drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
-            words = name.split() + ["9"] * len(re.sub(r"\[.*?\]", "", usage).split()) + ["--dry-run"] * (name == "cleanup")
+            words = name.split() + ["9"] * len(re.sub(r"\[.*?\]", "", usage).split())
+            words += ["--dry-run"] * (name == "cleanup")
             roles = [role for role in ROLES if not caller.denies(role, "/commands", {"arguments": words})]
             for option in set(options.split()) - {*aliases, *words}:
                 touches, needed = (MARKS["command"] | MARKS.get(name, {})).get(option[2:], (None, None))
@@ -100,8 +107,8 @@ def every_option(folder, local):
                 assert f"' {name} {option}') REPLY='@files'" not in completion or touches != "nothing", (name, option)
                 value = ["{}" if option == "--filter" else "7"] * (f"' {name} {option}')" in completion)
                 for role in roles:
-                    assert caller.denies(role, "/commands", {"arguments": [*words, option, *value]}) != has(role, needed), \
-                        (name, option, role)
+                    denies = caller.denies(role, "/commands", {"arguments": [*words, option, *value]})
+                    assert denies != has(role, needed), (name, option, role)
                     walked += 1
         for kind in json.loads(caller.ask("read", "/kinds", None, "GET")[1])["kinds"]:
             for option in kind["command"]["options"] if kind["command"] else ():
@@ -132,7 +139,8 @@ def every_route(folder):
             for role in ROLES:
                 if not has(role, route["x-role"]):
                     assert caller.ask(role, path, None, method)[0] == 403, (path, role)
-                elif "requestBody" in route and not re.match("/(collections|cluster|tables|services|operations$)", path):
+                elif "requestBody" in route \
+                        and not re.match("/(collections|cluster|tables|services|operations$)", path):
                     assert caller.ask(role, path, {"new": 1})[0] in (400, 404), path
                     for key in keys(route["requestBody"]):
                         _, needed = MARKS[route["operationId"]][key]
@@ -150,12 +158,15 @@ def every_job_key(folder):
     sql, mongodb = f"postgres://a@{nowhere}/d", f"mongodb://a@{nowhere}/"
     bad, own = "?password_env=SHOP", f"sqlite:{folder.path}/data/queue.db"
     table = {"kind": "table.create", "table": "t", "columns": "id int PRIMARY KEY", "shards": 1, "rf": 1}
-    change = {"kind": "table.exec", "table": "t", "do": "ALTER TABLE {shard} ADD a int", "undo": "ALTER TABLE {shard} DROP a"}
+    change = {"kind": "table.exec", "table": "t", "do": "ALTER TABLE {shard} ADD a int",
+              "undo": "ALTER TABLE {shard} DROP a"}
     stats = {"kind": "redis.purge-stats", "store": f"redis://{nowhere}", "services": ["1"]}
     refused = {
-        "store": purge(own), "dest": purge("shop", dest="sqlite:data/new.db"), "replicas": purge(sql, replicas=[sql + bad]),
+        "store": purge(own), "dest": purge("shop", dest="sqlite:data/new.db"),
+        "replicas": purge(sql, replicas=[sql + bad]),
         "url": {"kind": "table.distribute", "table": "t", "url": sql, "nodes": ["far"], "shards": 1},
-        "nodes": table | {"nodes": [{"url": sql + bad, "name": "a"}]}, "fronts": table | {"nodes": ["far"], "fronts": [sql]},
+        "nodes": table | {"nodes": [{"url": sql + bad, "name": "a"}]},
+        "fronts": table | {"nodes": ["far"], "fronts": [sql]},
         "status_store": {"kind": "mongodb.drop", "store": mongodb, "database": "d", "status_database": "s",
                          "status_store": mongodb + bad},
         "map": {"kind": "subject.erase", "people": {"id": "1"}, "map": {
@@ -174,7 +185,8 @@ def every_job_key(folder):
         for url in "sqlite:link/queue.db", "jdbc:sqlite:data/queue.db", "sqlite:///data/queue.db":
             assert caller.denies_job(purge(url)), url
         assert caller.denies_job({"kind": "table.rebalance", "table": "t", "add": [sql]})
-        assert caller.denies("operate", "/plans", {"kind": "sql.purge", "options": {"url": own, "table": "t", "where": "a"}})
+        assert caller.denies("operate", "/plans",
+                             {"kind": "sql.purge", "options": {"url": own, "table": "t", "where": "a"}})
         assert not any(map(caller.denies_job, harmless)) and not caller.denies_job(refused["log_deleted"], "admin")
         assert caller.open_access()
     with daemon(folder, named_stores_only=True) as caller:
@@ -200,13 +212,17 @@ def every_url_parameter(folder):
             for name, (touches, role) in (MARKS[engine] | {"new": ("", "admin")}).items():
                 given = name if "=" in name else f"{name}={ {'variable': 'SHOP', 'store': inner}.get(touches, 1)}"
                 assert denies(there + given) == (role == "admin" or touches in ("variable", "store")), (engine, name)
-                assert denies(f"{here}password_env=SHOP&{given}") == (role == "admin" or touches in ("address", "store")), name
+                assert denies(f"{here}password_env=SHOP&{given}") \
+                    == (role == "admin" or touches in ("address", "store")), name
                 assert touches != "store" or denies(f"{there}drover.store={engine}&{given}"), name
-            assert caller.denies_hold(there + "Password%5Fenv=SHOP") and denies(here + "password_env=AWS_SECRET_ACCESS_KEY")
+            assert caller.denies_hold(there + "Password%5Fenv=SHOP")
+            assert denies(here + "password_env=AWS_SECRET_ACCESS_KEY")
             assert not denies(there + "password_env=FREE")
-        assert denies(f"redis://{home}?db=@{other}?password_env=SHOP") and not denies(f"jdbc:mysql://{other}/d?cachePrepStmts=1")
+        assert denies(f"redis://{home}?db=@{other}?password_env=SHOP")
+        assert not denies(f"jdbc:mysql://{other}/d?cachePrepStmts=1")
         with socket.create_server(("127.0.0.1", 0)) as server:
-            hold = {"name": "h", "reason": "x", "store": f"redis://?drover.store=redis&w=@127.0.0.1:{server.getsockname()[1]}"}
+            hold = {"name": "h", "reason": "x",
+                    "store": f"redis://?drover.store=redis&w=@127.0.0.1:{server.getsockname()[1]}"}
             assert home in caller.ask("read+holds", "/legal-holds", hold)[1]
 
 
@@ -215,10 +231,12 @@ def default_passwords(folder):
     forms = {"PGPASSWORD": "postgres://a@%s/d", "MYSQL_PWD": "mysql://a@%s/d", "QDRANT_API_KEY": "http://%s"}
     folder.write(".pgpass", "*:*:*:a:invented\n")
     with daemon(folder, {"a": forms["PGPASSWORD"] % home}) as caller:
-        assert caller.denies_hold(forms["PGPASSWORD"] % other) and caller.denies_hold(f"postgres://a:b@{other}/d?password=")
+        assert caller.denies_hold(forms["PGPASSWORD"] % other)
+        assert caller.denies_hold(f"postgres://a:b@{other}/d?password=")
         assert not caller.denies_hold(f"postgres://a:b@{other}/d")
     with daemon(folder, env=dict.fromkeys(forms, "invented")) as caller:
-        assert all(name in str(caller.open_access()) and not caller.denies_hold(url % other) for name, url in forms.items())
+        assert all(name in str(caller.open_access()) and not caller.denies_hold(url % other)
+                   for name, url in forms.items())
         folder.write("data/policies.yaml", {"stores": {name: url % home for name, url in forms.items()}})
         assert all(caller.denies_hold(url % other) and not caller.denies_hold(url % home) for url in forms.values())
 
