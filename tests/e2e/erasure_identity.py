@@ -84,6 +84,18 @@ def a_rename_does_not_bring_the_person_back(site):
 
 
 @case("sqlite")
+def a_value_that_a_trigger_had_cleared_does_not_bring_the_person_back(site):
+    shop = open_shop(site, ORDERS + """INSERT INTO notes VALUES (1, 3), (2, 1);
+        CREATE TABLE lines (id INTEGER PRIMARY KEY REFERENCES notes); INSERT INTO lines VALUES (1);
+        CREATE TRIGGER t AFTER DELETE ON lines BEGIN UPDATE notes SET user_id = NULL WHERE id = OLD.id; END;""")
+    notes = shop.purge("notes", "id = 1", "--with-children", "--allow-triggers")
+    shop.db.sql("DROP TRIGGER t;")
+    erase_finally(shop, "email=ann@x")
+    roll_back(shop, notes)
+    assert shop.db.number("SELECT count(*) FROM notes WHERE user_id = 3") == 0
+
+
+@case("sqlite")
 def the_id_of_an_order_may_be_given_out_again(site):
     shop = open_shop(site)
     purge(shop, "orders", 3)

@@ -387,6 +387,17 @@ def test_a_parent_is_not_mended_over_a_gap_or_the_applications_value(site):
     site.sql("DELETE FROM c WHERE id = 5; UPDATE p SET n = 70 WHERE id = 2")
     site.drover("rollback", "1", "--yes")
     assert site.numbers("SELECT n FROM p WHERE id = 2") == [70]
+    make_posts(site, None, "a = NULL")
+    purge_posts(site)
+    site.drover("restore", "1", "--key", "2", "--yes")
+    site.sql("UPDATE p SET a = NULL WHERE id = 2")
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT id FROM p WHERE a IS NULL") == [2]
+    make_posts(site, None, "n = n - 1")
+    purge_posts(site, "2")
+    site.sql("INSERT INTO p (id, a, n) VALUES (1, 99, 1)")
+    site.drover("rollback", "1", "--yes")
+    assert site.numbers("SELECT n FROM p") == [1, 5, 5] and site.numbers("SELECT DISTINCT p FROM c") == [2, 3]
 
 
 @case("postgres", long=SERVERS)

@@ -429,6 +429,28 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     return rc;
 }
 
+static void add_columns(json_t *paths, struct dr_str *out)
+{
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(paths, path, ignored)
+    {
+        dr_str_addf(out, "\"%s\" \"%.*s\" ", path, (int)strcspn(path, "."), path);
+    }
+}
+
+static bool list_personal(const struct sieve *s, struct dr_str *out)
+{
+    dr_str_clear(out);
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            add_columns(json_object_get(json_array_get(m->nearby, i), "match"), out);
+            add_columns(json_object_get(json_array_get(m->nearby, i), "clears"), out);
+        }
+    }
+    return !out->is_short;
+}
+
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
                               struct dr_choice *out, struct dr_err *err)
 {
@@ -460,7 +482,9 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
         s->fit = env->undo->restore.fit;
         s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
         s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
-        rc = s->mentions == NULL ? dr_fail_nomem(err) : list_rejected(s, rows, out, err);
+        rc = s->mentions == NULL || !list_personal(s, &env->undo->personal)
+                 ? dr_fail_nomem(err)
+                 : list_rejected(s, rows, out, err);
         if (rc == DR_OK) {
             rc = report_all(s, env, err);
         }

@@ -34,6 +34,7 @@ void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease
 void dr_undo_fini(struct dr_undo *u)
 {
     dr_str_fini(&u->lines);
+    dr_str_fini(&u->personal);
     dr_cipher_key_wipe(&u->key);
     dr_later_destroy(u->later);
     u->later = NULL;

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 
-enum { SPARE_ROWS = 1000 }; /* read beyond the size of the batch */
+enum { SPARE_ROWS = 16, BATCHES_READ = 3 }; /* at most, since some of the rows will stay */
 
 struct family_original {
     const struct family_table *table;
@@ -52,7 +52,12 @@ static void take_original(void *arg, const struct dr_value *value, uint32_t coun
     struct family_originals *o = &x->run->frame.originals;
     const struct family_table *t = x->rows->table;
     const uint64_t hash = hash_key(x->run, t, value + t->handle.count);
-    if (family_counts_get(&o->by_key, hash) > 0 || o->bytes > x->run->bytes_max) {
+    if (family_counts_get(&o->by_key, hash) > 0) {
+        return;
+    }
+    if (o->bytes > BATCHES_READ * x->run->bytes_max && x->run->rows_max > 1) {
+        x->run->stop = FAMILY_HEAVY;
+        x->run->frame.rows = o->count; /* the next batch gets half of them */
         return;
     }
     for (uint32_t k = 0; k < count; k++) {
@@ -78,8 +83,7 @@ static struct family_rows **read_level(struct family_run *r, struct family_table
     level->table = t;
     family_query(&r->db, take_original, &(struct reading){r, level},
                  "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", t->handle.text,
-                 whole(r, t)->reads, t->quoted, condition, r->rows_max + SPARE_ROWS,
-                 r->db.sql->lock);
+                 whole(r, t)->reads, t->quoted, condition, r->rows_max + 1, r->db.sql->lock);
     *end = level->count > 0 ? level : NULL;
     return level->count > 0 ? &level->next : end;
 }
@@ -121,8 +125,9 @@ void family_originals_read(struct family_run *r, const struct family_rows *roots
     struct family_rows **end = read_level(r, roots->table, family_by_key(&r->db, roots), &first);
     for (const struct family_rows *level = first; level != NULL; level = level->next) {
         for (const struct family_link *l = level->table->links; l != NULL; l = l->next) {
-            const bool has_room = r->frame.originals.count < 2 * (r->rows_max + SPARE_ROWS);
-            if (l->action == FAMILY_DELETE &&
+            const bool has_room =
+                r->frame.originals.count < BATCHES_READ * r->rows_max + SPARE_ROWS;
+            if (l->action == FAMILY_DELETE && r->stop == FAMILY_GOING &&
                 (l->child->links != NULL ? has_room : is_one_to_one(l))) {
                 end = read_level(r, l->child, family_children_of(r, l, level, &buffer), end);
             }
@@ -159,7 +164,8 @@ static void take_survivor(void *arg, const struct dr_value *value, DR_UNUSED uin
     note(x->run, x->rows->table, value, false);
 }
 
-static void read_survivors(struct family_run *r, struct family_table *t)
+/* False if there are none. */
+static bool read_survivors(struct family_run *r, struct family_table *t)
 {
     const struct family_originals *o = &r->frame.originals;
     struct family_rows rows = {.table = t};
@@ -175,10 +181,13 @@ static void read_survivors(struct family_run *r, struct family_table *t)
                      "SELECT %s FROM %s WHERE %s", whole(r, t)->reads, t->quoted,
                      family_by_key(&r->db, &rows));
     }
+    return rows.count > 0;
 }
 
-/* The rows of one table that were deleted, or those that were not. */
+/* The deleted rows of one table, or its other rows in which one column has changed. The application
+ * may change some columns of those, so each is mended on its own. */
 struct group {
+    size_t column; /* SIZE_MAX for deleted rows */
     const struct family_original **row;
     size_t count, room;
     json_t *columns, *changed; /* positions in the layout */
@@ -211,7 +220,8 @@ static void choose_columns(const struct family_table *t, const struct family_col
             has_changed = dr_value_compare(&g->row[i]->was[k], &g->row[i]->is[k]) != 0;
         }
         const bool is_wanted = !is_key && !c->described->is_generated && !c->described->is_rowid &&
-                               (has_changed ? !is_reference(t, c) : g->row[0]->is_deleted);
+                               (g->column == SIZE_MAX || g->column == k) &&
+                               !(has_changed && is_reference(t, c));
         if (is_key || is_wanted) {
             dr_json_push(&g->columns, json_integer((json_int_t)k));
         }
@@ -238,13 +248,15 @@ static json_t *encode(struct family_run *r, const struct dr_value *value, const 
         .type = DR_V_BLOB, .data = family_view(&r->db, bytes), .len = bytes->len});
 }
 
-static void add_group(struct family_run *r, const struct family_table *t, bool is_deleted)
+static void add_group(struct family_run *r, const struct family_table *t, size_t column)
 {
     struct family_originals *o = &r->frame.originals;
-    struct group g = {0};
+    struct group g = {.column = column};
+    const bool is_deleted = column == SIZE_MAX;
     bool is_single = false;
     for (size_t i = 0; i < o->count; i++) {
         if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
+            (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0) &&
             family_have(&r->db, DR_ARRAY_GROW_IN(r->db.arena, g.row, g.count, g.room))) {
             g.row[g.count++] = &o->at[i];
         }
@@ -278,9 +290,11 @@ void family_originals_complete(struct family_run *r)
     }
     o->groups = json_array();
     for (size_t i = 0; family_ok(&r->db) && i < r->model->order_count; i++) {
-        read_survivors(r, r->model->order[i]);
-        add_group(r, r->model->order[i], true);
-        add_group(r, r->model->order[i], false);
+        struct family_table *t = r->model->order[i];
+        add_group(r, t, SIZE_MAX);
+        for (size_t k = read_survivors(r, t) ? whole(r, t)->columns.count : 0; k-- > 0;) {
+            add_group(r, t, k);
+        }
     }
     family_have(&r->db, o->groups != NULL);
 }

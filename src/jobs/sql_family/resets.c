@@ -192,6 +192,9 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
         row[0]->reject = explain(u, updated);
         family_exec(db, "ROLLBACK TO SAVEPOINT reset");
     }
+    for (size_t i = 0; is_done && i < count; i++) {
+        row[i]->outcome = updated == count ? DR_ROW_RESTORED : DR_ROW_SAME;
+    }
     family_exec(db, "RELEASE SAVEPOINT reset");
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);

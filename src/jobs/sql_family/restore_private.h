@@ -144,11 +144,14 @@ void family_resets_find_restored(struct family_restorer *x, struct family_sectio
 
 /* ---- mend.c ---- */
 
+/* Notes the rows that a frame has changed and left, as family_resets_note does. */
+void family_mend_note(struct family_restorer *x, const json_t *groups);
 /* Before family_restore, with all rows of the frame and its "originals", which may be NULL. */
 void family_mend_begin(struct family_restorer *x, const json_t *groups,
                        const struct family_sections *all);
-/* After it and the deferred triggers, with the rows that it was given. */
-void family_mend(struct family_restorer *x, const struct family_sections *all);
+/* After it and the deferred triggers, with the rows that it was given, and dr_undo.personal. */
+void family_mend(struct family_restorer *x, const struct family_sections *all,
+                 const char *personal);
 
 /* ---- restore.c ---- */
 

@@ -167,7 +167,8 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
             family_resets_note(&r->restorer, &all.at[i]);
         }
     }
-    return json_object_size(changed) > 0;
+    family_mend_note(&r->restorer, json_object_get(e->manifest, "originals"));
+    return json_object_size(changed) > 0 || family_flag(r->job, "allow_triggers");
 }
 
 static bool has_reset_and_deleted_rows(const struct family_state *s)
@@ -421,7 +422,7 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
         *e = family_journal_read(r, n);
     }
     struct family_sections all = restore_checked(r, e);
-    family_mend(&r->restorer, &all);
+    family_mend(&r->restorer, &all, dr_str_text(&r->env->undo->personal));
     if (is_writing(r)) {
         commit(r);
     }
@@ -546,7 +547,7 @@ void family_undo_open(struct family_run *r)
         r->walk.state = family_state_json(r);
         r->walk.done = m->done = (uint64_t)r->state.done;
     }
-    if (has_reset_and_deleted_rows(&r->state)) {
+    if (has_reset_and_deleted_rows(&r->state) || family_flag(r->job, "allow_triggers")) {
         family_each_frame(r, note_resets);
     }
     family_choose(r);

@@ -104,9 +104,17 @@ bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_
            strcmp(k->parent_schema, parent->schema) == 0;
 }
 
-static bool is_from(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
+/* Without a foreign key, other sessions can add children. So a relation counts only if the parent
+ * has room for one child, and its triggers insert that one. */
+static bool is_made_by(struct sql_run *r, const struct sql_target *parent,
+                       const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
 {
-    return strcmp(k->child_table, t->name) == 0 && strcmp(k->child_schema, t->schema) == 0;
+    const struct dr_sql_foreign_key reversed = {.parent_schema = k->child_schema,
+                                                .parent_table = k->child_table,
+                                                .parent_column = k->child_column,
+                                                .columns = k->columns};
+    return sql_rows_names_one_row(&reversed, t) &&
+           sql_rows_does(&sql_rows_read_triggers(r, parent->known)->insert, SQL_INSERTS, t->name);
 }
 
 /* Adds the children in purged tables: of the rows of `parent`, or without those of the items. */
@@ -126,7 +134,8 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
             const bool is_declared = i < t->foreign_key_count;
             const struct dr_sql_foreign_key *k =
                 is_declared ? &t->foreign_key[i] : &r->load->relation[i - t->foreign_key_count];
-            if (!(is_declared || is_from(k, t)) || !sql_rows_names_one_row(k, parent.table)) {
+            if (!(is_declared || is_made_by(r, items.at[0]->target, k, t)) ||
+                !sql_rows_names_one_row(k, parent.table)) {
                 continue;
             }
             const char *rows = sql_rows_format(r, "%s%s WHERE %s", dr_sql_table_only(t), t->quoted,

@@ -242,7 +242,7 @@ struct sql_effects {
 
 struct sql_triggers {
     struct sql_effects insert, update, delete;
-    struct sql_effects any; /* of an INSERT or DELETE in any table */
+    struct sql_effects any; /* of an INSERT into any table */
     bool is_read, is_any_read;
 };
 

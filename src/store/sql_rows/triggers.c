@@ -255,7 +255,7 @@ const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct s
                 x.piece[i].events &= DR_SQL_ON_UPDATE;
             }
         }
-        read_event(&x, NULL, DR_SQL_ON_INSERT | DR_SQL_ON_DELETE, &k->triggers.any);
+        read_event(&x, NULL, DR_SQL_ON_INSERT, &k->triggers.any);
         k->triggers.is_any_read = sql_rows_ok(r);
     }
     return &k->triggers.any;
