@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/secret.h"
 #include "cli/cli_private.h"
+#include "engine/custody/mark.h"
 
 enum { HOLDER_BYTES = 256 };
 
@@ -44,7 +45,7 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
     struct dr_op op;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err);
+        rc = dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, what, "run", err) : rc;
 }
@@ -65,7 +66,7 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_approve_op(c, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err);
+        rc = dr_custody_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, "it continues", "run", err) : rc;
 }

@@ -6,6 +6,7 @@
 #include "cli/job_private.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/paths.h"
 
@@ -194,6 +195,7 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_own_or_join(c, &op, err);
     }
     if (rc == DR_OK) {
+        dr_custody_compare_mark(c->queue, true);
         rc = dr_queue_op(c->queue, op.id, &op,
                          err); /* its state may have changed during the prompt */
     }

@@ -119,7 +119,7 @@ DR_MUST enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
 struct policy_restored {
     const char *reason; /* NULL: it is the state that was last seen here */
     bool is_first_look;
-    int64_t witness;
+    char restored_at[DR_ERR_BYTES];
     struct dr_policy_marks marks;
 };
 DR_MUST enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored *out,
@@ -129,8 +129,6 @@ DR_MUST enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct pol
                                             struct dr_err *err);
 /* Both of these. Call it before anything else is written. */
 DR_MUST enum dr_code dr_policy_check_restored(struct dr_queue *q, struct dr_err *err);
-/* Notes in the data folder how far the state has come. Call it after writing. */
-void dr_policy_leave_witness(struct dr_queue *q);
 
 /* ---- record.c ---- */
 

@@ -213,9 +213,6 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
         take_row(r, &rows.at[i]);
     }
-    if (rows.count > 0) {
-        dr_policy_leave_witness(q);
-    }
     r->queue_version = version;
     r->must_refresh = rc != DR_OK;
     return rc;

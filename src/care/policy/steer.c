@@ -2,6 +2,7 @@
 /* What people do to a policy: pause, resume, run, approve and reject. Any thread. */
 #include "base/secret.h"
 #include "care/policy/policy_private.h"
+#include "engine/custody/mark.h"
 
 static void set_halt(struct dr_policy_change *c, const char *halt, const char *by,
                      const char *reason)
@@ -123,10 +124,13 @@ enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *o
                              struct dr_err *err)
 {
     int64_t run_id = 0;
+    dr_custody_compare_mark(q, order->verb != DR_POLICY_PAUSE);
     enum dr_code rc = dr_policy_settle(q, err);
     if (rc == DR_OK) {
         rc = dr_policy_change(q, order->name, &run_id, obey, (void *)order, err);
-        dr_policy_leave_witness(q);
+    }
+    if (rc == DR_OK && order->verb != DR_POLICY_RUN) {
+        dr_custody_leave_mark(q);
     }
     if (out != NULL) {
         *out = NULL;

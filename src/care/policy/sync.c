@@ -304,7 +304,6 @@ enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
     }
     if (rc == DR_OK) {
         rc = dr_policy_note_wrong_file(q, set->path, "", err);
-        dr_policy_leave_witness(q);
     }
     dr_arena_destroy(a);
     return rc;

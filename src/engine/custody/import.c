@@ -17,6 +17,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/past_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/certificate.h"
@@ -510,6 +511,9 @@ enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *reque
     int lock_fd = -1;
     *out = NULL;
     enum dr_code rc = request->is_dry_run ? DR_OK : take_lock(q, &lock_fd, err);
+    if (rc == DR_OK && !request->is_dry_run) { /* before it gives out numbers */
+        dr_custody_compare_mark(q, true);
+    }
     if (rc == DR_OK && q != NULL) {
         rc = find_own(&x, err);
     }

@@ -10,6 +10,7 @@
 #include "base/secret.h"
 #include "engine/custody/custody_private.h"
 #include "engine/custody/inventory.h"
+#include "engine/custody/mark.h"
 #include "engine/operation/certificate.h"
 #include "engine/queue/archives.h"
 
@@ -249,6 +250,10 @@ static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occa
         occasion == BEFORE_ARCHIVING ||
         (occasion == TO_REPAIR ? v.manifest_error.code != DR_OK
                                : v.manifest_error.code != DR_CONFLICT && !is_empty);
+    if (rc == DR_OK && is_empty && occasion != BEFORE_ARCHIVING &&
+        op.origin.archive_url[0] != '\0') {
+        rc = dr_custody_check_mark_of(q, &op, err); /* this may be the wrong bucket */
+    }
     if (rc == DR_OK && is_wanted) {
         rc = write_manifest(q, &op, &v, err);
     }

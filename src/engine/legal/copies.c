@@ -11,6 +11,7 @@
 
 #include "archive/remote.h"
 #include "base/json_build.h"
+#include "engine/custody/mark.h"
 #include "engine/legal/legal_private.h"
 #include "engine/queue/policies.h"
 
@@ -264,5 +265,8 @@ enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *
             from->installation[0] != '\0' ? from->installation : dr_queue_installation(q);
         rc = dr_legal_hold_adopt(q, from->archive_url, writer, err);
     }
-    return rc == DR_OK ? dr_legal_hold_guard_archive(q, op, err) : rc;
+    if (rc != DR_OK || (rc = dr_legal_hold_guard_archive(q, op, err)) != DR_OK) {
+        return rc;
+    }
+    return dr_custody_check_removal(q, op, err);
 }

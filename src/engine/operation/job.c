@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -452,6 +453,23 @@ static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct 
                    (long long)op->id, op->target, r->why_alone, (long long)op->id);
 }
 
+/* The number is new, and in the mark before anybody sees it. A child's worker marks its number. */
+static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
+                               const struct dr_put *put, void *feed, int64_t *op_id_out,
+                               struct dr_err *err)
+{
+    const bool is_child = put->parent_id != 0;
+    enum dr_code rc = is_child ? DR_OK : dr_custody_check_mark(q, put->archive_url, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_secrecy_put(q, plan, put, next_step, feed, op_id_out, err);
+    if (rc == DR_OK && !is_child) {
+        dr_custody_leave_mark(q);
+    }
+    return rc;
+}
+
 enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
                           enum dr_place *place_out, struct dr_err *err)
@@ -506,7 +524,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .parent_step = put->parent_step,
     };
     *place_out = DR_AT_DATA;
-    rc = dr_secrecy_put(q, p->plan, &fields, next_step, &feed, op_id_out, err);
+    rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
     if (rc == DR_OK && !feed.is_asked) {
         rc = check_same(q, *op_id_out, put->key, asked, err);
     }

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "base/url.h"
 #include "engine/custody/custody.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/job.h"
 #include "engine/operation/logins.h"
@@ -300,7 +301,11 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                                               json_string_value(json_object_get(r->job, "dest")),
                                           .by = by,
                                           .reason = reason};
+    dr_custody_compare_mark(r->queue, true);
     rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
+    if (rc == DR_OK) {
+        dr_custody_leave_mark(r->queue);
+    }
     dr_free(fit);
     return rc;
 }

@@ -1,13 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* After a restart or failover of shared state, compares it with the bucket. Runs on the leader's
- * clean-up thread. Lost progress needs nothing here: a step finds its frames when it begins. */
+/* Compares the state with its archives: on a worker's thread before an operation, and on the
+ * leader's clean-up thread after a restart or failover. Lost progress needs nothing here: a step
+ * finds its frames when it begins. */
 #include <string.h>
 
 #include "archive/manifest.h"
 #include "engine/custody/import.h"
+#include "engine/custody/mark.h"
 #include "engine/worker/worker_private.h"
 
 enum { PAGE_OPS = 64, RECOVER_AGAIN_MS = 10000 };
+
+enum dr_code dr_worker_check_mark(struct worker *w, const struct dr_lease *l, struct dr_err *err)
+{
+    struct dr_queue *q = w->pool->config->queue;
+    struct dr_op op = {.origin = l->origin};
+    if (w->marked_op == l->op_id) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_custody_check_mark_of(q, &op, err);
+    if (rc != DR_OK || (rc = dr_queue_op(q, l->op_id, &op, err)) != DR_OK) {
+        return rc;
+    }
+    if (op.wish == DR_WISH_PAUSE) {
+        return dr_fail(err, DR_STOPPED, "the operation is paused");
+    }
+    w->marked_op = l->op_id;
+    return DR_OK;
+}
 
 /* An operation that was stopped or rolled back must not go on because the state has forgotten it.
  */
@@ -57,7 +77,11 @@ static enum dr_code adopt(struct pool *p, struct dr_err *err)
     if (c->context == NULL || c->context->archive_url == NULL) {
         return DR_OK; /* it stays due, for a leader that knows the bucket */
     }
-    enum dr_code rc = dr_custody_adopt(c->queue, c->context->archive_url, c->log, &count, err);
+    enum dr_code rc = dr_custody_check_mark(c->queue, c->context->archive_url, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_custody_adopt(c->queue, c->context->archive_url, c->log, &count, err);
     return rc == DR_OK ? dr_queue_note_adopted(c->queue, err) : rc;
 }
 

@@ -675,7 +675,9 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
         w->bucket = (struct worker_bucket){
             .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
         dr_worker_watch_bucket(&w->bucket);
-        rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
+        if ((rc = dr_worker_check_mark(w, l, &err)) == DR_OK) {
+            rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
+        }
         rc = rc == DR_REFUSED ? leave_to_others(w, l, &err) : rc;
         if (rc == DR_OK) {
             rc = run_with_options(w, l, &err);
@@ -700,7 +702,7 @@ static enum dr_code lease_step(struct worker *w, const struct dr_lease_rules *ru
     struct dr_err err = {0};
     const uint32_t term = atomic_load(&p->control->term);
     if (term != w->term) { /* after lost commits, a number can mean another operation */
-        w->request_op = 0;
+        w->request_op = w->marked_op = 0;
         w->term = term;
     }
     enum dr_code rc = p->control->is_shared

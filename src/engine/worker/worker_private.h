@@ -251,6 +251,7 @@ struct worker {
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */
     struct dr_later *later;  /* kept from one step of a rollback to the next */
+    int64_t marked_op;       /* for which the mark was last checked */
     int64_t request_op;      /* whose request is kept */
     char *request;
     unsigned store_count;
@@ -340,6 +341,9 @@ void dr_member_stop(struct pool *p);
 bool dr_member_may_work(struct pool *p, uint32_t term);
 /* For the cleaner. After a failover, the leader brings back what the state has lost. */
 void dr_member_recover(struct pool *p);
+/* Before a worker's first step of an operation. DR_STOPPED if that has paused the operation. */
+DR_MUST enum dr_code dr_worker_check_mark(struct worker *w, const struct dr_lease *l,
+                                          struct dr_err *err);
 
 /* As dr_queue_lease for one step. Claims an operation if none of the daemon's own has one. */
 DR_MUST enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,

@@ -275,6 +275,13 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     return rc;
 }
 
+enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason, struct dr_err *err)
+{
+    struct wish_work w = {
+        .op_id = op_id, .wish = DR_WISH_PAUSE, .by = DR_BY_GUARD, .reason = reason};
+    return run_wish(q, &(struct queue_job){.arg = &w}, err);
+}
+
 static enum dr_code set_wish(struct dr_queue *q, struct wish_work *w, struct dr_err *err)
 {
     enum dr_code rc = dr_q_commit(q, run_wish, w, err);

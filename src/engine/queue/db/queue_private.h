@@ -116,6 +116,9 @@ DR_MUST enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct 
 /* Applies the wish to the steps that are not leased (cancel, undo). */
 DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                  struct dr_err *err);
+/* Pauses an operation and its children in drover's own name. */
+DR_MUST enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason,
+                                struct dr_err *err);
 /* Counts everything again, after many steps have moved. */
 DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Note or clear ended_at, and with it archive_until, by the counts as they are now. */

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores the mark that a state leaves in its data folder and its bucket (engine/custody/mark.h).
+ * Calls block. No state; any thread. */
+#ifndef DR_ARCHIVE_MARK_H
+#define DR_ARCHIVE_MARK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define DR_MARK_FOLDER "marks/" /* below a bucket's prefix */
+
+struct dr_mark {
+    int64_t generation;
+    int64_t last_operation, last_rollback, erasures;
+    bool is_copy; /* its file is not the one that drover wrote */
+};
+
+struct dr_mark_place {
+    const char *location; /* a bucket's URL, or a data folder */
+    const char *installation;
+    uint64_t limit_ms;
+};
+
+/* DR_NOT_FOUND without a mark. What cannot be parsed is 0. */
+DR_MUST enum dr_code dr_mark_load(const struct dr_mark_place *place, struct dr_mark *out,
+                                  struct dr_err *err);
+/* In a folder it is not durable: a mark may always be older than its state. */
+DR_MUST enum dr_code dr_mark_save(const struct dr_mark_place *place, const struct dr_mark *mark,
+                                  struct dr_err *err);
+
+#endif

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes marks. No state; any thread.
+ *
+ * In a bucket, a mark is one object that is replaced and never removed, which Object Lock allows.
+ * In a data folder it is the file mark-GENERATION, so a backup that is copied over the folder
+ * leaves it there. If it is removed too, the backup's own mark comes back as a new file. */
+#include "archive/mark.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "archive/remote/remote_private.h"
+#include "base/json.h"
+#include "base/str.h"
+
+enum { TEXT_BYTES = 512 };
+
+#define FILE_PREFIX "mark-"
+
+static size_t encode(const struct dr_mark *m, int64_t birth, char text[TEXT_BYTES])
+{
+    return (size_t)snprintf(text, TEXT_BYTES,
+                            "{\"generation\":%" PRId64 ",\"last_operation\":%" PRId64
+                            ",\"last_rollback\":%" PRId64 ",\"erasures\":%" PRId64
+                            ",\"birth\":%" PRId64 "}\n",
+                            m->generation, m->last_operation, m->last_rollback, m->erasures, birth);
+}
+
+static struct dr_mark decode(const char *text, size_t bytes, int64_t birth)
+{
+    json_t *j = json_loadb(text, bytes, 0, NULL);
+    const struct dr_mark m = {
+        .generation = json_integer_value(json_object_get(j, "generation")),
+        .last_operation = json_integer_value(json_object_get(j, "last_operation")),
+        .last_rollback = json_integer_value(json_object_get(j, "last_rollback")),
+        .erasures = json_integer_value(json_object_get(j, "erasures")),
+        .is_copy = j != NULL && json_integer_value(json_object_get(j, "birth")) != birth};
+    json_decref(j);
+    return m;
+}
+
+/* ---- in a data folder ---- */
+
+/* The system call is direct, because tools that fake the clock shift what libc returns. */
+static int64_t birth_of(int fd)
+{
+    struct statx status = {0};
+    const bool is_known = syscall(SYS_statx, fd, "", AT_EMPTY_PATH, STATX_BTIME, &status) == 0 &&
+                          (status.stx_mask & STATX_BTIME) != 0;
+    return is_known ? status.stx_btime.tv_sec % INT32_MAX * 1000000000 + status.stx_btime.tv_nsec
+                    : 0;
+}
+
+/* Returns the highest generation, and removes those below `kept_from`. */
+static int64_t scan_folder(const char *folder, int64_t kept_from)
+{
+    int64_t highest = 0;
+    DIR *dir = opendir(folder);
+    if (dir == NULL) {
+        return 0;
+    }
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        int64_t generation = 0;
+        if (strncmp(entry->d_name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 ||
+            !dr_parse_i64(entry->d_name + strlen(FILE_PREFIX), &generation)) {
+            continue;
+        }
+        highest = generation > highest ? generation : highest;
+        if (generation < kept_from) {
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+        }
+    }
+    (void)closedir(dir);
+    return highest;
+}
+
+static int open_file(const char *folder, int64_t generation, int flags)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/" FILE_PREFIX "%" PRId64, folder, generation);
+    return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+/* The name is enough, if the file is still empty or was just replaced. */
+static enum dr_code load_file(const char *folder, struct dr_mark *out, struct dr_err *err)
+{
+    char text[TEXT_BYTES];
+    const int64_t generation = scan_folder(folder, 0);
+    const int fd = open_file(folder, generation, O_RDONLY);
+    if (fd >= 0) {
+        const ssize_t bytes = read(fd, text, sizeof text);
+        *out = decode(text, bytes < 0 ? 0 : (size_t)bytes, birth_of(fd));
+        (void)close(fd);
+    }
+    out->generation = generation;
+    return generation > 0 ? DR_OK : dr_fail(err, DR_NOT_FOUND, "%s: has no mark", folder);
+}
+
+static enum dr_code save_file(const char *folder, const struct dr_mark *m, struct dr_err *err)
+{
+    char text[TEXT_BYTES];
+    const int fd = open_file(folder, m->generation, O_WRONLY | O_CREAT | O_EXCL);
+    if (fd < 0) {
+        return dr_fail_errno(err, errno, "create a mark in", folder);
+    }
+    const enum dr_code rc = write(fd, text, encode(m, birth_of(fd), text)) < 0
+                                ? dr_fail_errno(err, errno, "write a mark in", folder)
+                                : DR_OK;
+    (void)close(fd);
+    (void)scan_folder(folder, m->generation);
+    return rc;
+}
+
+/* ---- in a bucket ---- */
+
+struct mark_request {
+    struct remote_request request;
+    const struct dr_mark_place *place;
+    char text[TEXT_BYTES];
+    size_t bytes; /* 0: read it */
+};
+
+static enum dr_code run_request(struct remote_request *r, struct dr_err *err)
+{
+    char key[REMOTE_NAME_BYTES];
+    struct mark_request *m = (struct mark_request *)r;
+    (void)snprintf(key, sizeof key, DR_MARK_FOLDER "%s", m->place->installation);
+    return m->bytes > 0
+               ? dr_s3_put(r->s3, key, m->text, m->bytes, m->place->limit_ms, err)
+               : dr_s3_get(r->s3, key, 0, m->text, TEXT_BYTES, m->place->limit_ms, &m->bytes, err);
+}
+
+static enum dr_code send_request(struct mark_request *m, struct dr_err *err)
+{
+    m->request.run = run_request;
+    enum dr_code rc = remote_client(remote_bucket_of(m->place->location), &m->request.s3, err);
+    return rc == DR_OK ? remote_run(&m->request, err) : rc;
+}
+
+enum dr_code dr_mark_load(const struct dr_mark_place *place, struct dr_mark *out,
+                          struct dr_err *err)
+{
+    struct mark_request m = {.place = place};
+    *out = (struct dr_mark){0};
+    if (!dr_remote_is_url(place->location)) {
+        return load_file(place->location, out, err);
+    }
+    const enum dr_code rc = send_request(&m, err);
+    *out = decode(m.text, rc == DR_OK ? m.bytes : 0, 0);
+    return rc;
+}
+
+enum dr_code dr_mark_save(const struct dr_mark_place *place, const struct dr_mark *mark,
+                          struct dr_err *err)
+{
+    struct mark_request m = {.place = place};
+    m.bytes = encode(mark, 0, m.text);
+    return dr_remote_is_url(place->location) ? send_request(&m, err)
+                                             : save_file(place->location, mark, err);
+}

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares the state with its marks, and moves them on. No state; any thread. */
+#include "engine/custody/mark.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/manifest.h"
+#include "base/fault.h"
+#include "engine/custody/custody.h"
+#include "engine/queue/legal_holds.h"
+#include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
+
+enum { BRIEF_MS = 2000, PATIENT_MS = 10000, WRITES_MAX = 4 };
+enum { FACT_BYTES = DR_ARCHIVE_URL_BYTES + DR_NAME_BYTES };
+
+enum writing { IF_RESTORED, IF_OUTDATED, ALWAYS };
+
+struct visit {
+    struct dr_queue *queue;
+    struct dr_mark_place place;
+    enum writing writing;
+    char name[FACT_BYTES]; /* of the fact with its generation */
+    struct dr_mark mark;
+    bool is_saved;
+};
+
+/* A slower process can overwrite a newer mark, so each looks afterwards whether it was the last. */
+static void save_mark(struct visit *v)
+{
+    for (int writes = 0; writes < WRITES_MAX; writes++) {
+        const int64_t written = v->mark.generation;
+        if (dr_mark_save(&v->place, &v->mark, NULL) != DR_OK) {
+            return; /* the next check finds it outdated */
+        }
+        v->is_saved = true;
+        if (dr_queue_mark(v->queue, v->name, &v->mark, NULL) != DR_OK ||
+            v->mark.generation <= written) {
+            return;
+        }
+    }
+}
+
+static enum dr_code compare(struct visit *v, struct dr_err *err)
+{
+    struct dr_mark own = {0};
+    enum dr_code rc = dr_queue_mark(v->queue, v->name, &own, err);
+    const bool is_outdated = own.generation > v->mark.generation ||
+                             own.last_operation > v->mark.last_operation ||
+                             own.last_rollback > v->mark.last_rollback;
+    const bool is_due = v->writing == ALWAYS || (v->writing == IF_OUTDATED && is_outdated) ||
+                        dr_mark_shows_restore(&v->mark, &own);
+    if (rc != DR_OK || !is_due ||
+        (rc = dr_queue_advance_mark(v->queue, v->name, &v->mark, err)) != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("mark.advanced");
+    save_mark(v);
+    return DR_OK;
+}
+
+static enum dr_code visit_folder(struct dr_queue *q, enum writing writing, struct dr_err *err)
+{
+    struct visit v = {q, {.location = dr_queue_data_dir(q)}, writing, .name = "mark"};
+    if (dr_queue_is_shared(q) ||
+        (dr_mark_load(&v.place, &v.mark, NULL) != DR_OK && writing == IF_RESTORED)) {
+        return DR_OK;
+    }
+    return compare(&v, err);
+}
+
+static enum dr_code find_manifest(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_manifest manifest = {0};
+    const struct dr_archive_place place = dr_custody_place(q, op);
+    const enum dr_code rc = dr_manifest_load(&place, &manifest, err);
+    dr_manifest_fini(&manifest);
+    return rc == DR_CORRUPT ? DR_OK : rc;
+}
+
+/* A bucket without the mark is the right one if it has the newest archive. Without an archive to
+ * look for, only one that was never marked is. */
+static enum dr_code recognize_bucket(const struct visit *v, bool was_marked, struct dr_err *err)
+{
+    struct dr_op op;
+    int64_t op_id = 0;
+    const char *url = v->place.location;
+    enum dr_code rc = dr_queue_newest_in_bucket(v->queue, url, &op_id, err);
+    if (rc != DR_OK || (op_id == 0 && !was_marked) ||
+        (op_id != 0 && ((rc = dr_queue_op(v->queue, op_id, &op, err)) != DR_OK ||
+                        (rc = find_manifest(v->queue, &op, err)) != DR_NOT_FOUND))) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s is not the bucket that this installation has used; check AWS_ENDPOINT_URL "
+                   "and the profile. If it was emptied or replaced on purpose, create the empty "
+                   "object " DR_MARK_FOLDER "%s there",
+                   url, v->place.installation);
+}
+
+/* A bucket that is not needed may be absent: engine/legal waits for it if the state is a new copy,
+ * or has restarted. */
+static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_needed,
+                                 enum writing writing, struct dr_err *err)
+{
+    char fact[FACT_BYTES];
+    char marked[DR_ERR_BYTES];
+    const char *id = dr_queue_installation(q);
+    struct visit v = {q, {url, id, is_needed ? PATIENT_MS : BRIEF_MS}, .writing = writing};
+    (void)snprintf(v.name, sizeof v.name, "mark %s %.511s", id, url);
+    (void)snprintf(fact, sizeof fact, "marked %s %.511s", id, url);
+    enum dr_code rc = dr_queue_policy_fact(q, fact, marked, err); /* before the mark is read */
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_mark_load(&v.place, &v.mark, err);
+    const bool is_found = rc == DR_OK;
+    if (rc == DR_NOT_FOUND && writing != IF_RESTORED) {
+        v.writing = ALWAYS;
+        rc = recognize_bucket(&v, marked[0] != '\0', err);
+    }
+    if (rc != DR_OK && (is_needed || rc == DR_REFUSED)) {
+        return rc;
+    }
+    dr_err_clear(err);
+    if (rc != DR_OK) {
+        return DR_OK;
+    }
+    rc = compare(&v, err);
+    return rc == DR_OK && marked[0] == '\0' && (v.is_saved || (is_found && is_needed))
+               ? dr_queue_set_policy_fact(q, fact, "yes", err)
+               : rc;
+}
+
+static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum writing writing,
+                              struct dr_err *err)
+{
+    char known[DR_ERR_BYTES] = "";
+    const char *url = dr_queue_legal_watch(q)->archive_url;
+    enum dr_code rc = visit_folder(q, writing, err);
+    if (rc != DR_OK ||
+        (needed_url[0] != '\0' &&
+         (rc = visit_bucket(q, needed_url, true, writing, err)) != DR_OK) ||
+        (url == NULL && dr_queue_is_shared(q) &&
+         (rc = dr_queue_legal_bucket(q, known, err)) != DR_OK)) {
+        return rc;
+    }
+    url = url != NULL ? url : known;
+    return url[0] == '\0' || strcmp(url, needed_url) == 0
+               ? DR_OK
+               : visit_bucket(q, url, false, writing, err);
+}
+
+enum dr_code dr_custody_check_mark(struct dr_queue *q, const char *archive_url, struct dr_err *err)
+{
+    return visit_all(q, archive_url != NULL ? archive_url : "", IF_OUTDATED, err);
+}
+
+/* An imported archive may lie under somebody else's prefix. */
+enum dr_code dr_custody_check_mark_of(struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_err *err)
+{
+    return dr_custody_check_mark(q, op->origin.op_id == 0 ? op->origin.archive_url : "", err);
+}
+
+enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_err *err)
+{
+    const struct dr_mark_place owner = {op->origin.archive_url, op->origin.installation,
+                                        PATIENT_MS};
+    bool is_own = false;
+    enum dr_code rc = dr_custody_check_mark_of(q, op, err);
+    if (rc != DR_OK || owner.location[0] == '\0' || owner.installation[0] == '\0' ||
+        (rc = dr_queue_is_own_installation(q, owner.installation, &is_own, err)) != DR_OK ||
+        is_own) {
+        return rc;
+    }
+    if ((rc = dr_mark_load(&owner, &(struct dr_mark){0}, err)) == DR_OK &&
+        (rc = find_manifest(q, op, err)) == DR_OK) {
+        return dr_fail(err, DR_REFUSED,
+                       "the archive of operation %" PRId64
+                       " belongs to another installation, which "
+                       "will expire it. If that one is gone for good, delete %s/" DR_MARK_FOLDER
+                       "%s to take over its archives",
+                       op->id, owner.location, owner.installation);
+    }
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+void dr_custody_compare_mark(struct dr_queue *q, bool asks_bucket)
+{
+    struct dr_err ignored = {0};
+    (void)(asks_bucket ? visit_all(q, "", IF_RESTORED, &ignored)
+                       : visit_folder(q, IF_RESTORED, &ignored));
+}
+
+void dr_custody_leave_mark(struct dr_queue *q)
+{
+    (void)visit_all(q, "", ALWAYS, &(struct dr_err){0});
+}
+
+enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish, const char *by,
+                             const char *reason, struct dr_err *err)
+{
+    if (wish == DR_WISH_RUN) {
+        dr_custody_compare_mark(q, true);
+    }
+    const enum dr_code rc = dr_queue_wish(q, op_id, wish, by, reason, err);
+    if (rc == DR_OK && wish != DR_WISH_RUN) {
+        dr_custody_leave_mark(q);
+    }
+    return rc;
+}

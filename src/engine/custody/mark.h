@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Notices a state that has gone back in time, and a bucket that is not the state's own, by the mark
+ * that the state leaves beside its archives (README.md). Any process, any thread. Blocks.
+ *
+ * A restored state is not an error: its operations are paused, so read them again afterwards. */
+#ifndef DR_ENGINE_CUSTODY_MARK_H
+#define DR_ENGINE_CUSTODY_MARK_H
+
+#include "engine/queue/queue.h"
+
+/* Call before an operation is stored or worked on. `archive_url` is its bucket, which must answer;
+ * or NULL or "". DR_REFUSED if this process reaches another bucket under the same name. */
+DR_MUST enum dr_code dr_custody_check_mark(struct dr_queue *q, const char *archive_url,
+                                           struct dr_err *err);
+DR_MUST enum dr_code dr_custody_check_mark_of(struct dr_queue *q, const struct dr_op *op,
+                                              struct dr_err *err);
+/* The same before an archive is removed. Also DR_REFUSED if it is another installation's. */
+DR_MUST enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
+                                              struct dr_err *err);
+
+/* The next three wait only briefly for a bucket, and do without one that fails. */
+
+/* Call before a person's request to go on, so that a later check does not cancel it. Writes nothing
+ * unless the state was restored. */
+void dr_custody_compare_mark(struct dr_queue *q, bool asks_bucket);
+/* Call after storing something whose loss must be noticed. */
+void dr_custody_leave_mark(struct dr_queue *q);
+/* dr_queue_wish for a person, with whichever of these two it needs. */
+DR_MUST enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
+                                     const char *by, const char *reason, struct dr_err *err);
+
+#endif

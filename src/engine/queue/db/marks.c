@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The generations of the state's marks, and what follows when a mark is ahead. Any thread. */
+#include "engine/queue/marks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "engine/queue/db/queue_private.h"
+
+static void take_mark(struct queue_statement *st, void *arg)
+{
+    *(struct dr_mark *)arg = (struct dr_mark){.generation = dr_q_number(st, 0),
+                                              .last_operation = dr_q_number(st, 1),
+                                              .last_rollback = dr_q_number(st, 2),
+                                              .erasures = dr_q_number(st, 3)};
+}
+
+static enum dr_code read_mark(struct queue_conn *c, const char *name, struct dr_mark *out,
+                              struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT (SELECT CAST(value AS bigint) FROM policy_facts WHERE name=?),"
+        " (SELECT seq FROM counters WHERE name='operations'),"
+        " (SELECT max(id) FROM rollbacks), (SELECT count(*) FROM erasures)";
+    return dr_q_each(c, take_mark, out, err, sql, "s", name);
+}
+
+enum dr_code dr_queue_mark(struct dr_queue *q, const char *name, struct dr_mark *out,
+                           struct dr_err *err)
+{
+    return read_mark(&q->r, name, out, err);
+}
+
+bool dr_mark_shows_restore(const struct dr_mark *found, const struct dr_mark *own)
+{
+    return found->generation > own->generation ||
+           (found->is_copy && found->generation == own->generation);
+}
+
+static enum dr_code raise_fact(struct dr_queue *q, const char *name, int64_t value,
+                               struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO policy_facts(name, value) VALUES(?1, ?2) ON CONFLICT(name) DO UPDATE SET"
+        " value=?2 WHERE CAST('0' || policy_facts.value AS bigint)<=?3";
+    char text[DR_NAME_BYTES];
+    value = value < 0 ? 0 : value;
+    (void)snprintf(text, sizeof text, "%" PRId64, value);
+    return dr_q_run(&q->w, err, sql, "ssi", name, text, value);
+}
+
+static enum dr_code pause_all(struct dr_queue *q, struct dr_err *err)
+{
+    static const char next[] = "SELECT min(id) FROM operations WHERE id>? AND ended_at=0 AND"
+                               " parent_id=0 AND wish IN ({wish_run},{wish_rollback})";
+    static const char reason[] = "the state was restored or copied, and may have lost a request to "
+                                 "pause, stop or roll back this operation; ask again, or resume it";
+    for (int64_t op_id = 0;;) {
+        enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, next, "i", op_id);
+        if (rc != DR_OK || op_id == 0) {
+            return rc;
+        }
+        rc = dr_q_pause(q, op_id, reason, err);
+        if (rc != DR_OK && rc != DR_REFUSED) { /* refused: it has nothing left to do */
+            return rc;
+        }
+        dr_err_clear(err);
+    }
+}
+
+static enum dr_code note_loss(struct dr_queue *q, const struct dr_mark *found,
+                              const struct dr_mark *own, struct dr_err *err)
+{
+    char line[DR_REASON_BYTES];
+    const int64_t erasures = found->erasures > own->erasures ? found->erasures - own->erasures : 0;
+    (void)snprintf(line, sizeof line,
+                   "the state has gone back in time: it had reached operation %" PRId64
+                   "; lost erasures: %" PRId64,
+                   found->last_operation, erasures);
+    enum dr_code rc = dr_q_audit(q, 0, DR_BY_GUARD, line, err);
+    if (rc != DR_OK || (rc = dr_q_note_id(q, "operations", found->last_operation, err)) != DR_OK ||
+        (rc = raise_fact(q, DR_FACT_REACHED, found->last_operation, err)) != DR_OK ||
+        (rc = raise_fact(q, DR_FACT_LOST_ERASURES, erasures, err)) != DR_OK) {
+        return rc;
+    }
+    return dr_queue_is_shared(q) ? dr_q_run(&q->w, err, "UPDATE election SET is_adoption_due=1", "")
+                                 : DR_OK;
+}
+
+struct advance_work {
+    const char *name;
+    struct dr_mark found, own;
+};
+
+static enum dr_code run_advance(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    struct advance_work *w = job->arg;
+    enum dr_code rc = read_mark(&q->w, w->name, &w->own, err);
+    const bool is_older = w->found.generation > w->own.generation;
+    if (rc != DR_OK || (is_older && (rc = note_loss(q, &w->found, &w->own, err)) != DR_OK)) {
+        return rc;
+    }
+    if (dr_mark_shows_restore(&w->found, &w->own) &&
+        ((rc = pause_all(q, err)) != DR_OK ||
+         (rc = dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name=?", "s",
+                        DR_FACT_RESTORED_AT)) != DR_OK || /* the clock may have gone back too */
+         (rc = raise_fact(q, DR_FACT_RESTORED_AT, dr_queue_now(q), err)) != DR_OK)) {
+        return rc;
+    }
+    rc = raise_fact(q, w->name, (is_older ? w->found : w->own).generation + 1, err);
+    return rc == DR_OK ? read_mark(&q->w, w->name, &w->own, err) : rc;
+}
+
+enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name, struct dr_mark *mark,
+                                   struct dr_err *err)
+{
+    struct advance_work w = {.name = name, .found = *mark};
+    const enum dr_code rc = dr_q_commit(q, run_advance, &w, err);
+    *mark = w.own;
+    return rc;
+}
+
+enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,
+                                       struct dr_err *err)
+{
+    static const char sql[] = "SELECT max(id) FROM operations WHERE archive_url=? AND origin_op=0"
+                              " AND archive_expired=0 AND archive_until>? AND items_done>0";
+    return dr_q_int(&q->r, op_id_out, 0, err, sql, "si", url, dr_queue_now(q));
+}
+
+enum dr_code dr_queue_is_own_installation(struct dr_queue *q, const char *installation,
+                                          bool *is_out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT count(*) FROM migrations WHERE folder=?";
+    int64_t count = strcmp(installation, q->installation) == 0;
+    const enum dr_code rc = count == 0 && dr_queue_is_shared(q)
+                                ? dr_q_int(&q->r, &count, 0, err, sql, "s", installation)
+                                : DR_OK;
+    *is_out = count > 0;
+    return rc;
+}

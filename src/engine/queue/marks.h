@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The state's side of its marks (engine/custody/mark.h). Each place has its own generation, kept as
+ * the fact `name` (policies.h). Any thread. Blocks. */
+#ifndef DR_ENGINE_QUEUE_MARKS_H
+#define DR_ENGINE_QUEUE_MARKS_H
+
+#include "archive/mark.h"
+#include "engine/queue/queue.h"
+
+/* Facts: when the state was last found to be restored, the operation that it had reached, and how
+ * many erasures it has lost. The last is "" once a person has seen it. */
+#define DR_FACT_RESTORED_AT "restored_at"
+#define DR_FACT_REACHED "reached_operation"
+#define DR_FACT_LOST_ERASURES "lost_erasures"
+
+/* The mark that describes the state now. */
+DR_MUST enum dr_code dr_queue_mark(struct dr_queue *q, const char *name, struct dr_mark *out,
+                                   struct dr_err *err);
+/* Whether `found`, which was read before `own`, shows a restored state. Pure. */
+bool dr_mark_shows_restore(const struct dr_mark *found, const struct dr_mark *own);
+/* Raises the generation, and replaces *mark, as it was found, with the next one. If it showed a
+ * restore, the same transaction pauses all work and skips the lost numbers. Durable. */
+DR_MUST enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name,
+                                           struct dr_mark *mark, struct dr_err *err);
+
+/* The newest operation that must have a manifest in that bucket, or 0. */
+DR_MUST enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url,
+                                               int64_t *op_id_out, struct dr_err *err);
+/* Whether it is this installation, or a data folder that was migrated into it. */
+DR_MUST enum dr_code dr_queue_is_own_installation(struct dr_queue *q, const char *installation,
+                                                  bool *is_out, struct dr_err *err);
+
+#endif
