@@ -6,6 +6,7 @@
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
@@ -173,7 +174,7 @@ enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
     (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
     enum dr_code rc = rollback != NULL
                           ? dr_rollback_ask(rollback, c->who, shown, err)
-                          : dr_queue_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
+                          : dr_custody_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     if (rc == DR_OK) {
         rc = dr_api_get(c, err);
