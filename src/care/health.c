@@ -423,6 +423,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
     if (rc == DR_OK) {
         rc = dr_findings_of_holds(q, rules->counts_holds, out, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_findings_of_state(q, rules->counts_holds, out, err);
+    }
     if (rc == DR_OK && rules->asks_nodes) {
         rc = dr_findings_of_partitions(q, out, err);
     }

@@ -121,7 +121,7 @@ static const char *const all_types[] = {
     "locked_archives",     "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
     "wrong_policy_file",   "failed_policies",      "silent_policies",      "overdue_policies",
     "waiting_policies",    "suspended_policies",   "shrunken_holds",       "uncounted_holds",
-    "detached_partitions",
+    "detached_partitions", "restored_state",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)
