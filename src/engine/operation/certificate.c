@@ -228,10 +228,29 @@ static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
     return (bad | json_array_append(list, entry)) == 0;
 }
 
+struct restore {
+    json_t *entry;
+    bool is_copy;
+};
+
+static char *amend_text(void *arg, const char *text)
+{
+    const struct restore *r = arg;
+    json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
+    char *amended = add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
+    json_decref(facts);
+    return amended;
+}
+
 enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,
                                   struct dr_err *err)
 {
+    char name[WORD_BYTES];
     json_t *facts = NULL;
+    if (dr_queue_is_shared(q)) { /* another daemon may be amending it too */
+        return dr_queue_amend_document(q, name_of(op_id, "json", name), amend_text,
+                                       &(struct restore){entry, is_copy}, err);
+    }
     (void)pthread_mutex_lock(&changing);
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
     if (rc == DR_OK && facts != NULL) {

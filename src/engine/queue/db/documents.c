@@ -94,6 +94,35 @@ enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const 
     return rc == DR_OK ? dr_file_replace(path_of(q->dir, name, path), text, strlen(text), err) : rc;
 }
 
+struct amendment {
+    const char *name;
+    char *(*edit)(void *arg, const char *text);
+    void *arg;
+};
+
+static enum dr_code run_amend(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "SELECT content FROM documents WHERE name=?";
+    const struct amendment *a = job->arg;
+    struct dr_str text = {0};
+    enum dr_code rc = dr_q_each(&q->w, take_text, &text, err, sql, "s", a->name);
+    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
+        char *edited = text.is_short ? NULL : a->edit(a->arg, text.data);
+        struct queue_job write = {.arg = &(struct document){a->name, edited}};
+        rc = edited == NULL ? dr_fail_nomem(err) : run_write(q, &write, err);
+        dr_free(edited);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code dr_queue_amend_document(struct dr_queue *q, const char *name,
+                                     char *(*edit)(void *arg, const char *text), void *arg,
+                                     struct dr_err *err)
+{
+    return dr_q_commit(q, run_amend, &(struct amendment){name, edit, arg}, err);
+}
+
 enum dr_code dr_queue_remove_document(struct dr_queue *q, const char *name, struct dr_err *err)
 {
     char path[PATH_MAX];
