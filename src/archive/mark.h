@@ -29,5 +29,8 @@ DR_MUST enum dr_code dr_mark_load(const struct dr_mark_place *place, struct dr_m
 /* In a folder it is not durable: a mark may always be older than its state. */
 DR_MUST enum dr_code dr_mark_save(const struct dr_mark_place *place, const struct dr_mark *mark,
                                   struct dr_err *err);
+/* Names the server at which this process finds the bucket, the same on every machine. Sends
+ * nothing. */
+void dr_mark_name_server(const char *url, char out[DR_ERR_BYTES]);
 
 #endif

@@ -28,9 +28,10 @@ def s3(path, *options):
     return subprocess.check_output([SUPPORT / "s3_server.sh", "curl", os.environ["S3_DIR"], path, *options])
 
 
-def objects():
+def objects(are_marks=False):
     prefix = os.environ["DROVER_ARCHIVE"].removeprefix("s3://drover/")
-    return re.findall("<Key>([^<]*)", s3(f"/drover?list-type=2&prefix={prefix}%2F").decode())
+    names = re.findall("<Key>([^<]*)", s3(f"/drover?list-type=2&prefix={prefix}%2F").decode())
+    return [name for name in names if ("/marks/" in name) == are_marks]
 
 
 def begin(db, columns="id int PRIMARY KEY, v varchar(20)", values="n, 'x'"):
@@ -103,7 +104,7 @@ def a_new_machine_needs_only_the_bucket_and_the_key(db):
         with open(f"{db.folder}-out/{table}.parquet", "rb") as local:
             assert s3(urllib.parse.quote(file["path"][4:])) == local.read()
         assert not os.path.exists(db.data)
-        stored = objects()
+        stored, [owner] = objects(), objects(are_marks=True)
         assert [ask(db, "archive", "import", url)[result] for result in ("imported", "known")] == [1, 1]
         assert objects() == stored
         with variables(DROVER_ARCHIVE=""):  # the operation knows its place
@@ -112,6 +113,9 @@ def a_new_machine_needs_only_the_bucket_and_the_key(db):
             db.drover("rollback", "1", "--yes")
             assert db.rows(table) == whole
             db.drover("health")
+            assert owner in db.drover("archive", "expire", "1", "--yes", code=REFUSED)
+            db.drover("archive", "verify", "1")
+            s3(f"/drover/{owner}", "-X", "DELETE")
             db.drover("archive", "expire", "1", "--yes")
         assert objects() == []
 
@@ -315,6 +319,28 @@ def installations_share_a_prefix(db):
     for number in "1", "2":
         db.drover("rollback", number, "--yes")
     assert db.rows(table) == whole
+
+
+@case("sqlite")
+def another_server_without_the_mark_is_refused(db):
+    table, whole = begin(db)
+    jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300, 500)}
+    db.purge(table, "id <= 100", fault="worker.leased=kill", code=KILLED)
+    [mark] = objects(are_marks=True)
+    s3(f"/drover/{mark}", "-X", "DELETE")
+    with proxy_with():
+        db.drover(*jobs[200], code=REFUSED)
+        db.drover("run", "1", "--yes", code=BLOCKED)
+        assert db.rows(table) == whole and not objects() + objects(are_marks=True)
+        s3(f"/drover/{mark}", "-X", "PUT", "-d", "")  # as the message advises
+        db.drover(*jobs[200])
+    for name in mark, *objects():  # a lifecycle rule
+        s3(f"/drover/{name}", "-X", "DELETE")
+    db.drover(*jobs[300])
+    requests = Rule("delay", rb"^[A-Z]+ [^ ]*/marks/", times=999, seconds=0)
+    with proxy_with(requests):
+        db.drover(*jobs[500], "--batch-max", "10")
+    assert 0 < requests.seen < 10, requests.seen
 
 
 @case(long=("sqlite",))

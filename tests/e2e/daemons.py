@@ -287,6 +287,9 @@ def a_failover_loses_commits(site):
     for purge in lost, half_lost:
         purge.id = site.number(f"SELECT id FROM operations WHERE target LIKE '%{purge.name[:-1]}\\_'")
     assert daemons[0].drover("status", undone.id)["status"] == "paused" and undone.rows() == undone.whole
+    for purge in running, finished:
+        until(lambda: daemons[0].drover("status", purge.id)["status"] == "paused")
+        daemons[0].drover("resume", purge.id)
     for purge in undone, half_lost:
         Machine(site).drover("rollback", purge.id, "--yes")
         assert purge.rows() == purge.whole
@@ -317,7 +320,7 @@ def state_and_bucket_show_no_value_of_a_row(site):
         (copies.data / str(number)).write_bytes(fetch(f"/{name}"))
     assert len(objects()) > 3 and not copies.leaks(), copies.leaks()
     machine.drover("archive", "expire", 1, "--yes")
-    assert not objects()
+    assert all("/marks/" in name for name in objects())
 
 
 @case(long=("postgres", POOL, "mariadb"))

@@ -101,6 +101,20 @@ def open_site(kind, folder):
     return daemons_site.Site(DROVER, folder)
 
 
+@case("sqlite")
+def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
+    shop = Shop(site)
+    shop.purge("letters", "year < 2020")
+    queue = shop.vault.data / "queue.db"
+    backup = queue.read_bytes()
+    shop.erase()
+    queue.write_bytes(backup)
+    for _ in 1, 2:
+        assert '"lost_erasures": 1' in json.dumps(shop.json("health", code=13))
+    shop.json("health", "--recover", code=13)
+    assert shop.json("health")["checks"]["restored_state"]["count"] == 0
+
+
 # ---- no trace ----
 
 @case("sqlite")

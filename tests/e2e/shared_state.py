@@ -12,10 +12,11 @@ import subprocess
 import sys
 import threading
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(TESTS / "support"))
-from daemons_site import Machine, Site, url_at, why_no_bucket  # noqa: E402
+from daemons_site import Machine, Site, until, url_at, why_no_bucket  # noqa: E402
 from sql_cases import IS_LONG, case, run_cases  # noqa: E402
 from tcp_proxy import Rule  # noqa: E402
 
@@ -201,6 +202,40 @@ def a_failover_gives_out_nothing_twice(site):
         run(machine, "pause", 1, code=UNREACHABLE)
     finally:
         site.administer("SET default_transaction_read_only = off; ALTER DATABASE drover RESET ALL;")
+
+
+@case("postgres", long=(POOL,))
+def a_restored_dump_resumes_nothing_and_reuses_no_number(site):
+    machine = Machine(site)
+    whole = make_table(site, "t")
+    submit(machine, "t")
+    login = "-h127.0.0.1", f"-p{site.state.port}", "-Upostgres"
+    dump = subprocess.check_output(["pg_dump", *login, "-ndrover_state", "--clean", "drover"], env=site.state.env)
+    machine.drover("stop", 1, "--yes")
+    make_table(site, "lost")
+    assert machine.drover(*purge("lost"))["id"] == 2
+    site.administer(dump.decode())
+    daemon = Machine(site).start()
+    until(lambda: site.column(2, "id") and machine.drover("status", 1)["status"] == "paused")
+    daemon.stop()
+    assert rows(site, "t") == whole and "restored_state" in run(machine, "health")
+    assert machine.drover(*purge("t"))["id"] == 3
+    machine.drover("rollback", 2, "--yes")
+    assert rows(site, "lost") == whole
+    machine.drover("archive", "expire", 2, "--yes")
+
+
+@case("postgres", long=(POOL,))
+def crashes_and_races_do_not_look_like_a_restore(site):
+    make_table(site, "t")
+    machines = [Machine(site) for _ in range(6)]
+    for nth in 1, 2:
+        submit(machines[0], "t", code=KILLED, DROVER_FAULT=f"mark.advanced@{nth}=kill")
+    with ThreadPoolExecutor(len(machines)) as pool:
+        list(pool.map(lambda machine: submit(machine, "t"), machines))
+    run(machines[0], "work")
+    assert site.number("SELECT count(*) FROM operations WHERE ended_at > 0") == 7
+    assert "restored_state" not in run(machines[0], "health")
 
 
 def history(machine, op, *where):

@@ -138,6 +138,19 @@ done
 put_back
 expect_json 0 "a run counts rows that were restored since only once" '.items.done == 500' -- d run 1 --yes
 
+for removed in nothing 'mark-*'; do
+    begin
+    expect 137 "a purge is waiting" -- killed_at erase.before purge 500
+    rm -rf folder-backup && cp -a "$DROVER_DATA" folder-backup
+    expect 0 "and is stopped after a backup" -- d stop 1
+    find "$DROVER_DATA" -name "$removed" -delete
+    cp -a folder-backup/. "$DROVER_DATA"
+    d work >/dev/null 2>&1
+    expect_json 0 "a folder that is overwritten in place resumes nothing" '.status == "paused"' -- d status 1
+    same "and deletes nothing" "$(rows)" 1000
+    expect_json 0 "until it is asked to" '.items.done == 500' -- d run 1 --yes
+done
+
 # --- a daemon of 0.2.0 that is still running --------------------------------------------------------------
 begin
 expect 137 "an operation is stored" -- killed_at queue.put.committed purge 500

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "archive/remote/remote_private.h"
+#include "base/host.h"
 #include "base/json.h"
 #include "base/str.h"
 
@@ -163,4 +164,17 @@ enum dr_code dr_mark_save(const struct dr_mark_place *place, const struct dr_mar
     m.bytes = encode(mark, 0, m.text);
     return dr_remote_is_url(place->location) ? send_request(&m, err)
                                              : save_file(place->location, mark, err);
+}
+
+void dr_mark_name_server(const char *url, char out[DR_ERR_BYTES])
+{
+    char machine[DR_HOST_BYTES] = "";
+    struct dr_host host;
+    struct dr_s3 *s3 = NULL;
+    const char *endpoint =
+        remote_client(remote_bucket_of(url), &s3, NULL) == DR_OK ? dr_s3_endpoint(s3) : "";
+    if (dr_host_of_url(endpoint, &host) && host.is_loopback) {
+        (void)gethostname(machine, sizeof machine - 1);
+    }
+    (void)snprintf(out, DR_ERR_BYTES, "%.300s %.64s", endpoint, machine);
 }

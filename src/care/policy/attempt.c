@@ -346,7 +346,10 @@ static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struc
         o->failure = failure;
     }
     dr_fault_mark("policy.stored");
-    enum dr_code rc = write_outcome(q, o, err);
+    enum dr_code rc = dr_policy_check_restored(q, err); /* storing has compared the bucket's mark */
+    if (rc == DR_OK) {
+        rc = write_outcome(q, o, err);
+    }
     dr_fault_mark("policy.tied");
     if (rc == DR_OK && !o->may_start) {
         dr_policy_discard_try(q, t->run_id, t->lineage, t->tries);

@@ -106,6 +106,7 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
 {
     char fact[FACT_BYTES];
     char marked[DR_ERR_BYTES];
+    char server[DR_ERR_BYTES] = "";
     const char *id = dr_queue_installation(q);
     struct visit v = {q, {url, id, is_needed ? PATIENT_MS : BRIEF_MS}, .writing = writing};
     (void)snprintf(v.name, sizeof v.name, "mark %s %.511s", id, url);
@@ -116,9 +117,13 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     }
     rc = dr_mark_load(&v.place, &v.mark, err);
     const bool is_found = rc == DR_OK;
+    if (is_found || rc == DR_NOT_FOUND) {
+        dr_mark_name_server(url, server);
+    }
     if (rc == DR_NOT_FOUND && writing != IF_RESTORED) {
         v.writing = ALWAYS;
-        rc = recognize_bucket(&v, marked[0] != '\0', err);
+        /* On the same server, a lifecycle rule may have removed it. */
+        rc = strcmp(marked, server) == 0 ? DR_OK : recognize_bucket(&v, marked[0] != '\0', err);
     }
     if (rc != DR_OK && (is_needed || rc == DR_REFUSED)) {
         return rc;
@@ -129,7 +134,7 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     }
     rc = compare(&v, err);
     return rc == DR_OK && marked[0] == '\0' && (v.is_saved || (is_found && is_needed))
-               ? dr_queue_set_policy_fact(q, fact, "yes", err)
+               ? dr_queue_set_policy_fact(q, fact, server, err)
                : rc;
 }
 
