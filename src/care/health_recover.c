@@ -271,7 +271,9 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
                 rc = repair_manifests(v, f, err);
                 break;
             case DISMISS:
-                rc = dr_finding_dismiss_state(v->queue, v->by, err);
+                if ((rc = ask_person(v, f->type, f->advice, err)) == DR_OK) {
+                    rc = dr_finding_dismiss_state(v->queue, v->by, err);
+                }
                 break;
             case SWEEP:
                 break;

@@ -156,6 +156,8 @@ def pack(folder, name, ports, facts=None):
     now = int(time.time() * 1000)
     text = " ".join(["ports", *map(str, ports)]) + f"\nrecorded {now}"
     for path in sorted(folder.rglob("*")):
+        if path.match("drover-data/mark-*"):  # it would show that the folder is a copy
+            continue
         if not path.name.endswith(LEFT_OUT) and (path.is_file() or not any(path.iterdir())):
             form, body = pack_file(folder, path, name, now)
             text += f"\n== {form} {make_portable(str(path.relative_to(folder)), now)}\n{body}"

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A rollback that runs again: on request, after a failover, and with new options or a new URL. */
+#include <sys/wait.h>
+
 #include "base/url.h"
+#include "engine/operation/certificate.h"
 #include "engine/undo/address.h"
 #include "unit/queue_help.h"
 
@@ -236,6 +239,45 @@ static void test_the_most_exact_option_wins(void **state)
     json_decref(fit);
 }
 
+enum { AMENDMENTS = 30 };
+
+static bool amend_often(const char *dir, int first)
+{
+    struct dr_queue *q = NULL;
+    struct dr_err err = {0};
+    enum dr_code rc = open_at(dir, true, &q, &err);
+    for (int i = 0; rc == DR_OK && i < AMENDMENTS; i++) {
+        json_t *entry = json_pack("{s:i}", "operation", first + i);
+        rc = dr_certificate_amend(q, 1, entry, false, &err);
+        json_decref(entry);
+    }
+    dr_queue_close(q);
+    return rc == DR_OK;
+}
+
+static void test_restores_on_two_daemons_are_all_in_the_certificate(void **state)
+{
+    struct rig *r = *state;
+    if (!is_on_postgres()) {
+        return; /* a data folder has one owner */
+    }
+    json_t *facts = json_object();
+    OK(r, dr_certificate_write(r->q, 1, facts, &r->err));
+    json_decref(facts);
+    dr_queue_close(r->q);
+    const pid_t other = fork();
+    if (other == 0) {
+        _exit(!amend_often(r->dir, 100));
+    }
+    const bool is_done = amend_often(r->dir, 200);
+    assert_int_equal(waitpid(other, NULL, 0), other);
+    open_queue(r);
+    OK(r, dr_certificate_read(r->q, 1, &facts, &r->err));
+    assert_true(is_done);
+    assert_int_equal(json_array_size(json_object_get(facts, "restores")), 2 * AMENDMENTS);
+    json_decref(facts);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -251,6 +293,7 @@ int main(void)
         TEST(test_a_rollback_without_an_archive_is_not_repeated),
         TEST(test_only_the_login_may_differ_in_the_same_place),
         TEST(test_the_most_exact_option_wins),
+        TEST(test_restores_on_two_daemons_are_all_in_the_certificate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
