@@ -124,8 +124,11 @@ enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name, struct 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,
                                        struct dr_err *err)
 {
-    static const char sql[] = "SELECT max(id) FROM operations WHERE archive_url=? AND origin_op=0"
-                              " AND archive_expired=0 AND archive_until>? AND items_done>0";
+    static const char sql[] =
+        "SELECT id FROM operations o WHERE archive_url=? AND origin_op=0 AND source_op=0 AND"
+        " archive_expired=0 AND archive_until>? AND EXISTS(SELECT 1 FROM steps s WHERE"
+        " s.id>=o.first_step AND s.id<o.first_step+o.steps AND s.kind={kind_erase} AND"
+        " s.archive_bytes>0) ORDER BY id DESC LIMIT 1";
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "si", url, dr_queue_now(q));
 }
 
