@@ -211,6 +211,10 @@ static void look(struct dr_api *api)
 static bool is_ready(struct dr_api *api, char *why, size_t why_bytes)
 {
     struct dr_ready *r = &api->ready;
+    if (api->serve->is_loading != NULL && atomic_load(api->serve->is_loading)) {
+        dr_copy_text(why, why_bytes, "the policies are not loaded yet");
+        return false;
+    }
     (void)pthread_mutex_lock(&r->mutex);
     dr_mono_ms now = dr_mono_now();
     if (r->at == 0 || now - r->at >= READY_MS) {

@@ -46,7 +46,10 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
     *s->place = DR_AT_DATA;
     struct dr_notifier *notifier = dr_notifier_start(s->queue, schedule.config, s->log);
     struct dr_policy_runner *policies =
-        dr_policy_daemon_start(s->queue, s->context, s->config, s->log);
+        dr_policy_daemon_start(s->queue, s->context, s->config, s->log, s->is_loading);
+    if (policies == NULL) {
+        atomic_store(s->is_loading, false);
+    }
     enum dr_code rc = dr_pool_run(&pool, err);
     dr_policy_runner_stop(policies);
     dr_scheduler_stop(scheduler);
@@ -70,8 +73,12 @@ static void announce(const struct dr_serve *s, unsigned port)
     dr_queue_announce_daemon(s->queue, url);
 }
 
-enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
+enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
 {
+    atomic_bool is_loading = true;
+    struct dr_serve copy = *given;
+    const struct dr_serve *s = &copy;
+    copy.is_loading = &is_loading;
     struct dr_metrics *own = NULL;
     struct dr_api *api = NULL;
     *s->place = DR_AT_NOTHING;

@@ -33,7 +33,8 @@ struct dr_serve {
     uint32_t threads;                 /* of the pool; 0: its default */
     const struct dr_context *context; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
-    enum dr_place *place; /* what the current call is accessing */
+    atomic_bool *is_loading; /* the policies; set by the daemon itself; may be NULL */
+    enum dr_place *place;    /* what the current call is accessing */
     /* The catalog; NULL: none in this build, or none is wanted. */
     struct dr_cluster *cluster;
     const char *peer_token;     /* authenticates peers on /internal; NULL: none */

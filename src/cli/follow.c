@@ -218,7 +218,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
     }
     struct dr_notifier *notifier = dr_notifier_start(c->queue, c->config.json, c->log);
     struct dr_policy_runner *policies =
-        is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log) : NULL;
+        is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log, NULL) : NULL;
     enum dr_code rc = dr_pool_run(&pool, err);
     dr_policy_runner_stop(policies);
     if (rc == DR_OK && w->is_shown && w->is_terminal) {

@@ -442,6 +442,20 @@ def a_migrated_or_restored_database_is_suspended(site):
     assert len(site.runs()) == 3
 
 
+@case("postgres")
+def a_daemon_is_not_ready_before_its_policies(site):
+    with site.daemon() as daemon:
+        daemon.terminate()
+        daemon.wait()
+    site.write(p={})
+    site.sql(f"ALTER TABLE {site.schema}.policies ADD CONSTRAINT closed CHECK (false);")
+    with site.daemon() as daemon:
+        assert not fetch(daemon, "/readyz")
+        site.sql(f"ALTER TABLE {site.schema}.policies DROP CONSTRAINT closed;")
+        until(lambda: fetch(daemon, "/readyz"))
+        assert [policy["name"] for policy in remote(daemon, "list")["policies"]] == ["p"]
+
+
 @case("sqlite")
 def silence_is_an_alert(site):
     site.sql("CREATE TABLE other(id INTEGER PRIMARY KEY, at TEXT);"

@@ -23,6 +23,7 @@ enum {
     RENEW_MS = 10000,
     SILENT_MS = 45000, /* then another process takes a plan over */
     RESYNC_MS = 3000,
+    LOADING_ROUNDS_MAX = 10,
     STOP_WAIT_MS = 1000,
     HOLDER_BYTES = 160,
 };
@@ -57,6 +58,7 @@ struct dr_policy_runner {
     uint64_t queue_version;
     bool must_publish, must_refresh, has_claimed;
     dr_mono_ms resync_at;
+    int loading_rounds;
     struct dr_arena *arena; /* owns `open` */
     struct dr_policy_run_list open;
     struct planner planner[PLANNERS_MAX];
@@ -371,6 +373,23 @@ static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
     return rc;
 }
 
+/* A follower waits for the leader, but not for long: the leader may have another file. */
+static void tell_loaded(struct dr_policy_runner *r)
+{
+    struct dr_err ignored = {0};
+    if (r->config.is_loading == NULL || !atomic_load(r->config.is_loading) ||
+        !r->watch.has_looked) {
+        return;
+    }
+    bool is_loaded = !r->must_publish || r->watch.set == NULL;
+    if (!is_loaded && !dr_queue_is_leader(r->config.queue)) {
+        is_loaded =
+            dr_policy_is_recorded(r->config.queue, r->watch.set, &is_loaded, &ignored) == DR_OK &&
+            (is_loaded || ++r->loading_rounds >= LOADING_ROUNDS_MAX);
+    }
+    atomic_store(r->config.is_loading, !is_loaded);
+}
+
 /* The command can reach such a store, also if the run is of another file or a newer one. */
 static bool has_store_of(const struct dr_policy_set *set, const struct dr_policy_run *run)
 {
@@ -435,6 +454,7 @@ static void *runner_main(void *arg)
         if (rc == DR_OK) {
             rc = is_daemon ? daemon_round(r, &err) : start_due(r, &err);
         }
+        tell_loaded(r);
         if (!is_daemon) {
             tell_progress(r, rc, &err);
         } else if (rc != DR_OK) {
@@ -524,7 +544,8 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
 
 struct dr_policy_runner *dr_policy_daemon_start(struct dr_queue *q,
                                                 const struct dr_context *context,
-                                                const struct dr_config *config, struct dr_log *log)
+                                                const struct dr_config *config, struct dr_log *log,
+                                                atomic_bool *is_loading)
 {
     struct dr_policy_runner *r = NULL;
     struct dr_err err = {0};
@@ -535,7 +556,8 @@ struct dr_policy_runner *dr_policy_daemon_start(struct dr_queue *q,
                                               .context = context,
                                               .rules = &config->rules,
                                               .log = log,
-                                              .path = config->policies};
+                                              .path = config->policies,
+                                              .is_loading = is_loading};
     if (dr_policy_runner_start(&c, &r, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_ERROR, "policies will not run", &err);
     }

@@ -4,6 +4,8 @@
 #ifndef DR_CARE_POLICY_RUNNER_H
 #define DR_CARE_POLICY_RUNNER_H
 
+#include <stdatomic.h>
+
 #include "care/config.h"
 #include "care/policy/file.h"
 #include "engine/operation/place.h"
@@ -56,6 +58,7 @@ struct dr_policy_runner_config {
     /* A daemon reads and reloads `path`, or without one the file in its data folder. It acts only
      * while it leads. */
     const char *path;
+    atomic_bool *is_loading; /* cleared once the queue has its policies; may be NULL */
     /* A command brings a set that it has synced. It starts what is due at `due_at` (0: nothing),
      * and what is queued for the policy `name` (NULL: all). */
     const struct dr_policy_set *set;
@@ -69,7 +72,8 @@ DR_MUST enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config
 /* That of a daemon. NULL if `config` is, or after a failure, which is logged. */
 struct dr_policy_runner *dr_policy_daemon_start(struct dr_queue *q,
                                                 const struct dr_context *context,
-                                                const struct dr_config *config, struct dr_log *log);
+                                                const struct dr_config *config, struct dr_log *log,
+                                                atomic_bool *is_loading);
 /* Accepts NULL. A plan that does not end within a moment is abandoned, and made again later. */
 void dr_policy_runner_stop(struct dr_policy_runner *r);
 /* Whether the thread of an abandoned plan still uses the queue and the configuration. The process
