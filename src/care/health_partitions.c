@@ -61,7 +61,7 @@ enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_repo
                                        struct dr_err *err)
 {
     struct search s = {q, json_object(), json_array()};
-    enum dr_code rc = dr_each_op(q, look_at_op, &s, err);
+    enum dr_code rc = dr_each_unsettled_op(q, look_at_op, &s, err);
     if (rc == DR_OK) {
         rc = dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
                             json_incref(s.found),

@@ -46,6 +46,7 @@ struct table {
     struct dr_queue *queue;
     struct dr_str text;
     json_t *list; /* NULL: text */
+    json_t *page;
     dr_wall_ms now;
     bool is_moving; /* some operation is active */
 };
@@ -56,7 +57,8 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
     if (t->list == NULL) {
         dr_show_op_line(op, t->now, &t->text);
-    } else if (json_array_append_new(t->list, dr_show_op_json(t->queue, op)) != 0) {
+    } else if (json_array_append_new(t->list, dr_show_listed_op_json(t->queue, op, &t->page)) !=
+               0) {
         return dr_fail_nomem(err);
     }
     return DR_OK;
@@ -78,6 +80,7 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
         dr_show_op_head(&t.text);
     }
     enum dr_code rc = dr_each_op(c->queue, add_to_table, &t, err);
+    json_decref(t.page);
     if (moving_out != NULL) {
         *moving_out = t.is_moving;
     }

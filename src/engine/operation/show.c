@@ -12,6 +12,7 @@
 #include "engine/operation/certificate.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/history.h"
 #include "obs/log.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
@@ -177,13 +178,14 @@ static int add_when(json_t *j, const char *key, dr_wall_ms at)
         j, key, at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text)));
 }
 
-static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
+static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
-    uint64_t late = 0;
-    uint64_t held = 0;
+    uint64_t late = (uint64_t)json_integer_value(json_object_get(details, "late"));
+    uint64_t held = (uint64_t)json_integer_value(json_object_get(details, "held"));
     struct dr_err ignored = {0};
-    const bool is_known = op->id == 0 || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
-    const bool has_held = op->id == 0 || dr_queue_held(q, op->id, &held, &ignored) == DR_OK;
+    const bool is_given = op->id == 0 || details != NULL;
+    const bool is_known = is_given || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
+    const bool has_held = is_given || dr_queue_held(q, op->id, &held, &ignored) == DR_OK;
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
@@ -223,7 +225,8 @@ static int add_family(struct dr_queue *q, const struct dr_op *op, json_t *j)
     return bad | json_object_set_new(j, "children", ids);
 }
 
-json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
+/* `details` are from dr_queue_details, or NULL. */
+static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
     char url[URL_BYTES];
     json_t *j =
@@ -251,7 +254,7 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
     bad |= json_object_set_new(j, "past_no_return", json_boolean(op->is_past_no_return));
     bad |= json_object_set_new(j, "rollback_to", json_integer(op->rollback_to));
     /* Items before steps: people and scripts look for the first "done". */
-    bad |= json_object_set_new(j, "items", items_json(q, op));
+    bad |= json_object_set_new(j, "items", items_json(q, op, details));
     bad |= json_object_set_new(j, "progress_percentage", percent_json(op));
     bad |= json_object_set_new(j, "steps", steps_json(op));
     bad |= add_family(q, op, j);
@@ -264,16 +267,42 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
     return j;
 }
 
-json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
+json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
 {
-    json_t *j = dr_show_op_brief_json(q, op);
+    return brief_json(q, op, NULL);
+}
+
+static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
+{
+    const json_t *job = json_object_get(details, "job");
+    json_t *j = brief_json(q, op, details);
     json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : NULL;
     if (json_object_set_new(j, "verdict", verdict != NULL ? verdict : json_null()) != 0 ||
-        json_object_update_new(j, dr_selection_json(q, op)) != 0) {
+        json_object_update_new(j, job != NULL ? dr_selection_of_job(dr_kinds_find(op->kind), job)
+                                              : dr_selection_json(q, op)) != 0) {
         json_decref(j);
         return NULL;
     }
     return j;
+}
+
+json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
+{
+    return whole_json(q, op, NULL);
+}
+
+json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, json_t **page)
+{
+    char id[COUNT_BYTES];
+    struct dr_err ignored = {0};
+    (void)snprintf(id, sizeof id, "%lld", (long long)op->id);
+    if (json_object_get(*page, id) == NULL) {
+        json_decref(*page);
+        if (dr_queue_details(q, op->id, DR_WALK_PAGE, page, &ignored) != DR_OK) {
+            return whole_json(q, op, NULL);
+        }
+    }
+    return whole_json(q, op, json_object_get(*page, id));
 }
 
 static void add_steps(const struct dr_op *op, struct dr_str *out)

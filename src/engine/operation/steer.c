@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "engine/custody/secrecy.h"
 #include "engine/queue/children.h"
+#include "engine/queue/history.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
@@ -90,26 +91,43 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
     return DR_OK;
 }
 
-enum dr_code dr_each_op(struct dr_queue *q,
-                        enum dr_code (*each)(void *arg, const struct dr_op *op, struct dr_err *err),
-                        void *arg, struct dr_err *err)
+static enum dr_code walk_ops(struct dr_queue *q, bool skips_settled,
+                             enum dr_code (*each)(void *arg, const struct dr_op *op,
+                                                  struct dr_err *err),
+                             void *arg, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     uint32_t count = 0;
     int64_t before = 0;
-    struct dr_op *page = dr_calloc(DR_PAGE, sizeof *page);
+    struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
     if (page == NULL) {
         return dr_fail_nomem(err);
     }
     do {
-        rc = dr_queue_ops(q, before, page, DR_PAGE, &count, err);
+        rc = skips_settled ? dr_queue_unsettled_ops(q, before, page, DR_WALK_PAGE, &count, err)
+                           : dr_queue_ops(q, before, page, DR_WALK_PAGE, &count, err);
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
             before = page[i].id;
             rc = each(arg, &page[i], err);
         }
-    } while (rc == DR_OK && count == DR_PAGE);
+    } while (rc == DR_OK && count == DR_WALK_PAGE);
     dr_free(page);
     return rc;
+}
+
+enum dr_code dr_each_op(struct dr_queue *q,
+                        enum dr_code (*each)(void *arg, const struct dr_op *op, struct dr_err *err),
+                        void *arg, struct dr_err *err)
+{
+    return walk_ops(q, false, each, arg, err);
+}
+
+enum dr_code dr_each_unsettled_op(struct dr_queue *q,
+                                  enum dr_code (*each)(void *arg, const struct dr_op *op,
+                                                       struct dr_err *err),
+                                  void *arg, struct dr_err *err)
+{
+    return walk_ops(q, true, each, arg, err);
 }
 
 enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,

@@ -12,7 +12,8 @@
 #include "engine/queue/queue.h"
 #include "engine/request/tuning.h"
 
-enum { DR_PAGE = 64 }; /* operations, steps and audit rows read at a time */
+enum { DR_PAGE = 64 };       /* operations, steps and audit rows read at a time */
+enum { DR_WALK_PAGE = 256 }; /* operations, when all are read */
 
 /* Whether somebody approved it. Pausing or stopping a plan does not approve it. */
 bool dr_op_is_approved(const struct dr_op *op);
@@ -29,6 +30,11 @@ DR_MUST enum dr_code dr_each_op(struct dr_queue *q,
                                 enum dr_code (*each)(void *arg, const struct dr_op *op,
                                                      struct dr_err *err),
                                 void *arg, struct dr_err *err);
+/* The same, but may leave out those that are done or rolled back completely. */
+DR_MUST enum dr_code dr_each_unsettled_op(struct dr_queue *q,
+                                          enum dr_code (*each)(void *arg, const struct dr_op *op,
+                                                               struct dr_err *err),
+                                          void *arg, struct dr_err *err);
 /* The same for the children of an operation, oldest first. */
 DR_MUST enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
                                    enum dr_code (*each)(void *arg, const struct dr_op *op,

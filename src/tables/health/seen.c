@@ -76,7 +76,8 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
 enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     struct busy b = {.queue = q, .map = json_object()};
-    enum dr_code rc = b.map == NULL ? dr_fail_nomem(err) : dr_each_op(q, add_busy, &b, err);
+    enum dr_code rc =
+        b.map == NULL ? dr_fail_nomem(err) : dr_each_unsettled_op(q, add_busy, &b, err);
     if (rc != DR_OK) {
         json_decref(b.map);
         b.map = NULL;

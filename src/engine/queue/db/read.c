@@ -9,6 +9,7 @@
 
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/history.h"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
 enum { UID_AT = CAUSES_AT + 3, ORIGIN_AT = UID_AT + 4 };
@@ -125,12 +126,13 @@ static void take_op(struct queue_statement *st, void *arg)
     fill_op(st, (*next)++);
 }
 
-static enum dr_code read_ops(struct queue_conn *c, int64_t first, int64_t last, struct dr_op *op,
-                             uint32_t max, uint32_t *count_out, struct dr_err *err)
+static enum dr_code read_ops(struct queue_conn *c, int64_t first, int64_t last, bool skips_settled,
+                             struct dr_op *op, uint32_t max, uint32_t *count_out,
+                             struct dr_err *err)
 {
     struct dr_op *end = op;
-    enum dr_code rc =
-        dr_q_each(c, take_op, &end, err, operations_sql, "iii", first, last, (int64_t)max);
+    enum dr_code rc = dr_q_each(c, take_op, &end, err, operations_sql, "iiii", first, last,
+                                (int64_t)max, (int64_t)skips_settled);
     *count_out = (uint32_t)(end - op);
     for (; rc == DR_OK && op < end; op++) {
         rc = refine_status(c, op, err);
@@ -142,7 +144,7 @@ enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out
                           struct dr_err *err)
 {
     uint32_t count = 0;
-    enum dr_code rc = read_ops(c, op_id, op_id, out, 1, &count, err);
+    enum dr_code rc = read_ops(c, op_id, op_id, false, out, 1, &count, err);
     if (rc == DR_OK && count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no operation %" PRId64 "; drover status lists them", op_id);
@@ -158,7 +160,13 @@ enum dr_code dr_queue_op(struct dr_queue *q, int64_t op_id, struct dr_op *out, s
 enum dr_code dr_queue_ops(struct dr_queue *q, int64_t before, struct dr_op *op, uint32_t max,
                           uint32_t *count_out, struct dr_err *err)
 {
-    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, op, max, count_out, err);
+    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, false, op, max, count_out, err);
+}
+
+enum dr_code dr_queue_unsettled_ops(struct dr_queue *q, int64_t before, struct dr_op *op,
+                                    uint32_t max, uint32_t *count_out, struct dr_err *err)
+{
+    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, true, op, max, count_out, err);
 }
 
 enum dr_code dr_queue_find_key(struct dr_queue *q, const char *key, int64_t *op_id_out,

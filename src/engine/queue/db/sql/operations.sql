@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Up to ?3 operations with ids from ?1 to ?2, newest first.
+-- Up to ?3 operations with ids from ?1 to ?2, newest first. With ?4 = 1, not those that have
+-- been done or undone completely.
 SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason, priority,
        irreversible, created_at, started_at, ended_at, progress_at, archive_until, archive_expired,
        plan_hash, steps, items_estimated, items_done, items_undone, items_conflict, waiting,
@@ -36,5 +37,8 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
                                   WHERE c.parent_id = o.id AND c.parent_id > 0), 0)
 FROM operations o
 WHERE id BETWEEN ?1 AND ?2
+  AND (?4 = 0 OR ended_at = 0 OR items_misfit + items_damaged > 0
+       OR o.steps <> CASE wish WHEN {wish_run} THEN steps_processed
+                               WHEN {wish_rollback} THEN steps_undone + steps_cancelled ELSE -1 END)
 ORDER BY id DESC
 LIMIT ?3

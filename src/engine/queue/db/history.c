@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads about many operations in one statement. Any thread. */
+#include "engine/queue/history.h"
+
+#include <stdio.h>
+
+#include "base/json_build.h"
+#include "base/str.h"
+#include "engine/queue/db/queue_private.h"
+
+enum { SEGMENTS_PER_PAGE = 10000 };
+
+static void take_details(struct queue_statement *st, void *all)
+{
+    char id[24];
+    (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
+    dr_json_put(all, id,
+                json_pack("{s:I, s:I, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
+                          (json_int_t)dr_q_number(st, 2), "job",
+                          json_loads(dr_q_text(st, 3), 0, NULL)));
+}
+
+enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, json_t **out,
+                              struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT op_id, (SELECT sum(items) FROM audit WHERE id IN (SELECT max(id) FROM audit"
+        " WHERE op_id=t.op_id AND event='late_items' GROUP BY step_id)),"
+        " (SELECT sum(items) FROM audit WHERE id IN (SELECT max(id) FROM audit"
+        " WHERE op_id=t.op_id AND event='held_items' GROUP BY step_id)),"
+        " request_json FROM texts t WHERE op_id<=? ORDER BY op_id DESC LIMIT ?";
+    *out = json_object();
+    return dr_q_each(&q->r, take_details, out, err, sql, "ii", op_id, (int64_t)max);
+}
+
+struct walk {
+    const struct dr_kept_visitor *visitor;
+    int64_t after, rows;
+};
+
+static void take_archive(struct queue_statement *st, void *arg)
+{
+    struct walk *w = arg;
+    struct dr_op op = {.id = dr_q_number(st, 0)};
+    dr_copy_text(op.uid, sizeof op.uid, dr_q_text(st, 1));
+    dr_q_fill_origin(st, 3, &op.origin);
+    w->rows++;
+    w->visitor->archive(w->visitor->arg, &op, dr_q_number(st, 2) != 0);
+}
+
+static void take_segment(struct queue_statement *st, void *arg)
+{
+    struct walk *w = arg;
+    const struct dr_kept_segment segment = {.op_id = dr_q_number(st, 0),
+                                            .step_id = dr_q_number(st, 1),
+                                            .bytes = (uint64_t)dr_q_number(st, 2),
+                                            .frames = (uint64_t)dr_q_number(st, 3),
+                                            .items = (uint64_t)dr_q_number(st, 4)};
+    w->after = segment.step_id;
+    w->rows++;
+    w->visitor->segment(w->visitor->arg, &segment);
+}
+
+enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_kept_visitor *v,
+                                      struct dr_err *err)
+{
+    static const char archives[] =
+        "SELECT id, " QUEUE_UID ", CAST(manifest_ended_at=ended_at AS INTEGER),"
+        " origin_installation, origin_op, step_shift, archive_url FROM operations WHERE"
+        " archive_url<>'' AND archive_days>0 AND archive_expired=0 AND started_at>0 ORDER BY id";
+    static const char segments[] =
+        "SELECT s.op_id, s.id, s.archive_bytes, s.archive_frames, s.done FROM steps s"
+        " JOIN operations o ON o.id=s.op_id WHERE s.id>? AND s.archive_bytes>0 AND"
+        " o.archive_url<>'' AND o.archive_expired=0 ORDER BY s.id LIMIT ?";
+    struct walk w = {.visitor = v};
+    enum dr_code rc = dr_q_each(&q->r, take_archive, &w, err, archives, "");
+    for (bool has_more = w.rows > 0; rc == DR_OK && has_more;) {
+        w.rows = 0;
+        rc = dr_q_each(&q->r, take_segment, &w, err, segments, "ii", w.after,
+                       (int64_t)SEGMENTS_PER_PAGE);
+        has_more = w.rows == SEGMENTS_PER_PAGE;
+    }
+    return rc;
+}
