@@ -104,6 +104,7 @@ enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_ar
 struct gathering {
     struct dr_bare_archives *list;
     size_t room;
+    const json_t *known;
 };
 
 static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, struct dr_err *err)
@@ -111,6 +112,9 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, 
     struct gathering *g = arg;
     struct dr_archive_place place = *found;
     bool is_archive = false;
+    if (json_object_get(g->known, place.op_uid) != NULL) {
+        return DR_OK;
+    }
     enum dr_code rc = dr_bare_identify_remote(&place, &is_archive, err);
     if (rc != DR_OK || !is_archive) {
         return rc;
@@ -131,14 +135,22 @@ static int compare_places(const void *a, const void *b)
 }
 
 static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url,
-                                  struct dr_err *err)
+                                  const json_t *known, struct dr_err *err)
 {
-    enum dr_code rc = dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0}, err);
+    enum dr_code rc =
+        dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0, known}, err);
     if (rc != DR_OK || list->count == 0) {
         return rc != DR_OK ? rc : dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
     }
     qsort(list->at, list->count, sizeof *list->at, compare_places);
     return DR_OK;
+}
+
+enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
+                                          struct dr_bare_archives *out, struct dr_err *err)
+{
+    *out = (struct dr_bare_archives){.arena = dr_arena_create(ARENA_BLOCK_BYTES)};
+    return out->arena == NULL ? dr_fail_nomem(err) : search_bucket(out, url, known, err);
 }
 
 /* `path` is in the list's arena, or NULL when memory is short. The list must have room. */
@@ -217,7 +229,7 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
     const char *kept =
         out->arena == NULL ? NULL : dr_arena_printf(out->arena, "%.*s", (int)length, path);
     enum dr_code rc = kept == NULL             ? dr_fail_nomem(err)
-                      : dr_remote_is_url(path) ? search_bucket(out, path, err)
+                      : dr_remote_is_url(path) ? search_bucket(out, path, NULL, err)
                                                : search(out, kept, err);
     if (rc == DR_OK && out->count == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,

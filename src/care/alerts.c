@@ -199,6 +199,9 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
     if (uncounted.is_firing) {
         doubt_unless_firing(&alert[HOLD_ALERT], uncounted.text);
     }
+    if (judge_finding("", r, "unreachable_archives", 1, "").is_firing) {
+        doubt_unless_firing(&alert[7], "the archives in a bucket could not be checked");
+    }
     if (r->lacks_tables) {
         doubt_unless_firing(&alert[2], "the nodes of sharded tables were not checked");
         doubt_unless_firing(&alert[6], "the nodes of sharded tables were not checked");

@@ -295,7 +295,7 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
                          .incomplete = json_array()};
     bool is_short = l.step == NULL || l.stuck == NULL || l.ownerless == NULL || l.failed == NULL ||
                     l.rollbacks == NULL || l.quarantine == NULL || l.incomplete == NULL;
-    enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_each_op(q, look_at_op, &l, err);
+    enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_each_unsettled_op(q, look_at_op, &l, err);
     if (rc == DR_OK) {
         rc = tell_ops(&l, r, err);
     }
@@ -412,7 +412,7 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
                                    err);
     }
     if (rc == DR_OK && rules->archive_bytes > 0) {
-        rc = dr_findings_of_archives(q, rules->archive_bytes, out, err);
+        rc = dr_findings_of_archives(q, rules, out, err);
     }
     if (rc == DR_OK) {
         rc = dr_findings_of_erasures(q, out, err);

@@ -24,6 +24,7 @@ struct dr_health_rules {
     bool counts_holds;      /* in their stores; otherwise their last counts are reported */
     uint32_t node_wait_ms;  /* for all nodes together; late ones are reported */
     uint64_t archive_bytes; /* of the archives to read at least: 16 MiB; 0 skips their checks */
+    bool is_scheduled;      /* nobody waits for it, so it reads its whole share from a bucket */
 };
 void dr_health_rules_default(struct dr_health_rules *r);
 /* The same with what the configuration file's object (may be NULL) says under "alerts" and

@@ -3,14 +3,18 @@
  * caller's thread.
  *
  * The bytes are read in rotation. DIR/archive-check.json says where the next check goes on, and
- * which frames were damaged. Those are read at every check until they are whole again. */
+ * which frames were damaged. Those are read at every check until they are whole again. An archive
+ * in a bucket is judged by the census, and opened only in its turn or if it was damaged. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "archive/remote.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "care/health_private.h"
+#include "engine/custody/census.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/legal/legal_hold.h"
@@ -21,7 +25,10 @@
 enum {
     DETAILS_MAX = 1000,
     REMEMBERED_MAX = 100,
-    SEGMENT_COST_BYTES = 64 * 1024, /* opening one counts as reading this much */
+    SEGMENT_COST_BYTES = 64 * 1024,     /* opening one counts as reading this much */
+    BUCKET_COST_BYTES = 1024 * 1024,    /* the same in a bucket */
+    BRIEF_COST_BYTES = 8 * 1024 * 1024, /* the same while somebody waits */
+    BRIEF_FRAMES_MAX = 32,              /* opening a segment costs a request for each frame */
     SHARE_BYTES_MAX = 1024 * 1024 * 1024,
     SPACE_WARNING_BYTES = 256 * 1024 * 1024,
     WHEN_BYTES = 32,
@@ -51,9 +58,10 @@ static const struct {
     [LOCKED] = {"locked_archives", false,
                 "without their key these cannot be rolled back, and only their checksums were "
                 "checked; name the key file with --key-file"},
-    [UNREACHABLE] = {"unreachable_archives", true,
-                     "the bucket does not answer, so its archives were not checked; purges and "
-                     "rollbacks wait for it"},
+    [UNREACHABLE] =
+        {"unreachable_archives", true,
+         "the bucket does not answer or refuses access, so its archives were not checked; "
+         "purges and rollbacks need it too"},
 };
 
 /* Operations are read newest first, and their steps and frames in order. */
@@ -66,9 +74,13 @@ struct look {
     struct dr_queue *queue;
     dr_wall_ms now;
     struct dr_archive_objects folders; /* `items` is set once an operation has claimed one */
+    struct dr_census census;
+    json_t *told_urls;   /* as keys: those that are reported as unreachable */
+    bool is_brief;       /* there are archives in a bucket, and somebody waits */
+    json_int_t share_at; /* when a check last read its whole share; 0: never */
     json_t *details[TOPICS];
     uint64_t count[TOPICS];
-    json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number */
+    json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number; step 0: any of its files */
     struct position from, next;
     uint64_t budget_bytes, total_bytes;
 };
@@ -117,7 +129,10 @@ static enum dr_code read_share(struct look *l, const struct dr_inventory *v,
     if (rc == DR_OK && (l->budget_bytes == 0 || portion->frame < summary.frames)) {
         l->next = (struct position){v->place.op_id, expected->id, (json_int_t)portion->frame};
     }
-    l->budget_bytes = portion->bytes > SEGMENT_COST_BYTES ? portion->bytes - SEGMENT_COST_BYTES : 0;
+    const uint64_t cost = !dr_remote_is_repository(&v->place.repository) ? SEGMENT_COST_BYTES
+                          : l->is_brief                                  ? BRIEF_COST_BYTES
+                                                                         : BUCKET_COST_BYTES;
+    l->budget_bytes = portion->bytes > cost ? portion->bytes - cost : 0;
     return rc;
 }
 
@@ -138,11 +153,13 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
     enum dr_code rc = remembered != NULL || is_resized
                           ? dr_inventory_check(v, expected, &portion, &summary, &why)
                           : DR_OK;
-    l->total_bytes += (found == NULL ? 0 : found->bytes) + SEGMENT_COST_BYTES;
+    if (!dr_remote_is_repository(&v->place.repository)) {
+        l->total_bytes += (found == NULL ? 0 : found->bytes) + SEGMENT_COST_BYTES;
+    }
     if (rc == DR_OK && is_turn_of(l, v->place.op_id, expected->id)) {
         rc = read_share(l, v, expected, &portion, &why);
     }
-    if (!dr_inventory_is_damage(rc)) {
+    if (!dr_inventory_is_damage(&v->place.repository, rc)) {
         return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
     }
     if (harm->segments++ == 0) {
@@ -163,17 +180,28 @@ static bool is_still_kept(const struct look *l, int64_t op_id)
     return rc == DR_OK ? !op.is_archive_expired : rc != DR_NOT_FOUND;
 }
 
-static void tell_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
+static void add_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
 {
-    if (harm->error.code == DR_OK || !is_still_kept(l, place->op_id)) {
-        return;
-    }
     json_t *detail = describe_folder(place);
     json_t *error = json_string(harm->error.msg);
     dr_json_put(&detail, "segments", json_integer((json_int_t)harm->segments));
     dr_json_put(&detail, "step", harm->step_id == 0 ? json_null() : json_integer(harm->step_id));
     dr_json_put(&detail, "error", error != NULL ? error : json_null());
     add_detail(l, DAMAGED, detail);
+}
+
+static void tell_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
+{
+    char key[WHEN_BYTES];
+    if (harm->error.code == DR_OK || !is_still_kept(l, place->op_id)) {
+        return;
+    }
+    add_harm(l, place, harm);
+    if (dr_remote_is_repository(&place->repository) &&
+        json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+        (void)snprintf(key, sizeof key, "%" PRId64 "/0", place->op_id);
+        dr_json_put(&l->is_damaged, key, json_integer(0));
+    }
 }
 
 static enum dr_code check_contents(struct look *l, const struct dr_op *op,
@@ -206,13 +234,26 @@ static bool has_own_segment(const struct dr_inventory *v)
     return false;
 }
 
+static bool may_expire(const struct look *l, const struct dr_op *op)
+{
+    return dr_custody_is_due(op, l->now) &&
+           dr_legal_hold_guard_archive(l->queue, op, NULL) != DR_REFUSED;
+}
+
+static void tell_overdue(struct look *l, const struct dr_op *op,
+                         const struct dr_archive_place *place)
+{
+    char when[WHEN_BYTES];
+    json_t *detail = describe_folder(place);
+    dr_json_put(&detail, "until", json_string(dr_wall_text(op->archive_until, when, sizeof when)));
+    add_detail(l, OVERDUE, detail);
+}
+
 static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
                                   const struct dr_inventory *v, struct dr_err *err)
 {
-    char when[WHEN_BYTES];
     const bool is_kept = op->archive_until != 0 && !op->is_archive_expired;
-    const bool is_due = dr_custody_is_due(op, l->now) &&
-                        dr_legal_hold_guard_archive(l->queue, op, NULL) != DR_REFUSED;
+    const bool is_due = may_expire(l, op);
     const bool is_late =
         op->is_archive_expired || (is_due && dr_custody_is_due(op, l->now - grace_ms));
     if (v->strangers > 0 || (!is_kept && v->found.count > 0 && !has_own_segment(v))) {
@@ -221,45 +262,144 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
     if (is_kept && v->is_queue_behind) {
         add_detail(l, OUTDATED, describe_folder(&v->place));
     } else if (is_late && has_own_segment(v)) {
-        json_t *detail = describe_folder(&v->place);
-        dr_json_put(&detail, "until",
-                    json_string(dr_wall_text(op->archive_until, when, sizeof when)));
-        add_detail(l, OVERDUE, detail);
+        tell_overdue(l, op, &v->place);
     }
     return is_kept && !is_due ? check_contents(l, op, v, err) : DR_OK;
 }
 
+static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_inventory v;
+    struct harm harm = {0};
+    enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
+    if (rc == DR_OK) {
+        rc = judge_archive(l, op, &v, &harm.error);
+    } else if (dr_inventory_is_damage(&v.place.repository, rc)) {
+        tell_harm(l, &v.place, &harm);
+        rc = DR_OK;
+    }
+    dr_inventory_fini(&v);
+    if (rc != DR_OK && rc != DR_NOMEM && op->origin.archive_url[0] != '\0') {
+        dr_census_note_failure(&l->census, op->origin.archive_url, &harm.error);
+        return DR_OK;
+    }
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", harm.error.msg);
+}
+
+/* --- buckets ---------------------------------------------------------------------------------- */
+
+/* Whether reading has found damage in the archive before. `keeps` carries that to the next check.
+ */
+static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
+{
+    const char *key = NULL;
+    json_t *frame = NULL;
+    bool is_found = false;
+    json_object_foreach(l->was_damaged, key, frame)
+    {
+        const bool is_own = strtoll(key, NULL, 10) == op_id;
+        is_found |= is_own;
+        if (is_own && keeps) {
+            dr_json_put(&l->is_damaged, key, json_incref(frame));
+        }
+    }
+    return is_found;
+}
+
+/* Ends this check's reading if nothing is left of its share. A brief check leaves large segments to
+ * the scheduled ones, if those take place. */
+static bool takes_turn(struct look *l, int64_t op_id, const struct dr_census_entry *e)
+{
+    if (e->expected.count == 0 || !is_turn_of(l, op_id, INT64_MAX)) {
+        return false;
+    }
+    const bool is_large = e->frames > BRIEF_FRAMES_MAX * e->expected.count;
+    if (l->budget_bytes == 0 || (l->is_brief && is_large && l->now - l->share_at < DR_DAY_MS)) {
+        l->next = op_id == l->from.op_id ? l->from : (struct position){.op_id = op_id};
+    }
+    return l->next.op_id == 0;
+}
+
+static void tell_losses(struct look *l, const struct dr_census_entry *e)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct harm harm = {.segments = e->lacks_key ? e->expected.count : e->lost_segments,
+                        .step_id = e->lost_step};
+    (void)dr_fail(&harm.error, DR_CORRUPT, "%s: %s",
+                  dr_archive_folder_path(&e->folder.place, path, sizeof path),
+                  e->lost_segments > 0 ? "a segment is missing or too short"
+                  : e->lacks_key       ? "the key is missing"
+                                       : "the manifest is missing");
+    add_harm(l, &e->folder.place, &harm);
+}
+
+static enum dr_code judge_listed(struct look *l, const struct dr_op *op,
+                                 const struct dr_census_entry *e, struct dr_err *err)
+{
+    const struct dr_remote_folder *f = &e->folder;
+    const bool may_be_outdated = op->count[DR_S_CREATED] + op->count[DR_S_CANCELLED] > 0 &&
+                                 op->count[DR_S_LEASED] == 0 &&
+                                 f->segments.count > e->expected.count;
+    if (may_expire(l, op)) {
+        if (dr_custody_is_due(op, l->now - grace_ms) &&
+            (f->is_listed ? f->segments.count : e->expected.count) > 0) {
+            tell_overdue(l, op, &f->place);
+        }
+        return DR_OK;
+    }
+    l->total_bytes += e->bytes + e->expected.count * BUCKET_COST_BYTES;
+    if (dr_census_losses(e) > 0) {
+        (void)recall_damage(l, op->id, true);
+        tell_losses(l, e);
+    } else if (takes_turn(l, op->id, e) || recall_damage(l, op->id, false) || may_be_outdated) {
+        return open_archive(l, op, err);
+    }
+    if (e->is_locked) {
+        add_detail(l, LOCKED, describe_folder(&f->place));
+    }
+    return DR_OK;
+}
+
+static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struct dr_err *err)
+{
+    const char *url = op->origin.archive_url;
+    const struct dr_census_entry *e = dr_census_find(&l->census, op->id);
+    enum dr_code rc = DR_OK;
+    if (json_object_get(l->census.unreachable, url) == NULL) {
+        rc = op->is_archive_expired ? open_archive(l, op, err)
+             : e != NULL            ? judge_listed(l, op, e, err)
+                                    : DR_OK;
+    } else if (e != NULL && dr_census_losses(e) > 0 && !op->is_archive_expired &&
+               !may_expire(l, op)) {
+        tell_losses(l, e); /* it was listed before the failure */
+    }
+    json_t *why = json_object_get(l->census.unreachable, url);
+    if (why != NULL) {
+        (void)recall_damage(l, op->id, true);
+    }
+    if (why != NULL && json_object_get(l->told_urls, url) == NULL) {
+        const struct dr_archive_place place = dr_custody_place(l->queue, op);
+        json_t *detail = describe_folder(&place);
+        dr_json_put(&detail, "error", json_incref(why));
+        dr_json_put(&l->told_urls, url, json_true());
+        add_detail(l, UNREACHABLE, detail);
+    }
+    return rc;
+}
+
+/* --- all archives ----------------------------------------------------------------------------- */
+
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct look *l = arg;
-    struct dr_inventory v;
-    struct harm harm = {0};
     const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
     if (folder != NULL) {
         l->folders.at[folder - l->folders.at].items = 1;
     } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {
         return DR_OK;
     }
-    if (l->count[UNREACHABLE] > 0 && op->origin.archive_url[0] != '\0') {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
-    if (rc == DR_OK) {
-        rc = judge_archive(l, op, &v, &harm.error);
-    } else if (dr_inventory_is_damage(rc)) {
-        tell_harm(l, &v.place, &harm);
-        rc = DR_OK;
-    }
-    if (rc == DR_UNREACHABLE && op->origin.archive_url[0] != '\0') {
-        json_t *detail = describe_folder(&v.place);
-        dr_json_put(&detail, "error", dr_show_text_json(harm.error.msg));
-        add_detail(l, UNREACHABLE, detail);
-        rc = DR_OK;
-    } else if (rc != DR_OK) {
-        (void)dr_fail(err, rc, "%s", harm.error.msg);
-    }
-    dr_inventory_fini(&v);
-    return rc;
+    return op->origin.archive_url[0] != '\0' ? look_in_bucket(l, op, err)
+                                             : open_archive(l, op, err);
 }
 
 static enum dr_code expect_key(void *has_key, const struct dr_repository_entry *entry,
@@ -306,7 +446,7 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
 {
     const struct dr_repository repository = dr_custody_repository(l->queue);
     enum dr_code rc = dr_archive_list_folders(&repository, &l->folders, err);
-    if (dr_inventory_is_damage(rc)) { /* each operation with an archive will say so */
+    if (dr_inventory_is_damage(&repository, rc)) { /* each operation with an archive will say so */
         dr_err_clear(err);
         rc = DR_OK;
     }
@@ -323,20 +463,20 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
 
 /* --- the rotation ----------------------------------------------------------------------------- */
 
-#define STATE_DOCUMENT "archive-check.json"
 #define STATE_FORMAT "{s:I, s:I, s:I, s:I, s:I, s:O}"
 
 /* The share grows with the time since the last check, so that a rotation takes about a week. */
 static void load_state(struct look *l)
 {
     json_t *state = NULL;
-    json_int_t at = 0;
     json_int_t bytes = 0;
-    if (dr_queue_load_document(l->queue, STATE_DOCUMENT, &state, NULL) == DR_OK &&
-        json_unpack(state, STATE_FORMAT, "at", &at, "bytes", &bytes, "operation", &l->from.op_id,
-                    "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
-                    &l->was_damaged) == 0) {
-        const double share = (double)bytes * ((double)l->now - (double)at) / (double)rotation_ms;
+    if (dr_queue_load_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, &state, NULL) == DR_OK &&
+        json_unpack(state, STATE_FORMAT, "at", &l->share_at, "bytes", &bytes, "operation",
+                    &l->from.op_id, "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
+                    &l->was_damaged) == 0 &&
+        !l->is_brief && l->share_at != 0) {
+        const double share =
+            (double)bytes * ((double)l->now - (double)l->share_at) / (double)rotation_ms;
         if (share > (double)l->budget_bytes) {
             l->budget_bytes = share < SHARE_BYTES_MAX ? (uint64_t)share : SHARE_BYTES_MAX;
         }
@@ -347,16 +487,18 @@ static void load_state(struct look *l)
 /* A folder that is full or read-only is still checked, always from the same position. */
 static void save_state(const struct look *l)
 {
-    if (l->from.op_id == 0 && l->next.op_id == 0 &&
+    if (l->from.op_id == 0 && l->next.op_id == 0 && (l->is_brief || l->census.count == 0) &&
         json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
         return;
     }
-    json_t *state = json_pack(STATE_FORMAT, "at", (json_int_t)l->now, "bytes",
-                              (json_int_t)l->total_bytes, "operation", l->next.op_id, "step",
-                              l->next.step_id, "frame", l->next.frame, "damaged", l->is_damaged);
+    json_t *state =
+        json_pack(STATE_FORMAT, "at", l->is_brief ? l->share_at : (json_int_t)l->now, "bytes",
+                  (json_int_t)l->total_bytes, "operation", l->next.op_id, "step", l->next.step_id,
+                  "frame", l->next.frame, "damaged", l->is_damaged);
     char *text = state == NULL ? NULL : dr_json_text(state);
     enum dr_code ignored =
-        text == NULL ? DR_NOMEM : dr_queue_save_document(l->queue, STATE_DOCUMENT, text, NULL);
+        text == NULL ? DR_NOMEM
+                     : dr_queue_save_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
     (void)ignored;
     dr_free(text);
     json_decref(state);
@@ -386,16 +528,23 @@ static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r
                           err);
 }
 
-enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
+enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_rules *rules,
                                      struct dr_health_report *r, struct dr_err *err)
 {
-    struct look l = {
-        .queue = q, .now = r->at, .is_damaged = json_object(), .budget_bytes = share_bytes};
+    struct look l = {.queue = q,
+                     .now = r->at,
+                     .is_damaged = json_object(),
+                     .told_urls = json_object(),
+                     .budget_bytes = rules->archive_bytes};
     for (int t = 0; t < TOPICS; t++) {
         l.details[t] = json_array();
     }
-    load_state(&l);
-    enum dr_code rc = look_at_archives(&l, err);
+    enum dr_code rc = dr_census_take(q, &l.census, err);
+    l.is_brief = l.census.count > 0 && !rules->is_scheduled;
+    if (rc == DR_OK) {
+        load_state(&l);
+        rc = look_at_archives(&l, err);
+    }
     if (rc == DR_OK) {
         save_state(&l);
     }
@@ -406,6 +555,8 @@ enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
         }
         json_decref(l.details[t]);
     }
+    dr_census_fini(&l.census);
+    json_decref(l.told_urls);
     json_decref(l.was_damaged);
     json_decref(l.is_damaged);
     dr_free(l.folders.at);

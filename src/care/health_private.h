@@ -19,8 +19,9 @@ DR_MUST enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_c
                                            uint32_t wait_ms, struct dr_health_report *r,
                                            struct dr_err *err);
 
-/* health_archives.c: appends the findings about archives, after reading at least `share_bytes`. */
-DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
+/* health_archives.c: appends the findings about archives. */
+DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q,
+                                             const struct dr_health_rules *rules,
                                              struct dr_health_report *r, struct dr_err *err);
 
 /* health_erasures.c */

@@ -462,6 +462,7 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     enum dr_code rc = parse_schedule(config, &t->schedule, err);
     if (rc == DR_OK) {
         rc = dr_health_rules_of(config, &t->rules, err);
+        t->rules.is_scheduled = true;
     }
     if (rc == DR_OK) {
         rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);

@@ -8,12 +8,15 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
+#include "engine/custody/census.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/queue/documents.h"
 #include "engine/queue/import.h"
 
 enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };
+enum { OPENED_MAX = 8 }; /* with more archives in buckets, the list is made from the census */
 
 struct segments {
     struct dr_cli *c;
@@ -23,8 +26,11 @@ struct segments {
     uint64_t files, bytes, frames, items;
     uint64_t damaged, damaged_frames; /* `damaged` counts files, the manifest included */
     char first_damage[512];
-    struct dr_err locked; /* why only checksums can be checked, or DR_OK */
-    json_t *list;         /* archive list --json */
+    struct dr_err locked;           /* why only checksums can be checked, or DR_OK */
+    json_t *list;                   /* archive list --json */
+    json_t *uids;                   /* as keys: those of the queue */
+    const struct dr_census *census; /* or NULL */
+    json_t *checked;                /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
 };
 
 static void note_damage(struct segments *s, const struct dr_err *why)
@@ -75,7 +81,7 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
             .frames = o->frames, .items = o->items, .bytes = o->bytes};
         rc = !s->is_verify && is_as_listed(v, o) ? DR_OK
                                                  : dr_inventory_check(v, o, &portion, &found, err);
-        if (dr_inventory_is_damage(rc)) {
+        if (dr_inventory_is_damage(&v->place.repository, rc)) {
             note_damage(s, err);
             dr_err_clear(err);
             rc = DR_OK;
@@ -173,16 +179,66 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     return dr_cli_put_text(&line, err);
 }
 
+static bool is_worth_opening(const struct segments *all, const struct dr_census_entry *e)
+{
+    char key[COUNT_BYTES];
+    (void)snprintf(key, sizeof key, "%" PRId64 "/0", e->folder.place.op_id);
+    return e->folder.segments.count > e->expected.count ||
+           json_object_get(json_object_get(all->checked, "damaged"), key) != NULL;
+}
+
+static void take_entry(struct segments *s, const struct dr_census_entry *e)
+{
+    s->files = e->expected.count;
+    s->bytes = e->bytes;
+    s->frames = e->frames;
+    s->items = e->items;
+    s->damaged = dr_census_losses(e);
+    s->is_encrypted = dr_uid_is_encrypted(e->folder.place.op_uid);
+    s->locked.code = e->is_locked ? DR_REFUSED : DR_OK;
+}
+
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct segments *all = arg;
     struct segments s = {.c = all->c};
+    if (op->uid[0] != '\0') {
+        (void)json_object_set_new(all->uids, op->uid, json_true());
+    }
     if (op->is_irreversible || op->is_archive_expired) {
         return DR_OK;
     }
-    enum dr_code rc = check_op(&s, op, err);
+    const struct dr_census_entry *e =
+        all->census == NULL ? NULL : dr_census_find(all->census, op->id);
+    enum dr_code rc = DR_OK;
+    if (e != NULL && !is_worth_opening(all, e)) {
+        take_entry(&s, e);
+    } else if (all->census == NULL || op->archive_until != 0 || op->ended_at == 0) {
+        rc = check_op(&s, op, err);
+    }
     return rc != DR_OK || s.files == 0 ? rc
                                        : add_line(all, op_json(op, &s), op->archive_until, &s, err);
+}
+
+static enum dr_code list_ops(struct segments *all, struct dr_err *err)
+{
+    struct dr_census census;
+    enum dr_code rc = dr_census_take(all->c->queue, &census, err);
+    if (rc == DR_OK && census.failure.code != DR_OK) {
+        all->c->place = DR_AT_ARCHIVE;
+        rc = dr_fail(err, census.failure.code, "%s", census.failure.msg);
+    }
+    if (rc == DR_OK) {
+        const enum dr_code ignored =
+            dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
+        (void)ignored;
+        all->census = census.count > OPENED_MAX ? &census : NULL;
+        rc = dr_each_op(all->c->queue, list_op, all, err);
+        all->census = NULL;
+        json_decref(all->checked);
+    }
+    dr_census_fini(&census);
+    return rc;
 }
 
 static const char *get_fact(const struct dr_inventory *v, const char *key, const char *otherwise)
@@ -219,7 +275,7 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
     struct dr_cli *c = all->c;
     struct dr_bare_archives found;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_bare_archives_find(c->context.archive_url, &found, err);
+    enum dr_code rc = dr_bare_archives_find_others(c->context.archive_url, all->uids, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -257,12 +313,12 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
         (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
                      "SEGMENTS", "BYTES", "FRAMES", "ITEMS", "KEPT UNTIL");
     }
-    rc = op.id != 0         ? list_op(&all, &op, err)
-         : c->queue != NULL ? dr_each_op(c->queue, list_op, &all, err)
-                            : DR_OK;
+    all.uids = json_object();
+    rc = op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK;
     if (rc == DR_OK && has_bucket) {
         rc = list_bucket(&all, err);
     }
+    json_decref(all.uids);
     if (rc != DR_OK) {
         json_decref(all.list);
         return rc;

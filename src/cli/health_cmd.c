@@ -74,6 +74,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_health_report report = {0};
     bool recovers = dr_args_has(c->args, "recover");
     dr_health_rules_default(&rules);
+    rules.is_scheduled = recovers;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         rc = dr_health_look(c->queue, context_of(c), &rules, &report, err);
@@ -164,6 +165,7 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     bool any = false;
     enum dr_code rc = rules_of(c, &rules, err);
     dr_health_rules_default(&looked);
+    looked.is_scheduled = !dr_args_has(c->args, "dry-run");
     if (rc == DR_OK) {
         rc = dr_cli_queue(c, true, err);
     }

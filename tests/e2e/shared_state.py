@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 import threading
+import unittest.mock
 import urllib.parse
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
@@ -21,7 +22,7 @@ from tcp_proxy import Rule  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 POOL = "pgbouncer-transaction"
-USAGE, REFUSED, INPUT, UNREACHABLE, DAMAGED, NOT_FOUND, KILLED = 2, 3, 4, 5, 7, 11, -9
+USAGE, REFUSED, INPUT, UNREACHABLE, DAMAGED, NOT_FOUND, UNHEALTHY, KILLED = 2, 3, 4, 5, 7, 11, 13, -9
 LOCAL = ("--state", "", "--archive", "")
 PLAIN = "sslmode=disable"  # so that a gate sees the statements
 
@@ -60,6 +61,59 @@ def submit(machine, table, *options, **expected):
     job = machine.folder / "job.json"
     job.write_text(json.dumps({"kind": "sql.purge", "store": "shop", "table": table, "where": "id > 100"}))
     return run(machine, "submit", job, "--yes", *options, **expected)
+
+
+def cost(machine, *args):
+    """The statements and the requests of a command."""
+    seen = [], []
+    for gate, sent in zip(machine.gates, seen):
+        gate.watch = sent.append
+    run(machine, *args, DROVER_STATE=f"{machine.env['DROVER_STATE']}?{PLAIN}")
+    return [len(sent) for sent in seen]
+
+
+def s3(site, path, *options):
+    return subprocess.check_output([TESTS / "support/s3_server.sh", "curl", site.root / "s3", path, *options], text=True)
+
+
+def findings(machine, name, code=UNHEALTHY):
+    report = machine.drover("health", code=code)
+    return sorted(detail["operation"] for finding in report["issues"] + report["warnings"] if finding["type"] == name
+                  for detail in finding["details"])
+
+
+def check_damage_is_found(site, machine):
+    def first_object(op, start):
+        prefix = machine.drover("archive", "list", op)[0]["path"].removeprefix("s3://drover/") + "/" + start
+        listing = s3(site, f"/drover?list-type=2&prefix={urllib.parse.quote(prefix, safe='')}")
+        return "/drover/" + re.search(r"<Key>([^<]*(/key|json|-\w{16}))<", listing)[1]
+
+    for op, start in (1, "step"), (2, "manifest"), (3, "key"):
+        s3(site, first_object(op, start), "-X", "DELETE")
+    assert findings(machine, "damaged_archives") == [1, 2, 3]
+    s3(site, first_object(6, "manifest"), "-X", "PUT", "-H", "Content-Type: text/plain", "-d", "{}")
+    assert any(6 in findings(machine, "damaged_archives") for _ in range(8))
+    with unittest.mock.patch.dict(machine.env, AWS_SECRET_ACCESS_KEY="wrong"):
+        assert findings(machine, "unreachable_archives") and not findings(machine, "damaged_archives")
+        [alert] = [alert for alert in machine.drover("alerts", "check") if alert["alert"] == "lost_archives"]
+        assert alert["unknown"] and not alert["firing"]
+    assert findings(machine, "damaged_archives") == [1, 2, 3, 6]
+    assert [found["operation"] for found in machine.drover("archive", "list") if found["damaged"]] == [6, 3, 2, 1]
+
+
+@case("postgres")
+def history_costs_no_more_requests_and_hides_no_damage(site):
+    machine, costs = Machine(site), []
+    make_table(site, "t")
+    for ids in range(1, 10), range(10, 14):
+        for n in ids:
+            run(machine, "sql", "purge", "--url", "shop", "--table", "t", "--where", f"id = {n}", "--yes")
+        costs.append([n for words in ("health", "status --json", "archive list") for n in cost(machine, *words.split())])
+    assert all(later - earlier < 4 for earlier, later in zip(*costs)), costs
+    assert machine.drover("archive", "list")[-1:] == machine.drover("archive", "list", 1)
+    assert machine.drover("status")[-1].items() <= machine.drover("status", 1).items()
+    assert findings(Machine(site, has_key=False), "locked_archives", code=0) == list(range(1, 14))
+    check_damage_is_found(site, machine)
 
 
 @case("postgres", long=(POOL,))

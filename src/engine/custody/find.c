@@ -111,7 +111,8 @@ static void add_gaps(struct search *s, const struct visit *v)
 }
 
 /* `rc` is the result of opening the archive. Closes the visit. */
-static enum dr_code search_archive(struct search *s, struct visit *v, enum dr_code rc,
+static enum dr_code search_archive(struct search *s, struct visit *v,
+                                   const struct dr_repository *repository, enum dr_code rc,
                                    struct dr_err *err)
 {
     rc = v->about == NULL ? dr_fail_nomem(err) : rc;
@@ -130,8 +131,8 @@ static enum dr_code search_archive(struct search *s, struct visit *v, enum dr_co
         add_gap(s, v->about, DR_LOOK_LOCKED, err->msg);
         dr_err_clear(err);
         rc = DR_OK;
-    } else if (rc != DR_STOPPED &&
-               dr_inventory_is_damage(rc)) { /* it does not hold up the other archives */
+    } else if (rc != DR_STOPPED && (rc == DR_INPUT || dr_inventory_is_damage(repository, rc))) {
+        /* It does not hold up the other archives. */
         add_gap(s, v->about, DR_LOOK_DAMAGED, err->msg);
         dr_err_clear(err);
         rc = DR_OK;
@@ -155,7 +156,8 @@ static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *
     }
     struct visit v = {.about = dr_look_about(s->queue, op)};
     const enum dr_code rc = dr_look_open(s->queue, op, &v.rows, err);
-    return search_archive(s, &v, rc, err);
+    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    return search_archive(s, &v, &place.repository, rc, err);
 }
 
 static enum dr_code begin_search(const struct dr_look *look, struct search *s, struct dr_err *err)
@@ -238,7 +240,7 @@ enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives
     for (size_t i = list->count; rc == DR_OK && !s.has_more && i-- > 0;) {
         struct visit v = {.about = dr_look_about_bare(&list->at[i])};
         rc = dr_look_open_bare(q, &list->at[i], &v.rows, err);
-        rc = search_archive(&s, &v, rc, err);
+        rc = search_archive(&s, &v, &list->at[i].repository, rc, err);
     }
     return end_search(&s, rc, out, err);
 }

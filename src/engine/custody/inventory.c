@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "archive/remote.h"
 #include "engine/queue/archives.h"
 
 enum { STEPS_PER_PAGE = 256 };
@@ -16,8 +17,11 @@ void dr_inventory_fini(struct dr_inventory *v)
     dr_manifest_fini(&v->manifest);
 }
 
-bool dr_inventory_is_damage(enum dr_code rc)
+bool dr_inventory_is_damage(const struct dr_repository *r, enum dr_code rc)
 {
+    if (dr_remote_is_repository(r)) {
+        return rc == DR_CORRUPT || rc == DR_NOT_FOUND || rc == DR_CONFLICT || rc == DR_UNSUPPORTED;
+    }
     return rc != DR_OK && rc != DR_NOMEM && rc != DR_BUSY && rc != DR_UNREACHABLE;
 }
 
@@ -35,7 +39,7 @@ static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, st
     }
     dr_manifest_fini(&v->manifest);
     v->manifest_error.code = rc;
-    if (rc == DR_NOMEM || rc == DR_UNREACHABLE) {
+    if (rc != DR_BUSY && !dr_inventory_is_damage(&v->place.repository, rc)) {
         return dr_fail(err, rc, "%s", v->manifest_error.msg);
     }
     if (rc == DR_BUSY || (rc == DR_NOT_FOUND && (due != 0 || v->found.count == 0))) {
@@ -121,7 +125,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place, struct
     *out = (struct dr_inventory){.place = *place};
     const struct dr_archive_objects *listed = &out->manifest.objects;
     enum dr_code rc = dr_manifest_load(place, &out->manifest, &out->manifest_error);
-    if (rc != DR_OK && !dr_inventory_is_damage(rc)) {
+    if (rc != DR_OK && !dr_inventory_is_damage(&place->repository, rc)) {
         return dr_fail(err, rc, "%s", out->manifest_error.msg);
     }
     rc = dr_archive_list_segments(place, &out->found, err);
@@ -166,7 +170,8 @@ enum dr_code dr_custody_catch_up(struct dr_queue *q, const struct dr_op *op, str
     enum dr_code rc = dr_inventory_take(q, op, &v, err);
     if (rc == DR_OK && v.is_queue_behind) {
         rc = dr_queue_assume_begun(q, op->id, err);
-    } else if (dr_inventory_is_damage(rc)) { /* steps that need the folder will say so */
+    } else if (dr_inventory_is_damage(&v.place.repository,
+                                      rc)) { /* steps that need the folder will say so */
         dr_err_clear(err);
         rc = DR_OK;
     }

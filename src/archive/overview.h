@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists the folders of many operations in a bucket with few requests. Blocks; any thread. */
+#ifndef DR_ARCHIVE_OVERVIEW_H
+#define DR_ARCHIVE_OVERVIEW_H
+
+#include "archive/manifest.h"
+
+struct dr_remote_folder {
+    struct dr_archive_place place;
+    uint64_t objects; /* an estimate */
+    bool is_wanted;   /* others are listed only where that is cheap */
+    /* The results. */
+    bool is_listed, has_manifest, has_key;
+    struct dr_archive_objects segments; /* with id and bytes; dr_free */
+};
+/* The folders have one URL, and are sorted by name. After a failure some may be listed. */
+DR_MUST enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count,
+                                        struct dr_err *err);
+
+#endif

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Groups folders by the start of their names, and lists several groups at once. Any thread. */
+#include "archive/overview.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/archive_private.h"
+#include "archive/remote/remote_private.h"
+
+enum { GROUPS_AT_ONCE = 8, PAGE_OBJECTS = 1000, GROUP_OBJECTS_MAX = 8 * PAGE_OBJECTS };
+
+struct group {
+    struct remote_request request;
+    struct dr_remote_folder **folder;
+    size_t count;
+    char prefix[REMOTE_NAME_BYTES];
+};
+
+struct overview {
+    struct dr_s3 *s3;
+    struct group group[GROUPS_AT_ONCE];
+    size_t started;
+};
+
+static const char *name_of(const struct dr_remote_folder *f)
+{
+    return f->place.repository.folder;
+}
+
+/* The first object whose name, cut to `length` bytes, is above `text`, or equal if `or_equal`. */
+static size_t find_bound(const struct remote_objects *list, const char *text, size_t length,
+                         bool or_equal)
+{
+    size_t from = 0;
+    for (size_t upto = list->count; from < upto;) {
+        const size_t middle = (from + upto) / 2;
+        if (strncmp(list->at[middle].name, text, length) >= (or_equal ? 0 : 1)) {
+            upto = middle;
+        } else {
+            from = middle + 1;
+        }
+    }
+    return from;
+}
+
+static enum dr_code take_segment(struct dr_remote_folder *f, const char *name,
+                                 const struct remote_object *piece, size_t count,
+                                 struct dr_err *err)
+{
+    char path[DR_REPOSITORY_NAME_BYTES];
+    struct remote_map map;
+    (void)snprintf(path, sizeof path, "/%.*s", (int)strcspn(name, "/"), name);
+    const enum dr_code rc = remote_map_make(piece, count, &map, err);
+    const struct dr_archive_object segment = {
+        .id = archive_shift_step(&f->place, archive_step_of(path)), .bytes = map.held};
+    dr_free(map.at);
+    return map.attempt == 0 || segment.id == 0
+               ? rc
+               : dr_archive_objects_add(&f->segments, &segment, err);
+}
+
+static enum dr_code take_folder(const struct group *g, const struct remote_objects *list,
+                                struct dr_remote_folder *f, struct dr_err *err)
+{
+    char whole[REMOTE_NAME_BYTES];
+    (void)snprintf(whole, sizeof whole, "%s/", name_of(f));
+    const char *start = whole + strlen(g->prefix);
+    const size_t length = strlen(start);
+    const size_t upto = find_bound(list, start, length, false);
+    enum dr_code rc = DR_OK;
+    for (size_t i = find_bound(list, start, length, true), next; rc == DR_OK && i < upto;
+         i = next) {
+        const char *name = list->at[i].name + length;
+        next = find_bound(list, list->at[i].name, length + strcspn(name, "/") + 1, false);
+        f->has_key |= strcmp(name, "key") == 0;
+        f->has_manifest |= strcmp(name, "manifest.json") == 0;
+        rc = take_segment(f, name, &list->at[i], next - i, err);
+    }
+    archive_objects_sort(&f->segments);
+    f->is_listed = rc == DR_OK;
+    return rc;
+}
+
+static enum dr_code list_group(struct remote_request *r, struct dr_err *err)
+{
+    const struct group *g = (const struct group *)r;
+    struct remote_objects list;
+    enum dr_code rc = remote_list(r->s3, g->prefix, true, &list, err);
+    for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
+        rc = take_folder(g, &list, g->folder[i], err);
+    }
+    remote_objects_fini(&list);
+    return rc;
+}
+
+static enum dr_code start_group(struct overview *o, struct dr_remote_folder **folder, size_t count,
+                                size_t prefix_bytes, struct dr_err *err)
+{
+    struct group *g = &o->group[o->started++ % GROUPS_AT_ONCE];
+    const enum dr_code rc = remote_finish(&g->request, err);
+    if (rc == DR_OK) {
+        *g = (struct group){{.run = list_group, .s3 = o->s3}, folder, count, ""};
+        (void)snprintf(g->prefix, sizeof g->prefix, "%s/", name_of(folder[0]));
+        g->prefix[prefix_bytes] = '\0';
+        remote_start(&g->request);
+    }
+    return rc;
+}
+
+/* Splits a group that is large, is mostly unwanted, or would cover other installations. */
+static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder, size_t count,
+                           struct dr_err *err)
+{
+    const char *first = name_of(folder[0]), *last = name_of(folder[count - 1]);
+    uint64_t all = 0, wanted = 0;
+    size_t shared = 0;
+    for (size_t i = 0; i < count; i++) {
+        all += folder[i]->objects;
+        wanted += folder[i]->is_wanted ? folder[i]->objects : 0;
+    }
+    if (wanted == 0 || strcmp(first, last) == 0) {
+        return wanted == 0 ? DR_OK : start_group(o, folder, count, strlen(first) + 1, err);
+    }
+    while (first[shared] == last[shared]) {
+        shared++;
+    }
+    if (all <= GROUP_OBJECTS_MAX && all - wanted <= PAGE_OBJECTS && shared > strcspn(first, "/")) {
+        return start_group(o, folder, count, shared, err);
+    }
+    enum dr_code rc = DR_OK;
+    for (size_t from = 0, i = 1; rc == DR_OK && i <= count; i++) {
+        if (i == count || name_of(folder[i])[shared] != name_of(folder[from])[shared]) {
+            rc = divide(o, folder + from, i - from, err);
+            from = i;
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count, struct dr_err *err)
+{
+    struct overview o = {0};
+    enum dr_code rc = remote_client(folder[0]->place.repository.state, &o.s3, err);
+    if (rc == DR_OK) {
+        rc = divide(&o, folder, count, err);
+    }
+    for (size_t i = 0; i < GROUPS_AT_ONCE; i++) {
+        if (remote_finish(&o.group[i].request, err) != DR_OK) {
+            rc = o.group[i].request.rc;
+        }
+    }
+    return rc;
+}
