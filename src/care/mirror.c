@@ -58,7 +58,9 @@ struct dr_mirror {
     /* All below belongs to the thread. */
     struct tracked *op; /* by id */
     size_t count, room;
-    size_t sorted; /* the count before the current poll */
+    size_t sorted;       /* the count before the current poll */
+    int64_t oldest_id;   /* that the current poll reads */
+    dr_mono_ms whole_at; /* when a poll reads all operations again */
     uint64_t version;
     int64_t term; /* of the leader */
     dr_mono_ms asked_at;
@@ -204,6 +206,9 @@ static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tr
 static enum dr_code look_at(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_mirror *m = arg;
+    if (op->id < m->oldest_id) {
+        return DR_STOPPED;
+    }
     struct tracked *t = find_op(m, op->id);
     if (t == NULL) {
         enum dr_code rc = track(m, op, &t, err);
@@ -219,15 +224,31 @@ static enum dr_code look_at(void *arg, const struct dr_op *op, struct dr_err *er
     return DR_OK;
 }
 
-static enum dr_code look_at_all(struct dr_mirror *m, struct dr_err *err)
+/* The oldest operation that is recent or has records, or 0 if that leaves none out. */
+static int64_t oldest_of_interest(const struct dr_mirror *m)
 {
+    size_t i = 0;
+    while (i + DR_PAGE < m->count && !m->op[i].is_wanted) {
+        i++;
+    }
+    return i == 0 ? 0 : m->op[i].id;
+}
+
+/* Every new operation causes a poll, so only some polls read the whole history. */
+static enum dr_code look_at_all(struct dr_mirror *m, bool is_last, struct dr_err *err)
+{
+    const dr_mono_ms begin = dr_mono_now();
     m->sorted = m->count;
+    m->oldest_id = is_last || begin >= m->whole_at ? 0 : oldest_of_interest(m);
     enum dr_code rc = dr_each_op(m->config.queue, look_at, m, err);
+    if (rc == DR_OK) {
+        m->whole_at = begin + (dr_mono_now() - begin) * INTERVAL_TIMES;
+    }
     if (m->count > 1) {
         qsort(m->op, m->count, sizeof *m->op, compare_id);
     }
     m->sorted = m->count;
-    return rc;
+    return rc == DR_STOPPED ? DR_OK : rc;
 }
 
 /* --- writing -----------------------------------------------------------------------------------
@@ -363,7 +384,7 @@ static void look(struct dr_mirror *m, bool is_last)
         m->count = 0;
         m->term = term;
     }
-    if (look_at_all(m, &err) != DR_OK) {
+    if (look_at_all(m, is_last, &err) != DR_OK) {
         dr_log_err(m->config.log, DR_LOG_WARN, "the queue cannot be read for status records", &err);
     }
     write_due(m, is_last);

@@ -465,7 +465,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     enum dr_code rc =
         hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
     if (rc == DR_OK && r->why_alone != NULL) {
-        rc = dr_each_op(q, refuse_unfinished, p->request, err);
+        rc = dr_each_unsettled_op(q, refuse_unfinished, p->request, err);
     }
     if (rc == DR_OK) {
         rc = make_texts(p, asked, &t, err);
