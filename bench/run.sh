@@ -41,6 +41,8 @@ python3 bench/bench_mask.py build/bench/drover "$dir/mask" "${BENCH_SQL_ROWS:-20
 python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_bucket.py build/bench/drover "$dir/bucket" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
+echo "== a long history"
+python3 bench/bench_history.py build/bench/drover "$dir" --operations "${BENCH_HISTORY_OPERATIONS:-1000}"
 echo "== several daemons"
 python3 bench/bench_daemons.py build/bench/drover "$dir" "${BENCH_DAEMON_OPERATIONS:-60}"
 echo "== encryption"
