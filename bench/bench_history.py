@@ -75,8 +75,9 @@ class Installation:
         return int(self.link.query(sql)[0][0])
 
     def memory_mib(self) -> float:
-        pages = int(pathlib.Path(f"/proc/{self.daemon.pid}/statm").read_text().split()[1])
-        return pages * os.sysconf("SC_PAGE_SIZE") / 2**20
+        """Without mapped files, which the kernel drops and loads as it likes."""
+        resident, mapped = map(int, pathlib.Path(f"/proc/{self.daemon.pid}/statm").read_text().split()[1:3])
+        return (resident - mapped) * os.sysconf("SC_PAGE_SIZE") / 2**20
 
     def counters(self) -> tuple[float, ...]:
         """Seconds, drover's processor seconds, the state's seconds, requests and statements."""
@@ -131,7 +132,7 @@ def lose_archives(site: Installation) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("drover", type=os.path.realpath)
+    parser.add_argument("drover")
     parser.add_argument("folder", type=pathlib.Path)
     parser.add_argument("--operations", type=int, default=10000)
     parser.add_argument("--delay-ms", type=float, default=30, help="of the bucket, once the purges have ended")

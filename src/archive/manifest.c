@@ -182,7 +182,7 @@ static enum dr_code take_objects(const struct dr_archive_place *place, struct dr
             .has_checksum = checksum != NULL};
         rc = dr_archive_objects_add(&m->objects, &object, err);
     }
-    archive_objects_sort(&m->objects);
+    dr_archive_objects_sort(&m->objects);
     (void)json_object_del(m->facts, "objects");
     return rc;
 }

@@ -22,6 +22,9 @@ DR_MUST enum dr_code dr_archive_objects_add(struct dr_archive_objects *list,
                                             struct dr_err *err);
 const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_objects *list,
                                                         int64_t id); /* or NULL */
+void dr_archive_objects_sort(struct dr_archive_objects *list);
+/* The step of a segment with a name like "op-7/step-41.dra", or 0. */
+int64_t dr_archive_step_named(const struct dr_archive_place *place, const char *name);
 
 /* The folders of operations in a repository, by id alone. Free *out also after an error. */
 DR_MUST enum dr_code dr_archive_list_folders(const struct dr_repository *repository,

@@ -26,7 +26,7 @@ static int compare_ids(const void *a, const void *b)
     return (x->id > y->id) - (x->id < y->id);
 }
 
-void archive_objects_sort(struct dr_archive_objects *list)
+void dr_archive_objects_sort(struct dr_archive_objects *list)
 {
     if (list->count > 0) {
         qsort(list->at, list->count, sizeof *list->at, compare_ids);
@@ -40,6 +40,11 @@ const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_
     return list->count == 0 ? NULL : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
 }
 
+int64_t dr_archive_step_named(const struct dr_archive_place *place, const char *name)
+{
+    return archive_shift_step(place, archive_step_of(name));
+}
+
 struct listing {
     struct dr_archive_objects *list;
     const struct dr_archive_place *place; /* NULL: folders are listed */
@@ -49,9 +54,8 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
                                struct dr_err *err)
 {
     const struct listing *l = arg;
-    const int64_t id = l->place == NULL
-                           ? archive_op_of(entry->name)
-                           : archive_shift_step(l->place, archive_step_of(entry->name));
+    const int64_t id = l->place == NULL ? archive_op_of(entry->name)
+                                        : dr_archive_step_named(l->place, entry->name);
     const struct dr_archive_object object = {.id = id, .bytes = entry->bytes};
     return object.id == 0 ? DR_OK : dr_archive_objects_add(l->list, &object, err);
 }
@@ -61,7 +65,7 @@ static enum dr_code list_sorted(const struct dr_repository *repository, const ch
 {
     *l.list = (struct dr_archive_objects){0};
     enum dr_code rc = repository->ops->list(repository, folder, take_entry, &l, err);
-    archive_objects_sort(l.list);
+    dr_archive_objects_sort(l.list);
     return rc;
 }
 

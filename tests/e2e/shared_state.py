@@ -73,7 +73,8 @@ def cost(machine, *args):
 
 
 def s3(site, path, *options):
-    return subprocess.check_output([TESTS / "support/s3_server.sh", "curl", site.root / "s3", path, *options], text=True)
+    return subprocess.check_output([TESTS / "support/s3_server.sh", "curl", site.root / "s3", path, *options],
+                                   text=True)
 
 
 def findings(machine, name, code=UNHEALTHY):
@@ -108,7 +109,7 @@ def history_costs_no_more_requests_and_hides_no_damage(site):
     for ids in range(1, 10), range(10, 14):
         for n in ids:
             run(machine, "sql", "purge", "--url", "shop", "--table", "t", "--where", f"id = {n}", "--yes")
-        costs.append([n for words in ("health", "status --json", "archive list") for n in cost(machine, *words.split())])
+        costs.append([n for line in ("health", "status --json", "archive list") for n in cost(machine, *line.split())])
     assert all(later - earlier < 4 for earlier, later in zip(*costs)), costs
     assert machine.drover("archive", "list")[-1:] == machine.drover("archive", "list", 1)
     assert machine.drover("status")[-1].items() <= machine.drover("status", 1).items()

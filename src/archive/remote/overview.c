@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/archive_private.h"
 #include "archive/remote/remote_private.h"
 
 enum { GROUPS_AT_ONCE = 8, PAGE_OBJECTS = 1000, GROUP_OBJECTS_MAX = 8 * PAGE_OBJECTS };
@@ -52,8 +51,8 @@ static enum dr_code take_segment(struct dr_remote_folder *f, const char *name,
     struct remote_map map;
     (void)snprintf(path, sizeof path, "/%.*s", (int)strcspn(name, "/"), name);
     const enum dr_code rc = remote_map_make(piece, count, &map, err);
-    const struct dr_archive_object segment = {
-        .id = archive_shift_step(&f->place, archive_step_of(path)), .bytes = map.held};
+    const struct dr_archive_object segment = {.id = dr_archive_step_named(&f->place, path),
+                                              .bytes = map.held};
     dr_free(map.at);
     return map.attempt == 0 || segment.id == 0
                ? rc
@@ -77,7 +76,7 @@ static enum dr_code take_folder(const struct group *g, const struct remote_objec
         f->has_manifest |= strcmp(name, "manifest.json") == 0;
         rc = take_segment(f, name, &list->at[i], next - i, err);
     }
-    archive_objects_sort(&f->segments);
+    dr_archive_objects_sort(&f->segments);
     f->is_listed = rc == DR_OK;
     return rc;
 }
