@@ -130,7 +130,6 @@ char *archive_segment_name(const struct dr_archive_place *place,
 /* The number in the name of a segment or of a folder, or 0 for any other name. */
 int64_t archive_step_of(const char *name);
 int64_t archive_op_of(const char *name);
-struct dr_archive_objects;
 void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
                           const struct dr_archive_known *known);
 void archive_segment_fini(struct archive_segment *s);
