@@ -45,37 +45,44 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
 struct table {
     struct dr_queue *queue;
     struct dr_str text;
-    json_t *list; /* NULL: text */
+    bool is_json;
     json_t *page;
     dr_wall_ms now;
     bool is_moving; /* some operation is active */
 };
 
+static int add_indented(const char *text, size_t bytes, void *out)
+{
+    dr_str_addn(out, text, bytes);
+    if (bytes == 1 && text[0] == '\n') {
+        dr_str_add(out, "  ");
+    }
+    return 0;
+}
+
+/* JSON becomes text at once, since a tree of all operations would be many times as large. */
 static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct table *t = arg;
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
-    if (t->list == NULL) {
+    if (!t->is_json) {
         dr_show_op_line(op, t->now, &t->text);
-    } else if (json_array_append_new(t->list, dr_show_listed_op_json(t->queue, op, &t->page)) !=
-               0) {
-        return dr_fail_nomem(err);
+        return DR_OK;
     }
-    return DR_OK;
+    json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
+    dr_str_add(&t->text, t->text.len == 0 ? "[\n  " : ",\n  ");
+    const int bad = json_dump_callback(one, add_indented, &t->text, JSON_INDENT(2));
+    json_decref(one);
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Print all operations once; *moving_out (may be NULL) says whether there is more to come. */
 enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
                               struct dr_err *err)
 {
-    struct table t = {.queue = c->queue, .now = dr_wall_now()};
+    struct table t = {.queue = c->queue, .is_json = c->is_json, .now = dr_wall_now()};
     dr_str_init(&t.text);
-    if (c->is_json) {
-        t.list = json_array();
-        if (t.list == NULL) {
-            return dr_fail_nomem(err);
-        }
-    } else {
+    if (!t.is_json) {
         dr_str_add(&t.text, before);
         dr_show_op_head(&t.text);
     }
@@ -85,13 +92,11 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
         *moving_out = t.is_moving;
     }
     if (rc != DR_OK) {
-        json_decref(t.list);
         dr_str_fini(&t.text);
         return rc;
     }
-    if (t.list != NULL) {
-        dr_str_fini(&t.text);
-        return dr_cli_put_json(t.list, err);
+    if (t.is_json) {
+        dr_str_add(&t.text, t.text.len == 0 ? "[]\n" : "\n]\n");
     }
     return dr_cli_put_text(&t.text, err);
 }
