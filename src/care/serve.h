@@ -35,6 +35,7 @@ struct dr_serve {
     const atomic_bool *ask_stop;
     enum dr_place *place;               /* what the current call is accessing */
     const char *state_url, *points_url; /* as they were given, or NULL */
+    atomic_bool *is_loading;            /* the policies; set by the daemon itself; may be NULL */
     /* The catalog; NULL: none in this build, or none is wanted. */
     struct dr_cluster *cluster;
     const char *peer_token;     /* authenticates peers on /internal; NULL: none */
