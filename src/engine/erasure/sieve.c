@@ -9,6 +9,8 @@
 #include "base/date.h"
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
+#include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
 #include "engine/step/step.h"
 #include "store/values/document.h"
 
@@ -451,6 +453,18 @@ static bool list_personal(const struct sieve *s, struct dr_str *out)
     return !out->is_short;
 }
 
+enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
+{
+    char count[DR_ERR_BYTES] = "";
+    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err);
+    return rc != DR_OK || count[0] == '\0' || count[0] == '0'
+               ? rc
+               : dr_fail(
+                     err, DR_REFUSED,
+                     "the state has gone back in time and lost erasures, so this could bring "
+                     "erased people back; repeat or import them, then run drover health --recover");
+}
+
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
                               struct dr_choice *out, struct dr_err *err)
 {
@@ -460,8 +474,11 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
     struct sieve *s = NULL;
     struct dr_op op;
     bool is_any = false;
-    enum dr_code rc = env->queue == NULL ? DR_OK : dr_queue_has_erasures(env->queue, &is_any, err);
-    if (rc != DR_OK || !is_any) {
+    if (env->queue == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_erasure_check_none_lost(env->queue, err);
+    if (rc != DR_OK || (rc = dr_queue_has_erasures(env->queue, &is_any, err)) != DR_OK || !is_any) {
         return rc;
     }
     rc = dr_queue_op(env->queue, l->op_id, &op, err);

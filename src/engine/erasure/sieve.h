@@ -15,6 +15,9 @@ struct dr_step_env;
 DR_MUST enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op,
                                      struct dr_rows *rows, struct dr_err *err);
 
+/* DR_REFUSED while a restored state lacks erasures, and nobody has accepted that. */
+DR_MUST enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err);
+
 /* The items that the undo of an erase step must leave out. Release *out with dr_choice_fini. Also
  * sets the mentions that the undo must clear. */
 DR_MUST enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env,

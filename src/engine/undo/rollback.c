@@ -11,6 +11,7 @@
 #include "engine/custody/custody.h"
 #include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/sieve.h"
 #include "engine/operation/job.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
@@ -285,8 +286,9 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                        "give them to the rollback of the part that needs them",
                        r->op.id);
     }
-    enum dr_code rc = dr_custody_catch_up(r->queue, &r->op, err);
-    if (rc != DR_OK) {
+    dr_custody_compare_mark(r->queue, true);
+    enum dr_code rc = r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err);
+    if (rc != DR_OK || (rc = dr_custody_catch_up(r->queue, &r->op, err)) != DR_OK) {
         return rc;
     }
     char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
@@ -301,7 +303,6 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                                               json_string_value(json_object_get(r->job, "dest")),
                                           .by = by,
                                           .reason = reason};
-    dr_custody_compare_mark(r->queue, true);
     rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
     if (rc == DR_OK) {
         dr_custody_leave_mark(r->queue);

@@ -73,6 +73,9 @@ enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
         rc = restore_check_archive(&s->source, err);
     }
     if (rc == DR_OK) {
+        rc = dr_erasure_check_none_lost(q, err);
+    }
+    if (rc == DR_OK) {
         rc = open_rows(q, &s->source, &s->rows, err);
     }
     return rc == DR_OK && job->table != NULL
