@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the daemon: starts the HTTP server and the worker pool, and stops both. */
+#include <malloc.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/api_private.h"
@@ -73,12 +75,23 @@ static void announce(const struct dr_serve *s, unsigned port)
     dr_queue_announce_daemon(s->queue, url);
 }
 
+/* By default glibc has eight heaps for each core, and each keeps the most that it ever needed. */
+static void limit_heaps(void)
+{
+#ifdef __GLIBC__
+    if (getenv("MALLOC_ARENA_MAX") == NULL) {
+        (void)mallopt(M_ARENA_MAX, 2);
+    }
+#endif
+}
+
 enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
 {
     atomic_bool is_loading = true;
     struct dr_serve copy = *given;
     const struct dr_serve *s = &copy;
     copy.is_loading = &is_loading;
+    limit_heaps();
     struct dr_metrics *own = NULL;
     struct dr_api *api = NULL;
     *s->place = DR_AT_NOTHING;
