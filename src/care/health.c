@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "care/health_private.h"
+#include "engine/custody/mark.h"
 #include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
@@ -395,6 +396,7 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
                             const struct dr_health_rules *rules, struct dr_health_report *out,
                             struct dr_err *err)
 {
+    dr_custody_compare_mark(q, rules->counts_holds);
     *out = (struct dr_health_report){.at = dr_queue_now(q)};
     enum dr_code rc = dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err);
     if (rc == DR_OK) {
@@ -430,7 +432,7 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
         rc = dr_findings_of_holds(q, rules->counts_holds, out, err);
     }
     if (rc == DR_OK) {
-        rc = dr_findings_of_state(q, rules->counts_holds, out, err);
+        rc = dr_findings_of_state(q, out, err);
     }
     if (rc == DR_OK && rules->asks_nodes) {
         rc = dr_findings_of_partitions(q, out, err);

@@ -328,7 +328,7 @@ static void tell_losses(struct look *l, const struct dr_census_entry *e)
     (void)dr_fail(&harm.error, DR_CORRUPT, "%s: %s",
                   dr_archive_folder_path(&e->folder.place, path, sizeof path),
                   e->lost_segments > 0 ? "a segment is missing or too short"
-                  : e->lacks_key       ? "the key is missing"
+                  : e->lacks_key       ? "the key is missing or damaged"
                                        : "the manifest is missing");
     add_harm(l, &e->folder.place, &harm);
 }

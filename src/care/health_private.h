@@ -48,10 +48,7 @@ DR_MUST enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_cont
                                         bool is_dry_run, json_t *items, json_t *errors,
                                         struct dr_err *err);
 
-DR_MUST enum dr_code dr_findings_of_state(struct dr_queue *q, bool asks_bucket,
-                                          struct dr_health_report *r, struct dr_err *err);
-/* Ends that finding, unless `by` is drover itself. */
-DR_MUST enum dr_code dr_finding_dismiss_state(struct dr_queue *q, const char *by,
-                                              struct dr_err *err);
+DR_MUST enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r,
+                                          struct dr_err *err);
 
 #endif

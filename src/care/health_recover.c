@@ -224,7 +224,7 @@ static enum dr_code repair_manifests(struct recovery *v, const struct dr_finding
 /* Chooses the remedy for a type of finding. */
 static const struct answer {
     const char *type;
-    enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, REPAIR, DISMISS, TELL } how;
+    enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, REPAIR, TELL } how;
 } answers[] = {
     {"failed_operations", HEAL_OPS},  {"rollback_failures", HEAL_OPS},
     {"quarantine", HEAL_OPS},         {"orphaned_resources", CLEAN},
@@ -242,7 +242,7 @@ static const struct answer {
     {"overdue_policies", TELL},       {"waiting_policies", TELL},
     {"suspended_policies", TELL},     {"shrunken_holds", TELL},
     {"uncounted_holds", TELL},        {"detached_partitions", TELL},
-    {"old_key_versions", TELL},       {"restored_state", DISMISS},
+    {"old_key_versions", TELL},       {"restored_state", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,
@@ -269,11 +269,6 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
                 break;
             case REPAIR:
                 rc = repair_manifests(v, f, err);
-                break;
-            case DISMISS:
-                if ((rc = ask_person(v, f->type, f->advice, err)) == DR_OK) {
-                    rc = dr_finding_dismiss_state(v->queue, v->by, err);
-                }
                 break;
             case SWEEP:
                 break;

@@ -8,6 +8,7 @@
 #include "care/health.h"
 #include "cli/erasure_cmd.h"
 #include "engine/custody/secrecy.h"
+#include "engine/queue/marks.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 
@@ -76,6 +77,9 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     dr_health_rules_default(&rules);
     rules.is_scheduled = recovers;
     enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_OK && recovers && c->is_yes) {
+        rc = dr_queue_accept_restore(c->queue, c->who, err);
+    }
     if (rc == DR_OK) {
         rc = dr_health_look(c->queue, context_of(c), &rules, &report, err);
     }

@@ -307,7 +307,8 @@ static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_e
                      r->changed, r->unchanged, r->failed);
     }
     if (rc == DR_OK && r->failed > 0) {
-        rc = dr_fail(err, r->failure.code, "not every data key was resealed: %s", r->failure.msg);
+        rc =
+            dr_fail(err, r->failure.code, "the change of keys is not complete: %s", r->failure.msg);
     }
     return rc;
 }

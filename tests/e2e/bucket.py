@@ -416,6 +416,22 @@ def what_object_lock_keeps_is_reported_until_it_is_gone(db):
 
 
 @case("sqlite")
+def a_copy_of_the_data_folder_leaves_the_original_alone(db):
+    table, _ = begin(db)
+    db.purge(table, "id <= 100")
+    original, copy = db.data, f"{db.folder}-{table}-copy"
+    shutil.copytree(original, copy)
+    db.drover(*db.job(table, "id <= 200"))
+    db.data = copy
+    try:
+        assert warnings(db) == {"restored_state"}
+        db.drover("archive", "expire", "1", "--yes", code=REFUSED)
+    finally:
+        db.data = original
+    assert not warnings(db)
+
+
+@case("sqlite")
 def another_server_without_the_mark_is_refused(db):
     table, whole = begin(db)
     jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300, 500)}

@@ -114,6 +114,8 @@ def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
     for _ in 1, 2:
         assert '"lost_erasures": 1' in json.dumps(shop.json("health", code=13))
     assert "restored_state" in json.dumps(shop.json("health", "--recover")["needs_a_person"])
+    shop.json("rollback", 1, "--yes", code=3)
+    shop.json("health", "--recover", "--yes")
     assert shop.json("health")["checks"]["restored_state"]["count"] == 0
     shop.json("rollback", 1, "--yes")
 

@@ -10,6 +10,7 @@
 #include "archive/keys.h"
 #include "base/array.h"
 #include "base/json_build.h"
+#include "engine/custody/mark.h"
 #include "engine/operation/show.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/history.h"
@@ -181,7 +182,8 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
     for (size_t from = 0, i = 1; i <= c->count; i++) {
         if (i == c->count || strcmp(url_of(folder[i]), url_of(folder[from])) != 0) {
             struct dr_err why = {0};
-            if (dr_remote_overview(folder + from, i - from, &why) != DR_OK) {
+            if (dr_custody_check_bucket(q, url_of(folder[from]), &why) != DR_OK ||
+                dr_remote_overview(folder + from, i - from, &why) != DR_OK) {
                 dr_census_note_failure(c, url_of(folder[from]), &why);
             }
             from = i;
@@ -204,6 +206,7 @@ static void try_key(struct dr_census *c, struct dr_census_entry *e)
     if (json_object_get(c->unreachable, url_of(&e->folder)) == NULL) {
         e->is_locked = dr_data_key_load(&e->folder.place, &key, &why) == DR_REFUSED;
     }
+    e->lacks_key |= why.code == DR_CORRUPT && e->expected.count > 0;
     if (why.code != DR_OK && why.code != DR_REFUSED && why.code != DR_CORRUPT) {
         dr_census_note_failure(c, url_of(&e->folder), &why);
     }

@@ -6,6 +6,7 @@
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/keys.h"
+#include "engine/custody/mark.h"
 #include "engine/erasure/erasure.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -148,7 +149,10 @@ static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, st
 {
     const struct dr_archive_place place = dr_custody_place(s->queue, op);
     struct dr_err failure = {0};
-    enum dr_code rc = dr_data_key_destroy(&place, &failure);
+    enum dr_code rc = dr_custody_check_removal(s->queue, op, &failure);
+    if (rc == DR_OK) {
+        rc = dr_data_key_destroy(&place, &failure);
+    }
     if (rc == DR_OK) {
         rc = dr_archive_remove(&place, NULL, &failure);
     }
@@ -221,7 +225,7 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
         return rc;
     }
     rc = dr_erasure_redact(q, err);
-    return rc == DR_OK && !s.is_bucket_away ? dr_custody_remove_old_keys(q, err) : rc;
+    return rc == DR_OK && !s.is_bucket_away ? dr_custody_remove_old_keys(q, expiry, err) : rc;
 }
 
 bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)

@@ -9,6 +9,8 @@
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
 
+enum { RETRY_MS = 60 * 60 * 1000 };
+
 struct visit {
     struct dr_queue *queue;
     json_t *counts;
@@ -103,12 +105,15 @@ static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *fail
     }
 }
 
-enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, struct dr_err *err)
+enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
+                                        struct dr_err *err)
 {
     json_t *note = NULL, *newest = NULL;
     struct dr_err failure = {0};
     enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err);
-    if (note == NULL) {
+    const dr_wall_ms age_ms = dr_wall_now() - json_integer_value(json_object_get(note, "at"));
+    if (note == NULL || (expiry->is_automatic && age_ms >= 0 && age_ms < RETRY_MS)) {
+        json_decref(note);
         return rc;
     }
     json_t *ids = json_object_get(note, "operations");
@@ -117,10 +122,14 @@ enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, struct dr_err *err)
     if (json_equal(json_object_get(note, "at"), json_object_get(newest, "at"))) {
         rc = save_old_keys(q, ids, err); /* nobody has resealed meanwhile */
     }
+    struct dr_op op;
+    if (rc == DR_OK && failure.code != DR_OK &&
+        (rc = dr_queue_op(q, json_integer_value(json_array_get(ids, 0)), &op, err)) == DR_OK) {
+        rc = expiry->tell(expiry->arg, &op, 0, &failure, err);
+    }
     json_decref(note);
     json_decref(newest);
-    return rc == DR_OK && failure.code != DR_OK ? dr_fail(err, failure.code, "%s", failure.msg)
-                                                : rc;
+    return rc;
 }
 
 /* ---- resealing ---- */

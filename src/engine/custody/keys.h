@@ -4,7 +4,7 @@
 #define DR_ENGINE_CUSTODY_KEYS_H
 
 #include "archive/keys.h"
-#include "engine/queue/queue.h"
+#include "engine/custody/custody.h"
 
 /* An object that maps each key's id to the number of operations that it opens. Those whose data
  * key is missing or damaged are left out. */
@@ -22,8 +22,9 @@ struct dr_resealing {
 DR_MUST enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r,
                                        struct dr_err *err);
 
-/* Tries again to remove the versions that DR_DOCUMENT_OLD_KEYS lists, and fails while any is left.
- * That document is {"at": MS, "operations": [ID]}, or does not exist. */
-DR_MUST enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, struct dr_err *err);
+/* Tries again to remove the versions that DR_DOCUMENT_OLD_KEYS lists, and tells the expiry if any
+ * is left. That document is {"at": MS, "operations": [ID]}, or does not exist. */
+DR_MUST enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
+                                                struct dr_err *err);
 
 #endif

@@ -15,7 +15,7 @@
 enum { BRIEF_MS = 2000, PATIENT_MS = 10000, WRITES_MAX = 4 };
 enum { FACT_BYTES = DR_ARCHIVE_URL_BYTES + DR_NAME_BYTES };
 
-enum writing { IF_RESTORED, IF_OUTDATED, ALWAYS };
+enum writing { NEVER, IF_RESTORED, IF_OUTDATED, ALWAYS };
 
 struct visit {
     struct dr_queue *queue;
@@ -45,6 +45,7 @@ static void save_mark(struct visit *v)
 static enum dr_code compare(struct visit *v, struct dr_err *err)
 {
     struct dr_mark own = {0};
+    const int64_t found = v->mark.generation;
     enum dr_code rc = dr_queue_mark(v->queue, v->name, &own, err);
     const bool is_outdated = own.generation > v->mark.generation ||
                              own.last_operation > v->mark.last_operation ||
@@ -54,6 +55,9 @@ static enum dr_code compare(struct visit *v, struct dr_err *err)
     if (rc != DR_OK || !is_due ||
         (rc = dr_queue_advance_mark(v->queue, v->name, &v->mark, err)) != DR_OK) {
         return rc;
+    }
+    if (v->mark.generation == found) { /* so that a look at a backup does not alarm the original */
+        return v->writing == ALWAYS ? compare(v, err) : DR_OK;
     }
     dr_fault_mark("mark.advanced");
     save_mark(v);
@@ -115,6 +119,9 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     if (rc != DR_OK) {
         return rc;
     }
+    if (writing == NEVER && marked[0] == '\0') {
+        return DR_OK;
+    }
     rc = dr_mark_load(&v.place, &v.mark, err);
     const bool is_found = rc == DR_OK;
     if (is_found || rc == DR_NOT_FOUND) {
@@ -129,7 +136,7 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
         return rc;
     }
     dr_err_clear(err);
-    if (rc != DR_OK) {
+    if (rc != DR_OK || writing == NEVER) {
         return DR_OK;
     }
     rc = compare(&v, err);
@@ -162,11 +169,28 @@ enum dr_code dr_custody_check_mark(struct dr_queue *q, const char *archive_url, 
     return visit_all(q, archive_url != NULL ? archive_url : "", IF_OUTDATED, err);
 }
 
+enum dr_code dr_custody_check_bucket(struct dr_queue *q, const char *url, struct dr_err *err)
+{
+    return visit_bucket(q, url, true, NEVER, err);
+}
+
 /* An imported archive may lie under somebody else's prefix. */
 enum dr_code dr_custody_check_mark_of(struct dr_queue *q, const struct dr_op *op,
                                       struct dr_err *err)
 {
     return dr_custody_check_mark(q, op->origin.op_id == 0 ? op->origin.archive_url : "", err);
+}
+
+static enum dr_code refuse_copy(struct dr_queue *q, struct dr_err *err)
+{
+    char is_copy[DR_ERR_BYTES] = "";
+    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_IS_COPY, is_copy, err);
+    return is_copy[0] != '1'
+               ? rc
+               : dr_fail(
+                     err, DR_REFUSED,
+                     "this data folder is a copy, and the original may still need its archives in "
+                     "the bucket. If the copy has replaced it, run drover health --recover --yes");
 }
 
 enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
@@ -176,7 +200,8 @@ enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op
                                         PATIENT_MS};
     bool is_own = false;
     enum dr_code rc = dr_custody_check_mark_of(q, op, err);
-    if (rc != DR_OK || owner.location[0] == '\0' || owner.installation[0] == '\0' ||
+    if (rc != DR_OK || owner.location[0] == '\0' || (rc = refuse_copy(q, err)) != DR_OK ||
+        owner.installation[0] == '\0' ||
         (rc = dr_queue_is_own_installation(q, owner.installation, &is_own, err)) != DR_OK ||
         is_own) {
         return rc;

@@ -28,5 +28,8 @@ void dr_custody_leave_mark(struct dr_queue *q);
 /* dr_queue_wish for a person, with whichever of these two it needs. */
 DR_MUST enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                      const char *by, const char *reason, struct dr_err *err);
+/* Only checks that the bucket answers, and is the one that this installation has marked. */
+DR_MUST enum dr_code dr_custody_check_bucket(struct dr_queue *q, const char *url,
+                                             struct dr_err *err);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/json_build.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/operation/show.h"
+#include "engine/queue/marks.h"
 
 enum { WHEN_BYTES = 32, EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
 
@@ -289,5 +290,5 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
         *added_out += rc == DR_OK && is_new;
         dr_erasure_draft_fini(&d);
     }
-    return rc;
+    return rc == DR_OK ? dr_queue_note_found_erasures(q, *added_out, err) : rc;
 }

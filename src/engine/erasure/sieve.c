@@ -459,10 +459,10 @@ enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
     const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err);
     return rc != DR_OK || count[0] == '\0' || count[0] == '0'
                ? rc
-               : dr_fail(
-                     err, DR_REFUSED,
-                     "the state has gone back in time and lost erasures, so this could bring "
-                     "erased people back; repeat or import them, then run drover health --recover");
+               : dr_fail(err, DR_REFUSED,
+                         "the state has gone back in time and lost erasures, so this could bring "
+                         "erased people back; use drover subject import, or repeat them and run "
+                         "drover health --recover --yes");
 }
 
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,

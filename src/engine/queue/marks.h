@@ -7,11 +7,13 @@
 #include "archive/mark.h"
 #include "engine/queue/queue.h"
 
-/* Facts: when the state was last found to be restored, the operation that it had reached, and how
- * many erasures it has lost. The last is "" once a person has seen it. */
+/* Facts: when the state was last found to be restored, the operation that it had reached, how
+ * many erasures it has lost, and whether it is a copy. The last two are "" once a person has
+ * accepted the state. */
 #define DR_FACT_RESTORED_AT "restored_at"
 #define DR_FACT_REACHED "reached_operation"
 #define DR_FACT_LOST_ERASURES "lost_erasures"
+#define DR_FACT_IS_COPY "is_copy"
 
 /* The mark that describes the state now. */
 DR_MUST enum dr_code dr_queue_mark(struct dr_queue *q, const char *name, struct dr_mark *out,
@@ -19,9 +21,15 @@ DR_MUST enum dr_code dr_queue_mark(struct dr_queue *q, const char *name, struct 
 /* Whether `found`, which was read before `own`, shows a restored state. Pure. */
 bool dr_mark_shows_restore(const struct dr_mark *found, const struct dr_mark *own);
 /* Raises the generation, and replaces *mark, as it was found, with the next one. If it showed a
- * restore, the same transaction pauses all work and skips the lost numbers. Durable. */
+ * restore, the same transaction pauses all work and skips the lost numbers. An older state only
+ * catches up with the generation. Durable. */
 DR_MUST enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name,
                                            struct dr_mark *mark, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_accept_restore(struct dr_queue *q, const char *by,
+                                             struct dr_err *err);
+/* Takes imported erasures off the number of the lost ones. */
+DR_MUST enum dr_code dr_queue_note_found_erasures(struct dr_queue *q, uint64_t count,
+                                                  struct dr_err *err);
 
 /* The newest operation that must have a manifest in that bucket, or 0. */
 DR_MUST enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url,

@@ -16,11 +16,14 @@ static void take_mark(struct queue_statement *st, void *arg)
                                               .erasures = dr_q_number(st, 3)};
 }
 
+/* A bucket that is new to this installation may have got a copy of the mark of another bucket. */
 static enum dr_code read_mark(struct queue_conn *c, const char *name, struct dr_mark *out,
                               struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT (SELECT CAST(value AS bigint) FROM policy_facts WHERE name=?),"
+        "SELECT coalesce((SELECT CAST(value AS bigint) FROM policy_facts WHERE name=?1),"
+        " (SELECT max(CAST(value AS bigint)) FROM policy_facts WHERE name LIKE 'mark %' AND "
+        "?1<>'mark')),"
         " (SELECT seq FROM counters WHERE name='operations'),"
         " (SELECT max(id) FROM rollbacks), (SELECT count(*) FROM erasures)";
     return dr_q_each(c, take_mark, out, err, sql, "s", name);
@@ -103,12 +106,15 @@ static enum dr_code run_advance(struct dr_queue *q, struct queue_job *job, struc
     }
     if (dr_mark_shows_restore(&w->found, &w->own) &&
         ((rc = pause_all(q, err)) != DR_OK ||
+         (rc = raise_fact(q, DR_FACT_LOST_ERASURES, 0, err)) != DR_OK ||
+         (rc = raise_fact(q, DR_FACT_IS_COPY, w->found.is_copy, err)) != DR_OK ||
          (rc = dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name=?", "s",
                         DR_FACT_RESTORED_AT)) != DR_OK || /* the clock may have gone back too */
          (rc = raise_fact(q, DR_FACT_RESTORED_AT, dr_queue_now(q), err)) != DR_OK)) {
         return rc;
     }
-    rc = raise_fact(q, w->name, (is_older ? w->found : w->own).generation + 1, err);
+    rc = raise_fact(q, w->name,
+                    is_older ? w->found.generation + w->found.is_copy : w->own.generation + 1, err);
     return rc == DR_OK ? read_mark(&q->w, w->name, &w->own, err) : rc;
 }
 
@@ -119,6 +125,39 @@ enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name, struct 
     const enum dr_code rc = dr_q_commit(q, run_advance, &w, err);
     *mark = w.own;
     return rc;
+}
+
+static enum dr_code run_accept(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    int64_t count = 0;
+    enum dr_code rc =
+        dr_q_int(&q->w, &count, 0, err, "SELECT count(*) FROM policy_facts WHERE name=?", "s",
+                 DR_FACT_LOST_ERASURES);
+    if (rc != DR_OK || count == 0 ||
+        (rc = dr_q_audit(q, 0, *(const char **)job->arg, "accepted the restored state", err)) !=
+            DR_OK) {
+        return rc;
+    }
+    return dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name IN (?, ?)", "ss",
+                    DR_FACT_LOST_ERASURES, DR_FACT_IS_COPY);
+}
+
+enum dr_code dr_queue_accept_restore(struct dr_queue *q, const char *by, struct dr_err *err)
+{
+    return dr_q_commit(q, run_accept, (void *)&by, err);
+}
+
+static enum dr_code run_note_found(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "UPDATE policy_facts SET value=CASE WHEN CAST(value AS bigint)>?1 THEN"
+        " CAST(CAST(value AS bigint)-?1 AS text) ELSE '0' END WHERE name=?2";
+    return dr_q_run(&q->w, err, sql, "is", (int64_t) * (uint64_t *)job->arg, DR_FACT_LOST_ERASURES);
+}
+
+enum dr_code dr_queue_note_found_erasures(struct dr_queue *q, uint64_t count, struct dr_err *err)
+{
+    return dr_q_commit(q, run_note_found, &count, err);
 }
 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,
