@@ -2,15 +2,25 @@
 /* Reports the old versions of data keys that a bucket has kept. Asks only the queue. Any thread. */
 #include "base/json_build.h"
 #include "care/health_private.h"
+#include "engine/custody/keys.h"
 #include "engine/queue/documents.h"
+#include "engine/queue/policies.h"
 
 enum { DETAILS_MAX = 100 };
 
 enum dr_code dr_findings_of_keys(struct dr_queue *q, struct dr_health_report *r, struct dr_err *err)
 {
     json_t *note = NULL;
-    const enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err);
-    if (note == NULL) {
+    char why[DR_ERR_BYTES] = "";
+    enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_UNRESEALED, why, err);
+    if (why[0] != '\0') {
+        return dr_finding_add(
+            r, "old_key_versions", false, 1, json_pack("[{s:o?}]", "error", json_string(why)),
+            "the last rotation or revocation of a key was not complete; run it again", err);
+    }
+    if (rc != DR_OK ||
+        (rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err)) != DR_OK ||
+        note == NULL) {
         return rc;
     }
     const json_t *ids = json_object_get(note, "operations");

@@ -302,7 +302,8 @@ static void print_cleanup(const json_t *j)
                      is_dry ? "would be removed" : "removed");
         json_array_foreach(json_object_get(one, "errors"), k, error)
         {
-            (void)printf("  %s\n", json_string_value(error));
+            (void)printf("  %s: %s\n", json_string_value(json_object_get(error, "what")),
+                         json_string_value(json_object_get(error, "error")));
         }
     }
 }

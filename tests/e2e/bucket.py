@@ -416,6 +416,21 @@ def what_object_lock_keeps_is_reported_until_it_is_gone(db):
 
 
 @case("sqlite")
+def an_importer_cannot_take_the_owners_key_away(db):
+    table, _ = begin(db)
+    key = f"{db.folder}-{table}.key"
+    with variables(DROVER_KEY_FILE=key):
+        db.drover("key", "create", key)
+        db.purge(table, "id <= 100")
+        shutil.copy(key, key + ".owner")
+        shutil.rmtree(db.data)
+        db.drover("archive", "import")
+        db.drover("key", "rotate", code=REFUSED)
+        assert "old_key_versions" in warnings(db)
+    db.drover("archive", "show", "1", "--key-file", key + ".owner")
+
+
+@case("sqlite")
 def a_copy_of_the_data_folder_leaves_the_original_alone(db):
     table, _ = begin(db)
     db.purge(table, "id <= 100")
@@ -441,6 +456,8 @@ def another_server_without_the_mark_is_refused(db):
     with proxy_with():
         db.drover(*jobs[200], code=REFUSED)
         db.drover("run", "1", "--yes", code=BLOCKED)
+        db.drover("legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 999", "--reason", "x",
+                  code=REFUSED)
         assert db.rows(table) == whole and not objects() + objects(are_marks=True)
         s3(f"/drover/{mark}", "-X", "PUT", "-d", "")  # as the message advises
         db.drover(*jobs[200])

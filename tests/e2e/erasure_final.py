@@ -111,6 +111,7 @@ def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
     queue.write_bytes(backup)
     for command in "rollback", "restore":
         shop.json(command, 1, "--yes", code=3)
+    shop.json("archive", "show", 1, code=3)
     for _ in 1, 2:
         assert '"lost_erasures": 1' in json.dumps(shop.json("health", code=13))
     assert "restored_state" in json.dumps(shop.json("health", "--recover")["needs_a_person"])

@@ -278,6 +278,11 @@ def a_restored_dump_resumes_nothing_and_reuses_no_number(site):
     machine.drover("rollback", 2, "--yes")
     assert rows(site, "lost") == whole
     machine.drover("archive", "expire", 2, "--yes")
+    run(machine, "health", "--recover", "--yes")
+    submit(machine, "lost")
+    dump = subprocess.check_output(["pg_dump", *login, "-ndrover_state", "--clean", "drover"], env=site.state.env)
+    site.administer(dump.decode())  # the mark is not ahead, as if the bucket had been away
+    assert "restored_state" in run(machine, "health") and machine.drover("status", 4)["status"] == "paused"
 
 
 @case("postgres", long=(POOL,))

@@ -66,6 +66,9 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     if (rc != DR_OK) {
         return rc;
     }
+    if (!op->is_archive_expired) {
+        dr_custody_leave_mark(q);
+    }
     dr_fault_mark("archive.expired");
     rc = dr_data_key_destroy(&v->place, err);
     if (rc != DR_OK) {

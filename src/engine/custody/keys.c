@@ -6,8 +6,11 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/custody/custody.h"
+#include "engine/custody/mark.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
+#include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
 
 enum { RETRY_MS = 60 * 60 * 1000 };
 
@@ -165,8 +168,11 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
     if (!may_have_key(op)) {
         return DR_OK;
     }
-    const enum dr_code rc =
-        dr_data_key_reseal(&place, &r->added, r->removed, &is_changed, &failure);
+    enum dr_code rc =
+        json_array_size(r->removed) > 0 ? dr_custody_check_owner(v->queue, op, &failure) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_data_key_reseal(&place, &r->added, r->removed, &is_changed, &failure);
+    }
     if (rc == DR_CORRUPT && op->archive_until == 0) { /* it had no archive, and its key is spent */
         return DR_OK;
     }
@@ -179,6 +185,23 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
     return is_changed ? confirm_change(v, &place, err) : DR_OK;
 }
 
+/* Remembers for the health check why a key that was taken away still opens archives. */
+static enum dr_code note_outcome(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
+{
+    char reached[DR_ERR_BYTES] = "";
+    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err);
+    if (rc != DR_OK || json_array_size(r->removed) == 0) {
+        return rc;
+    }
+    if (reached[0] != '\0' && r->failed++ == 0) {
+        (void)dr_fail(&r->failure, DR_REFUSED,
+                      "the state has gone back in time, and may not know all archives; follow the "
+                      "advice of drover health, then run this again");
+    }
+    return dr_queue_set_policy_fact(q, DR_FACT_UNRESEALED, r->failed > 0 ? r->failure.msg : "",
+                                    err);
+}
+
 /* The operations are noted first, so that a crash leaves no old version unreported, and listed
  * again for those that have begun meanwhile. */
 enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
@@ -186,9 +209,11 @@ enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struc
     struct visit v = {.queue = q, .resealing = r};
     struct dr_err failure = {0};
     json_t *ids = json_array();
+    dr_custody_leave_mark(q);
     enum dr_code rc = dr_each_op(q, list_op, ids, err);
     if (rc != DR_OK || (rc = save_old_keys(q, ids, err)) != DR_OK ||
-        (rc = dr_each_op(q, reseal_op, &v, err)) != DR_OK) {
+        (rc = dr_each_op(q, reseal_op, &v, err)) != DR_OK ||
+        (rc = note_outcome(q, r, err)) != DR_OK) {
         goto out;
     }
     (void)json_array_clear(ids);

@@ -10,6 +10,9 @@
  * key is missing or damaged are left out. */
 DR_MUST enum dr_code dr_custody_count_keys(struct dr_queue *q, json_t **out, struct dr_err *err);
 
+/* A fact of the queue: why the last rotation or revocation was not complete, or "". */
+#define DR_FACT_UNRESEALED "unresealed"
+
 struct dr_resealing {
     struct dr_public_keys added;
     const json_t *removed; /* an array of ids, or NULL */

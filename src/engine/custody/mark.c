@@ -67,8 +67,10 @@ static enum dr_code compare(struct visit *v, struct dr_err *err)
 static enum dr_code visit_folder(struct dr_queue *q, enum writing writing, struct dr_err *err)
 {
     struct visit v = {q, {.location = dr_queue_data_dir(q)}, writing, .name = "mark"};
-    if (dr_queue_is_shared(q) ||
-        (dr_mark_load(&v.place, &v.mark, NULL) != DR_OK && writing == IF_RESTORED)) {
+    if (dr_queue_is_shared(q)) {
+        return dr_queue_notice_dump(q, writing != IF_RESTORED, err);
+    }
+    if (dr_mark_load(&v.place, &v.mark, NULL) != DR_OK && writing == IF_RESTORED) {
         return DR_OK;
     }
     return compare(&v, err);
@@ -189,18 +191,17 @@ static enum dr_code refuse_copy(struct dr_queue *q, struct dr_err *err)
                ? rc
                : dr_fail(
                      err, DR_REFUSED,
-                     "this data folder is a copy, and the original may still need its archives in "
+                     "this state is a copy, and the original may still need its archives in "
                      "the bucket. If the copy has replaced it, run drover health --recover --yes");
 }
 
-enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
-                                      struct dr_err *err)
+enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_mark_place owner = {op->origin.archive_url, op->origin.installation,
                                         PATIENT_MS};
     bool is_own = false;
-    enum dr_code rc = dr_custody_check_mark_of(q, op, err);
-    if (rc != DR_OK || owner.location[0] == '\0' || (rc = refuse_copy(q, err)) != DR_OK ||
+    enum dr_code rc = DR_OK;
+    if (owner.location[0] == '\0' || (rc = refuse_copy(q, err)) != DR_OK ||
         owner.installation[0] == '\0' ||
         (rc = dr_queue_is_own_installation(q, owner.installation, &is_own, err)) != DR_OK ||
         is_own) {
@@ -208,18 +209,25 @@ enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op
     }
     if ((rc = dr_mark_load(&owner, &(struct dr_mark){0}, err)) == DR_OK &&
         (rc = find_manifest(q, op, err)) == DR_OK) {
-        return dr_fail(err, DR_REFUSED,
-                       "the archive of operation %" PRId64
-                       " belongs to another installation, which "
-                       "will expire it. If that one is gone for good, delete %s/" DR_MARK_FOLDER
-                       "%s to take over its archives",
-                       op->id, owner.location, owner.installation);
+        return dr_fail(
+            err, DR_REFUSED,
+            "the archive of operation %" PRId64 " belongs to another installation, which "
+            "alone may change it. If that one is gone for good, delete %s/" DR_MARK_FOLDER
+            "%s to take over its archives",
+            op->id, owner.location, owner.installation);
     }
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return DR_OK;
     }
     return rc;
+}
+
+enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_err *err)
+{
+    const enum dr_code rc = dr_custody_check_mark_of(q, op, err);
+    return rc == DR_OK ? dr_custody_check_owner(q, op, err) : rc;
 }
 
 void dr_custody_compare_mark(struct dr_queue *q, bool asks_bucket)

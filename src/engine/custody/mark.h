@@ -14,9 +14,15 @@ DR_MUST enum dr_code dr_custody_check_mark(struct dr_queue *q, const char *archi
                                            struct dr_err *err);
 DR_MUST enum dr_code dr_custody_check_mark_of(struct dr_queue *q, const struct dr_op *op,
                                               struct dr_err *err);
-/* The same before an archive is removed. Also DR_REFUSED if it is another installation's. */
+/* DR_REFUSED if the archive is another installation's, or that of this state's original. */
+DR_MUST enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op,
+                                            struct dr_err *err);
+/* Both checks, before an archive is removed. */
 DR_MUST enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
                                               struct dr_err *err);
+/* Only checks that the bucket answers, and is the one that this installation has marked. */
+DR_MUST enum dr_code dr_custody_check_bucket(struct dr_queue *q, const char *url,
+                                             struct dr_err *err);
 
 /* The next three wait only briefly for a bucket, and do without one that fails. */
 
@@ -28,8 +34,5 @@ void dr_custody_leave_mark(struct dr_queue *q);
 /* dr_queue_wish for a person, with whichever of these two it needs. */
 DR_MUST enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                      const char *by, const char *reason, struct dr_err *err);
-/* Only checks that the bucket answers, and is the one that this installation has marked. */
-DR_MUST enum dr_code dr_custody_check_bucket(struct dr_queue *q, const char *url,
-                                             struct dr_err *err);
 
 #endif

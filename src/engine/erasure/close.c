@@ -9,6 +9,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/custody/custody.h"
+#include "engine/custody/mark.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/certificate.h"
@@ -115,6 +116,7 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
     }
     if (rc == DR_OK && !e->is_closing) {
         rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
+        dr_custody_leave_mark(q);
     }
     if (rc != DR_OK) {
         return rc;

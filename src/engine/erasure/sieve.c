@@ -332,7 +332,10 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
     } else {
         wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
     }
-    const enum dr_code rc = create(wanted, &s, err);
+    enum dr_code rc = dr_erasure_check_none_lost(q, err);
+    if (rc == DR_OK) {
+        rc = create(wanted, &s, err);
+    }
     if (s != NULL) {
         dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
     }

@@ -157,6 +157,10 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
 static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home, struct dr_err *err)
 {
     enum dr_code rc = read_shelf(q, s, err);
+    if (rc == DR_OK && is_home && dr_remote_is_repository(&s->repository)) {
+        rc = dr_custody_check_bucket(q, s->repository.location, err);
+        s->is_listed = rc == DR_OK;
+    }
     if (rc == DR_OK && is_home) {
         rc = fill_shelf(q, s, err);
     }

@@ -8,8 +8,8 @@
 #include "engine/queue/queue.h"
 
 /* Facts: when the state was last found to be restored, the operation that it had reached, how
- * many erasures it has lost, and whether it is a copy. The last two are "" once a person has
- * accepted the state. */
+ * many erasures it has lost, and whether it is a copy elsewhere. The last three are "" once a
+ * person has accepted the state. */
 #define DR_FACT_RESTORED_AT "restored_at"
 #define DR_FACT_REACHED "reached_operation"
 #define DR_FACT_LOST_ERASURES "lost_erasures"
@@ -25,6 +25,9 @@ bool dr_mark_shows_restore(const struct dr_mark *found, const struct dr_mark *ow
  * catches up with the generation. Durable. */
 DR_MUST enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name,
                                            struct dr_mark *mark, struct dr_err *err);
+/* Does the same for a shared state that was loaded from a dump, which needs no mark. That can be
+ * noticed after the first call with `may_begin`. */
+DR_MUST enum dr_code dr_queue_notice_dump(struct dr_queue *q, bool may_begin, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_accept_restore(struct dr_queue *q, const char *by,
                                              struct dr_err *err);
 /* Takes imported erasures off the number of the lost ones. */

@@ -43,6 +43,7 @@ void s3_reply_fini(struct s3_reply *reply)
                                            [S3_CONTENT_RANGE] = {.name = "Content-Range"},
                                            [S3_BUCKET_REGION] = {.name = "x-amz-bucket-region"},
                                            [S3_DELETE_MARKER] = {.name = "x-amz-delete-marker"},
+                                           [S3_VERSION_ID] = {.name = "x-amz-version-id"},
                                            [S3_UPLOAD_MARK] = {.name = S3_UPLOAD_MARK_HEADER}}};
 }
 
@@ -178,6 +179,10 @@ static enum dr_code attempt(struct call *c, struct s3_reply *reply, enum s3_reme
         }
         reply->xml = s3_xml_parse(reply->arena, reply->http.body, reply->http.body_bytes);
         reply->error_code = s3_xml_text(reply->xml, "Code");
+    }
+    const char *version = reply->headers[S3_VERSION_ID].value;
+    if (version[0] != '\0' && strcmp(version, "null") != 0) {
+        c->s3->has_version_ids = true;
     }
     return s3_judge(c->request, reply, &c->credentials, remedy_out, err);
 }

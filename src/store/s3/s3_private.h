@@ -78,6 +78,7 @@ struct dr_s3 {
     bool is_fips, is_dualstack, is_sts_dualstack; /* which of Amazon's endpoints */
     uint64_t attempts_max;
     _Atomic enum s3_versioning versioning;
+    _Atomic bool has_version_ids; /* in replies; some servers without versions send them too */
 
     pthread_mutex_t lock; /* guards the rest; never held during a request */
     char region[S3_REGION_BYTES];
@@ -111,6 +112,7 @@ enum s3_header {
     S3_CONTENT_RANGE,
     S3_BUCKET_REGION,
     S3_DELETE_MARKER,
+    S3_VERSION_ID,
     S3_UPLOAD_MARK,
     S3_HEADER_COUNT
 };

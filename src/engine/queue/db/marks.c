@@ -3,9 +3,13 @@
 #include "engine/queue/marks.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/hash.h"
 #include "engine/queue/db/queue_private.h"
 
 static void take_mark(struct queue_statement *st, void *arg)
@@ -91,6 +95,78 @@ static enum dr_code note_loss(struct dr_queue *q, const struct dr_mark *found,
                                  : DR_OK;
 }
 
+static enum dr_code set_fact(struct dr_queue *q, const char *name, const char *value,
+                             struct dr_err *err)
+{
+    static const char sql[] = "INSERT INTO policy_facts(name, value) VALUES(?1, ?2) ON "
+                              "CONFLICT(name) DO UPDATE SET value=?2";
+    return dr_q_run(&q->w, err, sql, "ss", name, value);
+}
+
+/* Records where the state is. A copy in another place may have an original that is still in use. */
+static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *err)
+{
+    static const char server[] = "SELECT hashtext(concat_ws(' ', inet_server_addr(), "
+                                 "inet_server_port(), current_database()))";
+    static const char other[] = "SELECT count(*) FROM policy_facts WHERE name='home' AND value<>?";
+    char text[PATH_MAX] = "";
+    int64_t hash = 0, is_elsewhere = 0;
+    enum dr_code rc = dr_queue_is_shared(q) ? dr_q_int(&q->w, &hash, 0, err, server, "") : DR_OK;
+    if (!dr_queue_is_shared(q) && realpath(q->db_path, text) != NULL) {
+        (void)gethostname(text + strlen(text), sizeof text - strlen(text) - 1);
+        hash = (int64_t)(dr_fnv1a(DR_FNV_START, text, strlen(text)) >> 1);
+    }
+    (void)snprintf(text, sizeof text, "%" PRId64, hash);
+    if (rc != DR_OK ||
+        (is_copy && ((rc = dr_q_int(&q->w, &is_elsewhere, 0, err, other, "s", text)) != DR_OK ||
+                     (rc = raise_fact(q, DR_FACT_IS_COPY, is_elsewhere, err)) != DR_OK))) {
+        return rc;
+    }
+    return set_fact(q, "home", text, err);
+}
+
+static enum dr_code note_restore(struct dr_queue *q, struct dr_err *err)
+{
+    char now[DR_NAME_BYTES];
+    enum dr_code rc = pause_all(q, err);
+    if (rc != DR_OK || (rc = raise_fact(q, DR_FACT_LOST_ERASURES, 0, err)) != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(now, sizeof now, "%" PRId64, dr_queue_now(q));
+    return set_fact(q, DR_FACT_RESTORED_AT, now, err);
+}
+
+/* A table from a dump has a new number. A standby and pg_upgrade keep it. */
+#define TABLE_NUMBER "CAST(CAST(to_regclass(?1 || '.policies') AS oid) AS text)"
+enum { TABLE_UNKNOWN, TABLE_SAME, TABLE_OTHER };
+static const char compare_table[] = "SELECT CASE WHEN value=" TABLE_NUMBER
+                                    " THEN 1 ELSE 2 END FROM policy_facts WHERE name='table'";
+
+static enum dr_code run_notice(struct dr_queue *q, DR_UNUSED struct queue_job *job,
+                               struct dr_err *err)
+{
+    static const char record[] =
+        "INSERT INTO policy_facts(name, value) VALUES('table', " TABLE_NUMBER
+        ") ON CONFLICT(name) DO UPDATE SET value=excluded.value";
+    int64_t table = 0;
+    enum dr_code rc = dr_q_int(&q->w, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema);
+    if (rc != DR_OK || (table == TABLE_OTHER && (rc = note_restore(q, err)) != DR_OK) ||
+        (rc = note_home(q, table == TABLE_OTHER, err)) != DR_OK) {
+        return rc;
+    }
+    return dr_q_run(&q->w, err, record, "s", q->schema);
+}
+
+enum dr_code dr_queue_notice_dump(struct dr_queue *q, bool may_begin, struct dr_err *err)
+{
+    int64_t table = 0;
+    const enum dr_code rc =
+        dr_q_int(&q->r, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema);
+    return rc != DR_OK || table == TABLE_SAME || (table == TABLE_UNKNOWN && !may_begin)
+               ? rc
+               : dr_q_commit(q, run_notice, NULL, err);
+}
+
 struct advance_work {
     const char *name;
     struct dr_mark found, own;
@@ -104,13 +180,8 @@ static enum dr_code run_advance(struct dr_queue *q, struct queue_job *job, struc
     if (rc != DR_OK || (is_older && (rc = note_loss(q, &w->found, &w->own, err)) != DR_OK)) {
         return rc;
     }
-    if (dr_mark_shows_restore(&w->found, &w->own) &&
-        ((rc = pause_all(q, err)) != DR_OK ||
-         (rc = raise_fact(q, DR_FACT_LOST_ERASURES, 0, err)) != DR_OK ||
-         (rc = raise_fact(q, DR_FACT_IS_COPY, w->found.is_copy, err)) != DR_OK ||
-         (rc = dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name=?", "s",
-                        DR_FACT_RESTORED_AT)) != DR_OK || /* the clock may have gone back too */
-         (rc = raise_fact(q, DR_FACT_RESTORED_AT, dr_queue_now(q), err)) != DR_OK)) {
+    if ((dr_mark_shows_restore(&w->found, &w->own) && (rc = note_restore(q, err)) != DR_OK) ||
+        (rc = note_home(q, w->found.is_copy, err)) != DR_OK) {
         return rc;
     }
     rc = raise_fact(q, w->name,
@@ -138,8 +209,8 @@ static enum dr_code run_accept(struct dr_queue *q, struct queue_job *job, struct
             DR_OK) {
         return rc;
     }
-    return dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name IN (?, ?)", "ss",
-                    DR_FACT_LOST_ERASURES, DR_FACT_IS_COPY);
+    return dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name IN (?, ?, ?)", "sss",
+                    DR_FACT_REACHED, DR_FACT_LOST_ERASURES, DR_FACT_IS_COPY);
 }
 
 enum dr_code dr_queue_accept_restore(struct dr_queue *q, const char *by, struct dr_err *err)
