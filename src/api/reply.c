@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "base/discreet.h"
 #include "base/mem.h"
 #include "base/secret.h"
 
@@ -157,6 +158,11 @@ void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err 
     unsigned status = dr_api_status_of(code, c->place);
     if (status >= MHD_HTTP_INTERNAL_SERVER_ERROR && status != MHD_HTTP_NOT_IMPLEMENTED) {
         dr_log_err(c->api->serve->log, DR_LOG_WARN, "a request failed", err);
+    }
+    struct dr_err whole = *err, ignored = {0};
+    char line[] = "read an error that may quote rows";
+    if (c->has_rows && dr_discreet_reveal(&whole) && dr_api_audit(c, 0, line, &ignored) == DR_OK) {
+        err = &whole;
     }
     dr_call_fail(c, status, dr_code_name(code),
                  err->msg[0] != '\0' ? err->msg : dr_code_text(code));

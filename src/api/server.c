@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/rest_private.h"
+#include "base/discreet.h"
 #include "base/mem.h"
 #include "care/access/access.h"
 
@@ -360,6 +361,7 @@ static enum MHD_Result answer(struct dr_call *c)
     }
     c->status = MHD_HTTP_OK;
     c->place = DR_AT_NOTHING;
+    (void)dr_discreet_reveal(NULL); /* forgets the connection's previous request */
     enum dr_code rc = parse_body(c, &err);
     /* A body that is a job is checked after it has been parsed. */
     if (rc == DR_OK && !c->route->is_catalog && !c->route->is_peer &&

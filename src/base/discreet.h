@@ -6,9 +6,14 @@
 
 #include <stdbool.h>
 
-#define DR_DISCREET_NOTE "the store's message is withheld, since it may quote rows"
+#include "base/err.h"
 
 void dr_discreet_begin(void); /* for the rest of the process */
-bool dr_is_discreet(void);
+/* For a store's message or a row's key: `text`, or in a discreet process a placeholder. */
+const char *dr_discreet(const char *text);
+/* Replaces the placeholder in `err` with the last text that this thread withheld, and forgets that
+ * text. Returns whether `err`, which may be NULL, has changed. It must not be logged or stored
+ * then. */
+bool dr_discreet_reveal(struct dr_err *err);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -68,20 +69,29 @@ static const struct sql_rule *find_rule(const struct dr_sql *s, int sqlite_rc)
     return &other_rule;
 }
 
-enum dr_code dr_sql_fail(struct dr_sql *s, int sqlite_rc, const char *what, struct dr_err *err)
+/* A statement that has not run has read no rows. */
+static enum dr_code fail(struct dr_sql *s, int sqlite_rc, bool has_run, const char *what,
+                         struct dr_err *err)
 {
+    static const char names_only[] = "@(no such @(table|index):|duplicate column name:|near \"|"
+                                     "@(table|index) * already exists|Cannot add a)*";
     const struct sql_rule *rule = find_rule(s, sqlite_rc);
     const char *detail = sqlite3_errstr(sqlite_rc);
     /* The connection's own text is richer, but may belong to another call by now. */
     if (s->db != NULL && (sqlite3_extended_errcode(s->db) & 0xff) == (sqlite_rc & 0xff)) {
         detail = sqlite3_errmsg(s->db);
     }
-    if (dr_is_discreet() && (rule == &other_rule || sqlite_rc == SQLITE_CONSTRAINT_TRIGGER) &&
-        strncmp(detail, "no such table:", strlen("no such table:")) != 0) {
-        detail = DR_DISCREET_NOTE;
+    if (has_run && (sqlite_rc == SQLITE_CONSTRAINT_TRIGGER ||
+                    (rule == &other_rule && fnmatch(names_only, detail, FNM_EXTMATCH) != 0))) {
+        detail = dr_discreet(detail);
     }
     return dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
                    s->path == NULL ? "database" : s->path, rule->plain, what, detail, rule->remedy);
+}
+
+enum dr_code dr_sql_fail(struct dr_sql *s, int sqlite_rc, const char *what, struct dr_err *err)
+{
+    return fail(s, sqlite_rc, true, what, err);
 }
 
 /* "running INSERT INTO step": enough to find the statement. It stops before anything that can be
@@ -215,7 +225,7 @@ enum dr_code dr_sql_prepare(struct dr_sql *s, const char *sql, sqlite3_stmt **ou
     int rc = sqlite3_prepare_v2(s->db, sql, -1, out, NULL);
     if (rc != SQLITE_OK) {
         char what[WHAT_BYTES];
-        return dr_sql_fail(s, rc, describe_sql(sql, what, sizeof what), err);
+        return fail(s, rc, false, describe_sql(sql, what, sizeof what), err);
     }
     if (*out == NULL) {
         return dr_fail(err, DR_INPUT, "%s: the statement is empty", s->path);

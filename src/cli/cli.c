@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/discreet.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
@@ -96,6 +97,8 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         /* Shared state is a server, not a folder that cannot be written. */
         const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);
         exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.place);
+        (void)dr_discreet_reveal(c.command != NULL && dr_command_is(c.command, "serve") ? NULL
+                                                                                        : &err);
         print_error(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
                     is_json_asked(argc, argv));
     }

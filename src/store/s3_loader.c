@@ -27,6 +27,11 @@ void dr_s3_destroy(struct dr_s3 *s3)
     }
 }
 
+void dr_s3_hide_names(struct dr_s3 *s3)
+{
+    CALL(dr_s3_hide_names)(s3);
+}
+
 const char *dr_s3_url(const struct dr_s3 *s3)
 {
     const char *url = CALL(dr_s3_url)(s3);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/discreet.h"
 
 enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,
                                uint64_t hash, struct dr_err *err)
@@ -95,7 +96,8 @@ void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_sh
     if (upto->len > 0) {
         dr_str_addf(&text, "%sup to %s", after->len > 0 ? " " : "", dr_str_text(upto));
     }
-    dr_copy_text(out->range, sizeof out->range, text.len == 0 ? "all" : dr_str_text(&text));
+    dr_copy_text(out->range, sizeof out->range,
+                 text.len == 0 ? "all" : dr_discreet(dr_str_text(&text)));
     dr_str_fini(&text);
     dr_str_fini(after);
     dr_str_fini(upto);

@@ -238,7 +238,8 @@ def a_daemon_withholds_messages_that_quote_rows(db):
             local = folder.run(*db.job("t", where, db.url), "--dry-run")
             assert "v76543" in local.stderr, local
             assert "v76543" not in plan(where), where
-        assert "misspelt" in plan("misspelt = 1")
+        for where in "misspelt = 1", "id IN (SELECT id FROM misspelt)", "misspelt(id) = 1":
+            assert "misspelt" in plan(where) and "withheld" not in plan(where), where
     assert "v76543" not in (db.home / "serve.log").read_text()
 
 

@@ -303,6 +303,11 @@ def a_daemon_takes_the_job_over_http(s):
         try:
             qdrant_server.wait_until(lambda: urllib.request.urlopen(f"http://{address}/readyz"), "the daemon")
             s.purge("--server", f"http://{address}")
+            s.server.before = lambda method, *_: 400 if method == "PUT" else None
+            run = subprocess.run([DROVER, "rollback", "1", "--yes", "--server", f"http://{address}"],
+                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
+            s.server.before = lambda *_: None
+            assert "withheld" in run.stdout and "refused by the test" not in run.stdout, run.stdout
         finally:
             daemon.terminate()
     assert s.points() == without_acme(before)

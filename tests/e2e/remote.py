@@ -289,6 +289,8 @@ test_every_job_key_is_marked_and_checked = marks.every_job_key
 test_every_url_parameter_is_marked_and_checked = marks.every_url_parameter
 test_default_passwords_go_to_their_own_address = marks.default_passwords
 test_errors_quote_no_rows = marks.errors_quote_no_rows
+test_errors_quote_no_keys = marks.errors_quote_no_keys
+test_a_statement_brings_no_second_one = marks.a_statement_brings_no_second_one
 
 
 def test_a_restart_is_waited_out(folder):

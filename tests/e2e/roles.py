@@ -5,9 +5,10 @@ import json
 import pathlib
 import re
 import socket
+import sqlite3
 import urllib.parse
 
-from client_lib import ask, reserve_port
+from client_lib import ask, reserve_port, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ROLES = ("read", "read+holds", "read+rows", "operate", "operate+rows", "admin", "admin+rows+holds")
@@ -171,14 +172,15 @@ def every_job_key(folder):
                          "status_store": mongodb + bad},
         "map": {"kind": "subject.erase", "people": {"id": "1"}, "map": {
             "identities": ["id"], "places": {"p": {"store": sql + bad, "table": "t", "find": {"id": "id"}}}}},
-        "log_deleted": stats | {"log_deleted": "tokens"},
+        "log_deleted": stats | {"log_deleted": folder.write("password.txt", "invented")},
         "storage": {"kind": "qdrant.promote", "collection": "c", "storage": ["data"]},
         "do": change | {"do": "ATTACH 'n1.db' AS {shard}"}, "undo": change | {"undo": "VACUUM INTO '{shard}'"},
     }
     assert set(refused) == {key for key, (touches, _) in MARKS["job"].items() if touches not in ("nothing", "keys")}
     (folder.path / "link").symlink_to("data")
     far = {"far": {"url": f"postgres://a@127.0.0.1:{reserve_port()}/d", "password_env": "SHOP"}}
-    harmless = purge("sqlite:app.db"), purge(sql), change, stats | {"log_deleted": "deleted.log"}
+    harmless = purge("sqlite:app.db"), purge(sql), change, stats | {"log_deleted": "deleted.log"}, \
+        stats | {"log_deleted": "new.txt"}, change | {"do": "TRUNCATE {shard}", "undo": "SELECT ';' FROM {shard}"}
     with daemon(folder, far, {"SHOP": "invented"}) as caller:
         for key, job in refused.items():
             assert caller.denies_job(job, "operate+rows"), (key, caller.ask("operate+rows", "/plans", {"job": job}))
@@ -246,4 +248,39 @@ def errors_quote_no_rows(folder):
     with daemon(folder) as caller:
         assert "v76543" in folder.run("plan", folder.write("job.json", job)).stderr
         status, text = caller.ask("operate", "/plans", {"job": job})
-        assert status == 400 and "v76543" not in text + (folder.path / "serve.log").read_text(), text
+        assert status == 400 and "v76543" not in text, text
+        for path, body in (("/plans", {"job": job}), ("/operations", job),
+                           ("/commands", {"arguments": ["plan", "job.json"], "job": job})):
+            for role in "operate+rows", "operate", "admin":
+                assert ("v76543" in caller.ask(role, path, body)[1]) == has(role, "rows"), (path, role)
+        assert "v76543" not in (folder.path / "serve.log").read_text()
+
+
+def failure_of(caller, job):
+    """Runs a job until a step fails. Returns what `read` can see of it, and the log."""
+    status, text = caller.ask("operate+rows", "/operations", job)
+    assert status == 202, text
+    route = f"/operations/{json.loads(text)['id']}"
+    wait_for("a failure", lambda: json.loads(caller.ask("read", route, None, "GET")[1])["status"] in (
+        "blocked", "failed", "rolled back", "done"))
+    return "".join(caller.ask("read", route + more, None, "GET")[1] for more in ("", "/steps", "/audit")) \
+        + (caller.folder.path / "serve.log").read_text()
+
+
+def errors_quote_no_keys(folder):
+    with contextlib.closing(sqlite3.connect(folder.path / "app.db")) as db:
+        db.executescript("""CREATE TABLE people (mail text PRIMARY KEY, name text);
+                            CREATE TABLE history (mail text PRIMARY KEY CHECK (mail = 'a'), name text);
+                            INSERT INTO people VALUES ('a', 'a'), ('zoe@example.org', 'z')""")
+    with daemon(folder) as caller:
+        seen = failure_of(caller, purge("shop", table="people", where="mail > 'a'", dest="shop", dest_table="history"))
+        assert "withheld" in seen and "zoe@" not in seen, seen
+
+
+def a_statement_brings_no_second_one(folder):
+    """The daemon checks only the first word."""
+    folder.json("table", "create", "t", "--columns", "id INTEGER PRIMARY KEY", "--shards", "1", "--rf", "1",
+                "--node", "sqlite:n1.db")
+    done = folder.run("table", "exec", "t", "--do", "SELECT 1 FROM {shard}; ATTACH 'copy.db' AS c",
+                      "--undo", "SELECT 1 FROM {shard}", "--yes")
+    assert "another statement" in done.stdout + done.stderr and not (folder.path / "copy.db").exists(), done

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "base/discreet.h"
 #include "base/json.h"
 #include "obs/log.h"
 #include "store/mongodb/mongodb_private.h"
@@ -535,6 +536,21 @@ static void a_duplicate_key_is_told_without_the_key(void **state)
     bson_destroy(reply);
 }
 
+/* Runs last, because a process stays discreet. */
+static void a_discreet_process_withholds_what_the_server_said(void **state)
+{
+    (void)state;
+    bson_t *reply = parse("{\"ok\": 0, \"code\": 241, \"codeName\": \"ConversionFailure\", "
+                          "\"errmsg\": \"Failed to parse number 'person@example.org'\"}");
+    dr_discreet_begin();
+    assert_int_not_equal(mongodb_fail(NULL, NULL, reply, false, "count", &err), DR_OK);
+    assert_has(err.msg, "ConversionFailure");
+    assert_null(strstr(err.msg, "person"));
+    assert_true(dr_discreet_reveal(&err));
+    assert_has(err.msg, "person@example.org");
+    bson_destroy(reply);
+}
+
 /* ---- queries ---- */
 
 static void expect_query(const char *filter, const char *expected)
@@ -697,6 +713,7 @@ int main(void)
         T(a_spec_gives_its_filter_in_the_order_it_was_written),
         T(type_and_regex_are_operators_unless_they_spell_a_value),
         T(memory_that_runs_short_is_reported_everywhere),
+        T(a_discreet_process_withholds_what_the_server_said),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The size of round trips, on made-up timings, and noticing other clients, on a real server. */
+#include "base/discreet.h"
 #include "redis/redis_help.h"
 #include "store/redis/redis_private.h"
 
@@ -140,6 +141,23 @@ static void a_rollback_notices_a_client_too(void **state)
 
 #define T(name) cmocka_unit_test_teardown(name, close_all)
 
+static void test_a_discreet_process_withholds_quoted_keys(void **state)
+{
+    char texts[][80] = {"ERR unknown command 'DUMP', with args beginning with: 'zoe'",
+                        "NOPERM User a has no permissions to access the 'zoe' key",
+                        "NOPERM User a has no permissions to run the 'dump' command"};
+    struct redis_node node = {.name = "n"};
+    struct dr_err why = {0};
+    (void)state;
+    dr_discreet_begin();
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        const redisReply reply = {.type = REDIS_REPLY_ERROR, .str = texts[i]};
+        assert_int_not_equal(redis_fail_reply(&node, &reply, "read", &why), DR_OK);
+        assert_null(strstr(why.msg, "zoe"));
+    }
+    assert_non_null(strstr(why.msg, "'dump'"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +166,7 @@ int main(void)
         T(a_server_that_hides_its_traffic_counts_as_shared),
         T(a_client_is_noticed_between_short_steps),
         T(a_rollback_notices_a_client_too),
+        T(test_a_discreet_process_withholds_quoted_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

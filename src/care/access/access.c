@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks bodies, jobs and single values by their marks. Any thread. */
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "care/access/access_private.h"
 #include "engine/subject/map.h"
@@ -14,7 +16,8 @@ static bool is_admin(const struct dr_command_call *c)
     return c->need(c->call, DR_ROLE_ADMIN, "", NULL) == DR_OK;
 }
 
-/* SQLite runs in the daemon, where a statement such as ATTACH opens any file. */
+/* SQLite runs in the daemon, where a statement such as ATTACH opens any file. Its adapter
+ * refuses a second statement. */
 static enum dr_code check_statement(const struct dr_command_call *c, const char *text,
                                     struct dr_err *err)
 {
@@ -24,8 +27,7 @@ static enum dr_code check_statement(const struct dr_command_call *c, const char 
     for (size_t i = 0; i < sizeof word - 1 && isalpha((unsigned char)text[i]); i++) {
         word[i] = (char)tolower((unsigned char)text[i]);
     }
-    const char *end = strchrnul(text, ';');
-    return dr_access_find("statement", word, &mark) && end[strspn(end, "; \t\r\n")] == '\0'
+    return dr_access_find("statement", word, &mark)
                ? access_check_unnamed(c, "an SQL statement", err)
                : c->need(c->call, DR_ROLE_ADMIN, "this SQL statement", err);
 }
@@ -43,8 +45,9 @@ enum dr_code dr_access_check_text(const struct dr_command_call *c,
         return access_check_url(c, text, mark->role, err);
     }
     const bool is_log = dr_access_touches(mark, "log");
-    const char *ending = strrchr(text, '.');
-    if (is_log && (ending == NULL || strcmp(ending, ".log") != 0)) {
+    /* A text file that exists may hold tokens or a password. */
+    const char *names = is_log && access(text, F_OK) != 0 ? "*.@(log|txt|csv|tsv|out)" : "*.log";
+    if (is_log && fnmatch(names, text, FNM_EXTMATCH) != 0) {
         return c->need(c->call, DR_ROLE_ADMIN, "writing a file whose name does not end in .log",
                        err);
     }

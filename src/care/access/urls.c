@@ -500,7 +500,7 @@ enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_calle
     json_t *list = json_pack(
         "[{s:s}, {s:s}, {s:s}]", "what", "any address or bucket that the daemon reaches", "what",
         "any variable that is not configured for a store, through password_env", "what",
-        "SQLite files, *.log files and Qdrant's folders outside the data folder; the statements of "
+        "SQLite files, log files and Qdrant's folders outside the data folder; the statements of "
         "table exec");
     for (const struct engine *e = engines; e->variable != NULL; e++) {
         if (has_default_password(e) && json_object_get(x.anywhere, e->variable) == NULL) {

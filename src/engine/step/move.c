@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/bell.h"
+#include "base/discreet.h"
 #include "base/fault.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
@@ -166,7 +167,8 @@ static enum dr_code note_stayers(void *arg, struct dr_err *err)
 static void count_refused(struct move *m, const struct dr_reject *reject)
 {
     if (m->refused++ == 0) {
-        (void)snprintf(m->example, sizeof m->example, "%.200s: %s", reject->key, reject->reason);
+        (void)snprintf(m->example, sizeof m->example, "%.200s: %s", dr_discreet(reject->key),
+                       reject->reason);
     }
 }
 

@@ -3,6 +3,7 @@
  * back from their archived bytes and compares, in a transaction that is rolled back. */
 #include "jobs/sql_family/run_private.h"
 
+#include "base/discreet.h"
 #include "base/json_build.h"
 #include "store/connection/sqldb_catalog.h"
 #include "store/sql_walk/sql_sight.h"
@@ -111,7 +112,7 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
         family_fail(&h->run->db, DR_REFUSED,
                     "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
                     "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
-                    reject->key, s->shown, reject->reason);
+                    dr_discreet(reject->key), s->shown, reject->reason);
     } else if (h->misfit == NULL) {
         h->misfit = tell_misfits(s->shown, reject->reason);
         family_have(&h->run->db, h->misfit != NULL);

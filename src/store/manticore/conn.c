@@ -12,6 +12,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "base/discreet.h"
 #include "base/fault.h"
 #include "base/url.h"
 #include "store/manticore/manticore_private.h"
@@ -301,7 +302,8 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
 {
     unsigned number = mysql_errno(s->mysql);
     const char *text = mysql_error(s->mysql);
-    int shown = strstr(sql, " VALUES ") == NULL ? 160 : (int)strcspn(sql, "("); /* no rows */
+    const bool has_rows = strstr(sql, " VALUES ") != NULL;
+    int shown = has_rows ? (int)strcspn(sql, "(") : 160;
     if (is_loss(number)) {
         enum dr_code rc =
             dr_fail(err, is_change ? DR_UNKNOWN : DR_UNREACHABLE,
@@ -311,6 +313,7 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
         return rc;
     }
     enum dr_code rc = code_of(number, text);
+    text = has_rows && rc != DR_DENIED ? dr_discreet(text) : text;
     return dr_fail(err, rc, "Manticore node %s: \"%.*s\": %s%s", s->shown, shown, sql, text,
                    rc == DR_REFUSED ? "; a restart frees the ports of deleted clusters" : "");
 }

@@ -236,8 +236,9 @@ static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, co
 /* Whether the message can quote only names and the statement's own text. */
 static bool quotes_no_rows(unsigned number, const char *state, enum dr_code code)
 {
-    static const unsigned numbers[] = {1050, 1052, 1060, 1061, 1064, 1241,
-                                       1242, 1264, 1265, 1267, 1406};
+    static const unsigned numbers[] = {1030, 1047, 1050, 1052, 1060, 1061, 1064, 1093, 1111,
+                                       1118, 1129, 1153, 1175, 1197, 1206, 1223, 1241, 1242,
+                                       1264, 1265, 1267, 1406, 1442, 1582, 3159};
     if (number == 1644 || strncmp(state, "45", 2) == 0) {
         return false; /* SIGNAL */
     }
@@ -262,10 +263,12 @@ enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, con
     if (is_loss(number)) {
         c->is_lost = true;
     }
-    if (dr_is_discreet() && !quotes_no_rows(number, state, code)) {
-        text = DR_DISCREET_NOTE;
+    const char *said = quotes_no_rows(number, state, code) ? text : dr_discreet(text);
+    if (said != text && c->refusal.kind == DR_REFUSAL_UNIQUE) {
+        return dr_fail(err, code, "%s: a duplicate in the key %s: %s (error %u)", c->shown,
+                       c->refusal.name, said, number);
     }
-    return dr_fail(err, code, "%s: %s (error %u)", c->shown, text, number);
+    return dr_fail(err, code, "%s: %s (error %u)", c->shown, said, number);
 }
 
 enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *err)

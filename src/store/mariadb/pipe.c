@@ -195,7 +195,7 @@ static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expecte
         mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err);
     if (rc == DR_OK) {
         rc = dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
-                     c->shown, dr_is_discreet() ? DR_DISCREET_NOTE : dr_str_text(&text));
+                     c->shown, dr_discreet(dr_str_text(&text)));
     }
     dr_str_fini(&text);
     return rc;

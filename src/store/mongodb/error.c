@@ -300,10 +300,14 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
     (void)s;
     /* A query's script can fail with any number, so no number shows that a message is harmless. */
     const bool is_of_server = number != 0 || (e != NULL && e->domain == MONGOC_ERROR_SERVER);
-    if (dr_is_discreet() && is_of_server) {
+    bson_iter_t it, found;
+    const bool is_duplicate = reply != NULL && bson_iter_init(&it, reply) &&
+                              bson_iter_find_descendant(&it, "writeErrors.0.keyPattern", &found);
+    const char *shown = is_of_server && !is_duplicate ? dr_discreet(text) : text;
+    if (shown != text) {
         const char *name = reply == NULL ? NULL : find_text(reply, "codeName");
-        (void)snprintf(text, sizeof text, "%.64s; " DR_DISCREET_NOTE,
-                       name != NULL ? name : "failed");
+        (void)snprintf(text, sizeof text, "%.64s: %s", name != NULL ? name : dr_code_text(rc),
+                       shown);
     }
     if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
         return dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, text);

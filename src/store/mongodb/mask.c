@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/mongodb/mask_private.h"
 
 enum { SLICE_BYTES = 2 * 1024 * 1024, ROUNDS_MAX = 5, BLOCK_BYTES = 4096, DUPLICATE = 11000 };
@@ -194,7 +195,7 @@ static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *e
     char *shown = bson_as_relaxed_extended_json(&key, NULL);
     enum dr_code rc = dr_fail(
         err, DR_REFUSED, "%s: the document %.200s cannot be masked: %s (error %d)", m->s->coll.ns,
-        shown == NULL ? "" : shown,
+        dr_discreet(shown),
         code == DUPLICATE ? "a unique index has that value; only the mask random is always unique"
         : code == MONGODB_VALIDATION_FAILED
             ? "the validator rejects it; choose masks that it accepts"

@@ -15,6 +15,7 @@
  * differ from the server's, and a position made from it could skip documents. */
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/mongodb/select_private.h"
 #include "store/mongodb/series_private.h"
 #include "store/mongodb/walk_private.h"
@@ -122,7 +123,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
         dr_fail(err, DR_CORRUPT,
                 "%s: the document %.200s %s; rebuild that index (validate tells more) before "
                 "anything is erased here",
-                w->range->collection, text == NULL ? "" : text, how);
+                w->range->collection, dr_discreet(text), how);
     bson_free(text);
     bson_destroy(&id);
     return rc;

@@ -108,6 +108,8 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
         rc = dr_fail(err, DR_INPUT,
                      "name the bucket alone, as s3://%.*s, and the folder in \"prefixes\"",
                      (int)strcspn(s->bucket, "/"), s->bucket);
+    } else if (rc == DR_OK) {
+        dr_s3_hide_names(s->s3);
     }
     if (rc != DR_OK) {
         close_store(s);

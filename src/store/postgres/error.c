@@ -2,6 +2,7 @@
 /* Maps PostgreSQL's SQLSTATEs to drover's codes. */
 #include <assert.h>
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -138,13 +139,16 @@ static void note_refusal(struct pg_conn *c, const PGresult *result, const char *
  * not tell: a cast to regclass puts any value into "relation does not exist". */
 static bool quotes_no_rows(const PGresult *result, const char *state)
 {
-    static const char *const states[] = {"08", "21", "22012", "23", "25",    "28",
-                                         "2B", "40", "42P07", "53", "55P03", "57"};
+    static const char *const states[] = {"08", "21",    "22001", "22012", "23",    "25",
+                                         "28", "2B",    "40",    "42701", "42710", "42P07",
+                                         "53", "55006", "55P03", "57"};
+    static const char functions[] = "@(aclcheck_error*|ATExec*|CheckCmdReplicaIdentity|"
+                                    "ExecWithCheckOptions|check_enable_rls)";
     const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
     if (function != NULL && strcmp(function, "exec_stmt_raise") == 0) {
         return false; /* RAISE chooses its own state */
     }
-    if (function != NULL && strstr(function, "aclcheck_error") != NULL) {
+    if (function != NULL && fnmatch(functions, function, FNM_EXTMATCH) == 0) {
         return true;
     }
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
@@ -166,10 +170,6 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     if (state == NULL) {
         return postgres_fail_conn(c, err); /* from libpq itself: the connection broke */
     }
-    if (dr_is_discreet()) {
-        primary = quotes_no_rows(result, state) ? primary : DR_DISCREET_NOTE;
-        detail = NULL;
-    }
     copy_message(message, sizeof message, primary);
     note_refusal(c, result, state);
     c->needs_no_transaction = strcmp(state, "25001") == 0;
@@ -178,8 +178,12 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
         code = DR_UNREACHABLE;
         c->is_lost = true;
     }
-    return dr_fail(err, code, "%s: %s%s%.200s (SQLSTATE %s)", c->shown, message,
-                   detail == NULL ? "" : "; ", detail == NULL ? "" : detail, state);
+    char said[DR_ERR_BYTES];
+    (void)snprintf(said, sizeof said, "%s%s%.200s", message, detail == NULL ? "" : "; ",
+                   detail == NULL ? "" : detail);
+    const size_t plain = quotes_no_rows(result, state) ? strnlen(said, strlen(message) + 2) : 0;
+    return dr_fail(err, code, "%s: %.*s%s (SQLSTATE %s)", c->shown, (int)plain, said,
+                   dr_discreet(said + plain), state);
 }
 
 /* Finds the SQLSTATE in "FATAL: 28P01: ...", since libpq has no field for it after a failed

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/build.h"
+#include "base/discreet.h"
 #include "base/mem.h"
 #include "base/named.h"
 #include "base/text.h"
@@ -213,7 +214,7 @@ static enum dr_code code_of_status(uint32_t status, enum dr_code otherwise)
 }
 
 static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_http_answer *a,
-                                    enum dr_code code, struct dr_err *err)
+                                    enum dr_code code, bool has_points, struct dr_err *err)
 {
     const struct dr_json_span status =
         dr_json_scan_member(dr_json_scan_value(a->body, a->body_bytes), "status");
@@ -222,8 +223,9 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const char *advice = a->status == 401 && q->authorization == NULL
                              ? "; set QDRANT_API_KEY, or add ?password_env=NAME to the URL"
                              : "";
+    const char *said = json_is_string(text) ? json_string_value(text) : a->detail;
     (void)dr_fail(err, code, "%s answered %u: %.600s%s", q->base, a->status,
-                  json_is_string(text) ? json_string_value(text) : a->detail, advice);
+                  has_points && code == DR_INPUT ? dr_discreet(said) : said, advice);
     json_decref(text);
     return code;
 }
@@ -238,7 +240,9 @@ static enum dr_code judge(const struct dr_qdrant *q, const struct dr_qdrant_call
         return dr_fail(err, open, "%s: %s", q->base, a->detail);
     }
     if (a->status < 200 || a->status > 299) {
-        return explain_refusal(q, a, code_of_status(a->status, open), err);
+        const bool has_points =
+            call->is_write && call->path != NULL && strstr(call->path, "/points") != NULL;
+        return explain_refusal(q, a, code_of_status(a->status, open), has_points, err);
     }
     const struct dr_json_span whole = dr_json_scan_value(a->body, a->body_bytes);
     if (whole.at == NULL || whole.at[0] != '{') {

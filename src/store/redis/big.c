@@ -5,6 +5,7 @@
  * under WATCH, gives the same digest. */
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/redis/big_private.h"
 
 enum {
@@ -161,7 +162,7 @@ void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
     dr_wrap(err,
             "the key %s is not deleted, because a rollback could not put it back (--irreversible "
             "deletes it without an archive)",
-            shown);
+            dr_discreet(shown));
 }
 
 static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,

@@ -3,9 +3,11 @@
  * connection on which anything was lost is closed, because its replies no longer fit its commands.
  */
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/redis/redis_private.h"
 
 void redis_node_drop(struct redis_node *n)
@@ -81,16 +83,21 @@ enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const c
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: unexpected reply to %s (type %d)", n->name,
                        what, r == NULL ? 0 : r->type);
     }
+    /* Redis puts keys and arguments in quotes, but also the command that an ACL forbids. */
+    char said[DR_ERR_BYTES];
+    const size_t plain = strcspn(
+        r->str, fnmatch("NOPERM * command*([a-z ])", r->str, FNM_EXTMATCH) == 0 ? "" : "'`\"");
+    (void)snprintf(said, sizeof said, "%.*s%s", (int)plain, r->str, dr_discreet(r->str + plain));
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (strncmp(r->str, rules[i].prefix, strlen(rules[i].prefix)) == 0) {
             if (rules[i].code == DR_UNREACHABLE || rules[i].code == DR_DENIED) {
                 redis_node_drop(n);
             }
-            return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what, r->str,
+            return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what, said,
                            rules[i].advice);
         }
     }
-    return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, r->str);
+    return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, said);
 }
 
 static enum dr_code fail_lost(struct redis_node *n, bool is_write, struct dr_err *err)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/redis/redis_private.h"
 
 /* Limits of one call. */
@@ -24,8 +25,9 @@ static enum dr_code note_unclear(const redisReply *key, struct dr_batch *batch, 
     if (batch->unclear++ > 0) {
         return DR_OK;
     }
-    batch->unclear_example = redis_printable(batch->arena, key);
-    return batch->unclear_example == NULL ? dr_fail_nomem(err) : DR_OK;
+    const char *example = redis_printable(batch->arena, key);
+    batch->unclear_example = dr_discreet(example);
+    return example == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Sorting also brings the keys of a slot together, so that they can share a command. */

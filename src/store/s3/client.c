@@ -310,6 +310,11 @@ void dr_s3_destroy(struct dr_s3 *s3)
     dr_free(s3);
 }
 
+void dr_s3_hide_names(struct dr_s3 *s3)
+{
+    s3->hides_names = true;
+}
+
 const char *dr_s3_url(const struct dr_s3 *s3)
 {
     return s3->url;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/discreet.h"
 #include "store/s3/s3_private.h"
 
 enum { BULK_MAX = 1000, SETTING_BYTES = 32 };
@@ -82,10 +83,12 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
         rc = DR_OK;
     } else if (rc != DR_OK && v->id != NULL && is_locked(r, &reply, rc)) {
         char name[200];
-        rc = dr_fail(err, DR_REFUSED,
-                     "cannot remove %.300s/%s: the bucket has Object Lock; wait until the "
-                     "retention ends, or lift the legal hold",
-                     r->s3->url, s3_printable(v->name, name, sizeof name));
+        rc = dr_fail(
+            err, DR_REFUSED,
+            "cannot remove %.300s/%s: the bucket has Object Lock; wait until the "
+            "retention ends, or lift the legal hold",
+            r->s3->url,
+            s3_printable(r->s3->hides_names ? dr_discreet(v->name) : v->name, name, sizeof name));
     }
     if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
         r->s3->versioning = S3_VERSIONED;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/discreet.h"
 #include "store/s3/s3_private.h"
 
 enum {
@@ -261,8 +262,9 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
     }
     if (rc != DR_OK) {
         char name[200];
+        s3_printable(r->name == NULL ? "" : r->name, name, sizeof name);
         dr_wrap(err, "cannot %s %.300s/%s", r->action, s3->url,
-                s3_printable(r->name == NULL ? "" : r->name, name, sizeof name));
+                s3->hides_names ? dr_discreet(name) : name);
     }
     explicit_bzero(&c.credentials, sizeof c.credentials);
     return rc;

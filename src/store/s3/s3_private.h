@@ -74,7 +74,7 @@ struct dr_s3 {
     const char *prefix;                  /* "", or ends with '/' */
     const char *endpoint, *sts_endpoint; /* NULL: Amazon's */
     const char *ca_file;
-    bool is_virtual_host;
+    bool is_virtual_host, hides_names;
     bool is_fips, is_dualstack, is_sts_dualstack; /* which of Amazon's endpoints */
     uint64_t attempts_max;
     _Atomic enum s3_versioning versioning;

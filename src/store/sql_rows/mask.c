@@ -2,6 +2,7 @@
 /* Masks archived rows, finds out whether they are masked, and takes the masks off. */
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/sql_rows/mask_private.h"
 
 /* ---- fitting the masks to today's table ---- */
@@ -276,7 +277,7 @@ static void refuse(struct masking *m, const struct sql_item *item)
         dr_str_addf(&masks, "%s%s", i == 0 ? "" : ", ", m->column[i].mask->name);
     }
     r->rc = dr_fail(&r->err, DR_REFUSED, "%s: %s of the row %s cannot be masked: %s; %s",
-                    m->target.shown, sql_rows_take(r, &masks), key == NULL ? "" : key, item->reason,
+                    m->target.shown, sql_rows_take(r, &masks), dr_discreet(key), item->reason,
                     item->cause == DR_REJECT_UNIQUE_TAKEN
                         ? "only the mask random is always unique"
                         : "choose masks that the table accepts, such as random with a suffix");

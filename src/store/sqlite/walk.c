@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/sql_text/sqltext.h"
 #include "store/sqlite/sqlite_private.h"
 
@@ -413,8 +414,8 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
         dr_fail(err, DR_CORRUPT,
                 "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
                 "; correct the row before anything is erased by its hash",
-                c->node->name, c->walk.table->name, dr_str_text(&id), dr_str_text(&shown),
-                c->walk.table->column[c->walk.hashed_column].name, right);
+                c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)),
+                dr_str_text(&shown), c->walk.table->column[c->walk.hashed_column].name, right);
     dr_str_fini(&id);
     dr_str_fini(&shown);
     return rc;
