@@ -82,6 +82,7 @@ def daemon(folder, stores=(), env=(), **config):
                   if not name.startswith(("PG", "MYSQL", "QDRANT", "AWS"))}
     folder.env |= {"HOME": str(folder.path), **dict(env)}
     with folder.daemon("--no-catalog", "--tokens", "tokens") as port:
+        wait_for("the daemon", lambda: ask(port, "GET", "/readyz")[0] == 200)
         yield Caller(folder, port)
 
 
