@@ -193,7 +193,22 @@ def lagging_new_member(case):
     case.check_all()
 
 
+def drop_with_a_lagging_holder(case):
+    """It still lists the shard that the other holder has detached, also for the next try."""
+    case.create(1, 2, (1, 2)).fill(5)
+    for number in (1, 2):
+        case.node(number).configure(is_applier_stuck=True)
+    run = case.drover.start(*case.drop_args())
+    case.until(lambda: run.poll() is not None or is_waiting_for_writes(case), 30)
+    case.until(lambda: any("system.users_s0" not in case.node(number).tables(True) for number in (1, 2)), 30)
+    for number in (1, 2):
+        case.node(number).configure()
+    must_finish(case, run)
+    must(all("system.users_s0" not in case.node(number).tables(True) for number in (1, 2)), "a copy is left")
+
+
 STANDIN_ONLY = {
+    "a drop with a lagging holder": drop_with_a_lagging_holder,
     "the first update during a lock": first_update_during_a_lock,
     "drover killed while read-only": partial(stopped_while_read_only, is_killed=True),
     "a node killed while read-only": partial(stopped_while_read_only, is_killed=False),

@@ -32,6 +32,7 @@ class Clusters:
         self.turns = {}
         self.ports_taken = 0
         self.is_down = False
+        self.late_drops = []  # (cluster, table): detached elsewhere while the applier here is stuck
 
     # --- disk and counters ------------------------------------------------------------------------
 
@@ -68,6 +69,8 @@ class Clusters:
             for name, c in sorted(self.all.items()):
                 if c["state"] == "joining":
                     continue
+                late = [table for cluster, table in self.late_drops if cluster == name]
+                tables, behind = c["tables"] + late, self.node.lag + len(self.node.backlog or []) + len(late)
                 values = [("name", name), ("state_uuid", c["uuid"]), ("conf_id", c["conf"]),
                           ("status", c["status"]), ("size", len(self.live(c))),
                           ("local_index", c["view"].index(self.node.id)
@@ -76,11 +79,11 @@ class Clusters:
                           ("state_seqno", c["seqno"]),
                           ("nodes_set", ",".join(c["nodes_set"])),
                           ("nodes_view", ",".join("%s,%s:replication" % (v, v) for v in c["view"])),
-                          ("indexes_count", len(c["tables"])), ("indexes", ",".join(c["tables"])),
+                          ("indexes_count", len(tables)), ("indexes", ",".join(tables)),
                           ("replicated", c["replicated"]),
                           ("sst_total", "-"), ("sst_stage", "-"), ("sst_stage_total", "-"),
                           ("sst_tables", "-"), ("sst_table", "-"),
-                          ("last_committed", max(0, c["seqno"] - self.node.lag - len(self.node.backlog or [])))]
+                          ("last_committed", max(0, c["seqno"] - behind))]
                 if c["status"] == "recovery-required":
                     values.append(("last_error", "cluster '%s' is not known to its peers" % name))
                 if name == sorted(self.all)[0]:
@@ -96,7 +99,7 @@ class Clusters:
 
     def of_table(self, table):
         for name, c in self.all.items():
-            if table in c["tables"]:
+            if table in c["tables"] or (name, table) in self.late_drops:
                 return name
         return None
 
@@ -316,6 +319,8 @@ class Clusters:
                     if table not in c["tables"]:
                         raise SqlError("table '%s' is not in cluster '%s'" % (table, name))
                 c["tables"] = [t for t in c["tables"] if t not in body["tables"]]
+                if node.backlog is not None and body["from"] != node.id:
+                    self.late_drops += [(name, table) for table in body["tables"]]
             elif kind == "update":
                 c["nodes_set"] = list(view)
             elif kind == "exit":
@@ -403,11 +408,14 @@ class Clusters:
             self.replicate(s["name"], {"kind": "update"})
             return
         if s["what"] == "drop":
+            if any((s["name"], table) in self.late_drops for table in s["tables"]):
+                for peer in set(self.find(s["name"])["view"]) - {self.node.id}:
+                    self.try_ask(peer, {"op": "abort"})
             with self.node.lock:
                 for table in s["tables"]:
                     if self.of_table(table) is None or table not in self.find(s["name"])["tables"]:
                         raise SqlError("table '%s' is not in cluster '%s'" % (table, s["name"]))
-            self.replicate(s["name"], {"kind": "drop", "tables": s["tables"]})
+            self.replicate(s["name"], {"kind": "drop", "tables": s["tables"], "from": self.node.id})
             return
         self.add_tables(s)
 
@@ -475,6 +483,10 @@ class Clusters:
         with self.node.lock:
             c = self.find(m["name"])
             return {"status": c["status"], "view": c["view"], "seqno": c["seqno"]}
+
+    def peer_abort(self, m):
+        """A real node ends with "Node consistency compromised" when a statement reaches it twice."""
+        os._exit(1)
 
     def peer_deleting(self, m):
         with self.node.lock:

@@ -373,6 +373,8 @@ class Node:
     def set_slowness(self, is_applier_stuck, is_commit_stuck):
         with self.lock:
             backlog, self.backlog = self.backlog or [], [] if is_applier_stuck else None
+            if not is_applier_stuck:
+                self.clusters.late_drops.clear()
             for s in backlog:
                 self.apply_replicated(s)
         (self.may_commit.clear if is_commit_stuck else self.may_commit.set)()

@@ -139,6 +139,24 @@ enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
     return site_send(n, err, .verb = verb, .cluster = cluster, .at = peer);
 }
 
+/* Waits until `n` has applied what the other members have or, with `is_ahead`, the reverse. */
+static enum dr_code await_applied(struct manticore_site *s, struct site_node *n,
+                                  const char *cluster, bool is_ahead, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        struct site_node *other = &s->node[i];
+        if (other != n &&
+            site_is_one_component(site_cluster(n, cluster), site_cluster(other, cluster))) {
+            rc = site_send(is_ahead ? other : n, err, .verb = DR_MC_WAIT_APPLIED,
+                           .node = dr_record_text((is_ahead ? n : other)->facts, "sql"));
+        }
+    }
+    return rc;
+}
+
+/* A member aborts if the statement reaches it twice, and one that lags still lists a shard that an
+ * earlier try has detached elsewhere. */
 enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t shard,
                          struct dr_err *err)
 {
@@ -151,9 +169,12 @@ enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t s
         return site_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster.text, err);
     }
     enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
-    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
-                                   .table = site_shard(s, shard).text)
-                       : rc;
+    if (rc != DR_OK || (rc = await_applied(s, n, cluster.text, false, err)) != DR_OK) {
+        return rc;
+    }
+    rc = site_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
+                   .table = site_shard(s, shard).text);
+    return rc == DR_OK ? await_applied(s, n, cluster.text, true, err) : rc;
 }
 
 /* Catalogs do not share clusters, because a recovery has to rebuild a cluster as a whole. */

@@ -231,19 +231,23 @@ enum dr_code site_drop(struct manticore_site *s, const struct dr_copies_command 
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         size_t shard = site_number_at(c->shards, k);
         const struct site_set holders = site_holders(s, shard);
+        const struct site_node *last = NULL;
         for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
             struct site_node *n = &s->node[i];
             if (!site_has_copy(s, n, shard) ||
                 (!site_set_has(&holders, n) && site_noted(s, n, "uuid")[0] == '\0')) {
                 continue;
             }
-            rc = site_detach(s, n, shard, err);
+            if (last == NULL || !site_in_one_cluster(s, last, n, shard)) {
+                rc = site_detach(s, n, shard, err);
+            }
+            last = n;
             if (rc == DR_OK) {
                 rc = drop_copy(s, n, shard, c->is_undo, err);
             }
         }
     }
-    return rc == DR_CONFLICT ? DR_BUSY : rc; /* two members raced to detach the shard */
+    return rc == DR_CONFLICT ? DR_BUSY : rc; /* its cluster needs recovery first */
 }
 
 static bool holds_any(const struct manticore_site *s, const struct site_node *n)
