@@ -175,6 +175,8 @@ static const struct dr_option tune_options[] = {
     DR_OPTIONS_SPEED,
     {"max-items", "N", "pause beyond N items, 0 for no limit", DR_OPT_U64,
      .key = "tuning.max_items"},
+    {"fence-ms", "MS", "the longest that the switch of an SQL table may block writes", DR_OPT_MS,
+     .key = "tuning.fence_ms"},
     {0},
 };
 static const struct dr_option steps_options[] = {

@@ -9,6 +9,7 @@
 
 #include "engine/request/tuning_private.h"
 
+enum { FENCE_MS_MIN = 10, FENCE_MS_MAX = 60000 };
 enum {
     RATE_MAX = 1000 * 1000 * 1000,
     BATCH_ITEMS_MAX = 1000 * 1000,
@@ -96,6 +97,7 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
     (void)dr_jr_size(jr, "batch_bytes_max", false, BATCH_BYTES_MIN, BATCH_BYTES_MAX,
                      &t->batch_bytes_max);
     (void)dr_jr_span(jr, "batch_target_ms", false, 1, 1, BATCH_MS_MAX, &t->batch_target_ms);
+    (void)dr_jr_span(jr, "fence_ms", false, 1, FENCE_MS_MIN, FENCE_MS_MAX, &t->fence_ms);
     (void)dr_jr_count(jr, "max_items", false, 0, INT64_MAX, &t->max_items);
     (void)dr_jr_real(jr, "sleep_ratio", false, 0, SLEEP_RATIO_MAX, &t->sleep_ratio);
     (void)dr_jr_count(jr, "per_node", false, 1, PER_NODE_MAX, &per_node);
@@ -174,6 +176,9 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
     failed |= json_object_set_new(o, "sleep_ratio", json_real(t->sleep_ratio));
     failed |= json_object_set_new(o, "quiet", quiet_to_json(t));
     failed |= json_object_set_new(o, "timezone", json_string(dr_zone_name(&t->zone)));
+    if (t->fence_ms > 0) {
+        failed |= json_object_set_new(o, "fence_ms", json_integer((json_int_t)t->fence_ms));
+    }
     if (t->throttle_rollback) {
         failed |= json_object_set_new(o, "throttle_rollback", json_true());
     }

@@ -33,6 +33,7 @@ struct dr_tuning {
     uint64_t batch_bytes_max; /* default 8 MiB */
     uint64_t batch_target_ms; /* default 500 */
     uint64_t max_items;       /* 0: no limit; the operation stops (paused, with reason) beyond it */
+    uint64_t fence_ms;        /* how long a switch may block writes; 0: as planned */
     double sleep_ratio;       /* sleep this times the batch's duration after each; default 0 */
     uint32_t per_node;        /* steps at once per node; default 1 */
     uint32_t lanes;           /* steps at once over all nodes; 0: no limit */

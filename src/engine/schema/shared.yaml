@@ -38,6 +38,7 @@ tuning: &tuning
     lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit}
     priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first}
     max_items: {<<: *count, description: pause at this count}
+    fence_ms: {<<: *span, description: how long the switch of an SQL table may block writes}
     quiet: {<<: *texts, description: 'when not to work, such as "Mon-Fri 08:00-18:00"'}
     timezone: {<<: *text, description: the zone of the quiet hours}
     throttle_rollback: {<<: *flag, description: slow a rollback down in the same way}

@@ -159,8 +159,12 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
 {
     struct dr_lease *l = run->lease;
     (void)budget;
+    const struct dr_session *s = &run->env->session;
     bool is_undone = false;
     enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    if (rc == DR_OK && s->runner != NULL && s->runner->begin != NULL) {
+        rc = s->runner->begin(s->impl, run->env->queue, l->op_id, err);
+    }
     if (rc == DR_OK) {
         rc = l->is_undo ? check_undo(run, &is_undone, err) : dr_step_await_release(run, err);
     }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/operation/steer.h"
 #include "tables/runner/fleet_private.h"
 
 enum { HEALTH_VALID_MS = 1000 };
@@ -295,6 +296,18 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     return rc;
 }
 
+static enum dr_code begin_command(void *impl, struct dr_queue *queue, int64_t op_id,
+                                  struct dr_err *err)
+{
+    struct fleet *f = impl;
+    struct dr_tuning tuning = {0};
+    const enum dr_code rc = dr_steer_read_tuning(queue, op_id, &tuning, err);
+    f->queue = queue;
+    f->op_id = op_id;
+    f->tuned_fence_ms = tuning.fence_ms;
+    return rc;
+}
+
 const struct dr_runner dr_table_runner = {
     .needs_folder = true,
     .needs_catalog = true,
@@ -303,6 +316,7 @@ const struct dr_runner dr_table_runner = {
     .close = close_fleet,
     .health = read_health,
     .check = fleet_check,
+    .begin = begin_command,
     .command = fleet_command,
     .survey = fleet_survey,
     .batch = fleet_copy,

@@ -38,6 +38,9 @@ struct fleet_table {
 struct fleet {
     const struct dr_context *context;
     const struct dr_catalog_port *catalog;
+    struct dr_queue *queue; /* of the step whose command runs; NULL outside of steps */
+    int64_t op_id;
+    uint64_t tuned_fence_ms; /* 0: as planned */
     uint64_t clock;
     struct dr_table_names locked; /* fronts; the names are those of `locked_record` */
     json_t *locked_record;

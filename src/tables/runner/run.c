@@ -300,6 +300,10 @@ enum dr_code fleet_command(void *impl, const char *node, const char *text, struc
                    : rc;
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
+    if (rc == DR_OK && c.fence_ms > 0 && f->tuned_fence_ms > 0) {
+        c.fence_ms = f->tuned_fence_ms;
+        c.shard.lock_ms = (uint32_t)c.fence_ms;
+    }
     if (rc == DR_OK) {
         rc = pass_verb(&c, "", err);
     }
