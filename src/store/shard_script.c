@@ -163,20 +163,6 @@ bool admin_is_front(const struct admin_script *x)
            (name[bytes] == '\0' || strcmp(name + bytes, DR_FRONT_SPARE) == 0);
 }
 
-/* Spider reads a table's comment as parameters. Every partition overrides this one. */
-const char *admin_stamp(struct admin_script *x)
-{
-    bool is_spider = x->dialect == ADMIN_MARIADB && admin_is_front(x);
-    return admin_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
-                        x->id->owner);
-}
-
-bool admin_is_stamped(struct admin_script *x)
-{
-    const char *stamp = admin_stamp(x);
-    return strncmp(admin_at(admin_comment(x, x->id->name), 0), stamp, strlen(stamp)) == 0;
-}
-
 void admin_ensure_table(struct admin_script *x, const char *table, const char *columns)
 {
     if (json_array_size(admin_comment(x, table)) > 0) {

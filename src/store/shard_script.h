@@ -46,9 +46,9 @@ bool admin_lists(const json_t *list, const char *text);
 /* A list with the table's comment; empty when there is no such table. */
 json_t *admin_comment(struct admin_script *x, const char *table);
 bool admin_is_front(const struct admin_script *x); /* whether id->name is not a shard */
-/* What the comment of id->name begins with. */
+/* The mark of id->name. It begins the comment, except on a PostgreSQL front. */
 const char *admin_stamp(struct admin_script *x);
-/* Whether the comment of id->name says that it belongs to id->owner. Not for SQLite. */
+/* Whether id->name belongs to id->owner. Not for SQLite. */
 bool admin_is_stamped(struct admin_script *x);
 /* Makes a table for drover's own notes unless it exists. */
 void admin_ensure_table(struct admin_script *x, const char *table, const char *columns);

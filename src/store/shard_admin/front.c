@@ -5,8 +5,6 @@
 
 #include "store/shard_admin/front_private.h"
 
-#include <xxhash.h>
-
 /* For how long a front stays locked, beyond the time planned, if drover or a node hangs. */
 enum { LOCK_GRACE_MS = 10000 };
 
@@ -16,20 +14,6 @@ enum upkeep { NAME_ONLY, ADD_MISSING, RENEW_PASSWORDS };
 static const struct admin_front *engine_of(const struct admin_script *x)
 {
     return x->dialect == ADMIN_POSTGRES ? &admin_front_postgres : &admin_front_spider;
-}
-
-static unsigned long long hash_of(const char *text)
-{
-    return XXH64(text, strlen(text), 0);
-}
-
-/* Servers are shared by all schemas, each of which may have a front of the same table. */
-static const char *server_prefix(struct admin_script *x)
-{
-    const char *schema = admin_text(x, x->dialect == ADMIN_POSTGRES ? "SELECT current_schema()"
-                                                                    : "SELECT DATABASE()");
-    return admin_format(x, "drover_%016llx_",
-                        hash_of(admin_format(x, "%s %s", x->id->owner, schema)));
 }
 
 static void put_server(struct admin_script *x, const char *name, const char *node_url, bool exists)
@@ -52,7 +36,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
  * hash. */
 static const json_t *find_servers(struct admin_script *x, const json_t *urls, enum upkeep upkeep)
 {
-    const char *prefix = server_prefix(x);
+    const char *prefix = admin_server_prefix(x);
     json_t *known = upkeep == NAME_ONLY ? NULL : admin_query(x, engine_of(x)->list_servers);
     json_t *names = admin_keep(x, json_array());
     const size_t known_count = json_array_size(known);
@@ -89,7 +73,7 @@ static struct admin_layout layout_of(struct admin_script *x, const struct dr_fro
 
 static void drop_servers_except(struct admin_script *x, const json_t *kept)
 {
-    const char *prefix = server_prefix(x);
+    const char *prefix = admin_server_prefix(x);
     const json_t *known = admin_query(x, engine_of(x)->list_servers);
     for (size_t i = 0; i < json_array_size(known); i++) {
         const char *name = admin_at(known, i);

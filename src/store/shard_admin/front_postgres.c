@@ -115,7 +115,8 @@ static void add_partition(struct admin_script *x, struct admin_layout layout, si
 }
 
 /* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
- * trigger for each row would keep every UPDATE from being sent to the nodes whole. */
+ * trigger for each row would keep every UPDATE from being sent to the nodes whole. The argument is
+ * the front's mark. */
 static void guard_key(struct admin_script *x)
 {
     const char *table = x->id->name;
@@ -131,11 +132,10 @@ static void guard_key(struct admin_script *x)
         "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
         "and insert it again'; END$$",
         x->id->table);
-    admin_run(
-        x,
-        "CREATE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION \"" KEY_GUARD
-        "%s\"()",
-        key, table, x->id->table);
+    admin_run(x,
+              "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
+              "\"" KEY_GUARD "%s\"('%s')",
+              key, table, x->id->table, admin_stamp(x));
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
@@ -166,7 +166,6 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     }
     admin_exec(x, "BEGIN");
     admin_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
-    admin_run(x, "COMMENT ON TABLE \"%s\" IS '" DR_SHARD_STAMP "%s'", x->id->name, x->id->owner);
     guard_key(x);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
@@ -181,6 +180,12 @@ static void update(struct admin_script *x, struct admin_script *model)
 {
     admin_exec(x, "BEGIN");
     admin_run(x, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
+    if (json_array_size(admin_list(x,
+                                   "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
+                                   "AND tgname = 'drover_key' AND tgnargs > 0",
+                                   x->id->name)) == 0) {
+        guard_key(x);
+    }
     declare_key(x, model);
     admin_exec(x, postgres_guard_sql);
     admin_exec(x, "COMMIT");

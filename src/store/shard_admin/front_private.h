@@ -70,6 +70,8 @@ bool admin_writes_key(const struct admin_script *x, const char *statement, const
                       const char *key);
 const char *admin_own_names(struct admin_script *x, const char *columns); /* dr_shard_own_columns */
 
+/* mark.c: what the names of the front's servers begin with. */
+const char *admin_server_prefix(struct admin_script *x);
 /* front_name.c: the same for every password. */
 unsigned long long admin_hash_of_url(const char *url);
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- What would not work after a swap of {shard}, as store/shard_plain.h describes it.
-WITH t AS (SELECT TABLE_TYPE, ENGINE, NOT (ENGINE <=> 'SPIDER' AND INSTR(TABLE_COMMENT, 'drover:')) AS is_plain
+WITH t AS (SELECT TABLE_TYPE, ENGINE, CREATE_OPTIONS, NOT {is_front} AS is_plain
            FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
 c AS (SELECT * FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
 i AS (SELECT * FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),

@@ -74,7 +74,9 @@ enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id
 {
     struct admin_script x = admin_begin(s, id, err);
     json_t *all = admin_keep(&x, json_array());
-    const json_t *rows = admin_query(&x, admin_fill(&x, dialects[x.dialect].obstacles));
+    const char *query = admin_replace(&x, dialects[x.dialect].obstacles, "{is_front}",
+                                      admin_is_stamped(&x) ? "TRUE" : "FALSE");
+    const json_t *rows = admin_query(&x, admin_fill(&x, query));
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(rows); i++) {
         json_t *one = NULL;
         x.rc =

@@ -6,7 +6,7 @@ BEGIN
     DROP FUNCTION IF EXISTS "drover_key_{table}"();
     PERFORM pg_advisory_xact_lock(hashtext('drover_fronts'));
     SELECT evtfoid INTO guard FROM pg_event_trigger WHERE evtname = 'drover_fronts_after' AND pg_has_role(evtowner, 'USAGE');
-    IF FOUND AND NOT EXISTS (SELECT FROM pg_partitioned_table WHERE obj_description(partrelid, 'pg_class') ~ '^drover:') THEN
+    IF FOUND AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgname = 'drover_key') THEN
         EXECUTE format('DROP FUNCTION %s CASCADE', guard);
     END IF;
 END$$

@@ -1,11 +1,17 @@
 -- Makes the database refuse changes to the columns, checks and indexes of its fronts, which would not
 -- reach the shards. Only a superuser can do that.
-DO $guard$BEGIN
+DO $guard$DECLARE
+    old record;
+BEGIN
 IF NOT current_setting('is_superuser')::boolean THEN
     RETURN;
 END IF;
 PERFORM pg_advisory_xact_lock(hashtext('drover_fronts'));
-IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'drover_fronts_after') THEN
+SELECT evtfoid::regprocedure AS name, prosrc INTO old FROM pg_event_trigger JOIN pg_proc p ON p.oid = evtfoid
+WHERE evtname = 'drover_fronts_after';
+IF old.prosrc ~ 'obj_description' THEN -- an earlier release knew fronts by their comments
+    EXECUTE format('DROP FUNCTION %s CASCADE', old.name);
+ELSIF FOUND THEN
     RETURN;
 END IF;
 CREATE OR REPLACE FUNCTION drover_guard_fronts() RETURNS event_trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -23,7 +29,7 @@ BEGIN
         ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = t.oid AND contype = 'c' ORDER BY 1),
         ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = t.oid AND NOT indisprimary ORDER BY 1)))), '{}')
     INTO shapes FROM pg_partitioned_table JOIN pg_class t ON t.oid = partrelid
-    WHERE partstrat = 'h' AND obj_description(t.oid, 'pg_class') ~ '^drover:';
+    WHERE partstrat = 'h' AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND tgname = 'drover_key');
     IF TG_EVENT = 'ddl_command_start' THEN
         PERFORM set_config('drover.shapes', shapes::text, true);
         RETURN;

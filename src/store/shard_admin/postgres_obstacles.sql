@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- What would not work after a swap of {shard}, as store/shard_plain.h describes it.
-WITH t AS (SELECT *, oid::regclass AS name, coalesce(obj_description(oid, 'pg_class'), '') !~ '^drover:' AS is_plain
+WITH t AS (SELECT *, oid::regclass AS name, coalesce(obj_description(oid, 'pg_class'), '') !~ '^drover:'
+                  AND oid NOT IN (SELECT tgrelid FROM pg_trigger WHERE tgname = 'drover_key') AS is_plain
            FROM pg_class WHERE oid = '"{shard}"'::regclass),
 pk AS (SELECT k.* FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype = 'p'),
 users AS (SELECT DISTINCT classid, objid, v.oid::regclass AS view, v.relkind, v.relowner
