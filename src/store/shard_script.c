@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/shard_privileges.h"
 #include "store/shard_script.h"
 #include "store/store_private.h"
 
@@ -174,6 +175,7 @@ void admin_ensure_table(struct admin_script *x, const char *table, const char *c
     }
     admin_run(x, "CREATE TABLE IF NOT EXISTS %s (%s)", table, columns);
     if (x->dialect == ADMIN_POSTGRES) { /* writers read the version of the map */
+        admin_exec(x, admin_closing(x, table, NULL));
         admin_run(x, "GRANT SELECT ON %s TO PUBLIC", table);
     }
     admin_exec(x, "COMMIT");

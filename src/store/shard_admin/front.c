@@ -140,7 +140,11 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
 {
     struct admin_script m = admin_begin(model, &f->id, err);
     struct admin_script x = admin_begin(s, &f->id, err);
-    admin_exec_all(&x, admin_grants(&m));
+    const json_t *grants = admin_grants(&m);
+    if (m.rc == DR_OK && x.dialect == ADMIN_POSTGRES) {
+        admin_exec(&x, admin_closing(&x, f->id.name, NULL));
+    }
+    admin_exec_all(&x, grants);
     enum dr_code rc = admin_end(&m);
     return admin_end(&x) == DR_OK ? rc : x.rc;
 }

@@ -170,6 +170,10 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
     }
+    admin_close_partitions(x);
+    if (strcmp(x->id->name, x->id->table) != 0) { /* the swap brings its grants */
+        admin_exec(x, admin_closing(x, x->id->name, x->id->table));
+    }
     declare_key(x, model);
     admin_exec(x, postgres_guard_sql);
     admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
@@ -186,6 +190,7 @@ static void update(struct admin_script *x, struct admin_script *model)
                                    x->id->name)) == 0) {
         guard_key(x);
     }
+    admin_close_exposed(x);
     declare_key(x, model);
     admin_exec(x, postgres_guard_sql);
     admin_exec(x, "COMMIT");
@@ -239,6 +244,7 @@ void admin_change_postgres_front(struct admin_script *x, const char *statement)
     }
     admin_exec(x, statement);
     admin_exec_all(x, put_back);
+    admin_close_partitions(x);
 }
 
 /* A foreign table cannot change its server, so it is replaced. PostgreSQL adds none to a table that
@@ -286,6 +292,7 @@ static void point(struct admin_script *x, struct admin_layout layout)
         add_partition(x, layout, (size_t)json_integer_value(json_array_get(missing, i)), schema);
     }
     admin_exec_all(x, put_back);
+    admin_close_partitions(x);
     admin_exec(x, "COMMIT");
 }
 

@@ -5,7 +5,7 @@
 
 #include "base/url.h"
 #include "store/connection/sqldb_url.h"
-#include "store/shard_script.h"
+#include "store/shard_privileges.h"
 #include "store/sql_text/sqltext.h"
 
 #define ADMIN_PARTITION "drover_part_" /* and the shard's name: a partition on PostgreSQL */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/shard_admin/front_private.h"
 #include "store/shard_plain.h"
-#include "store/shard_script.h"
 
 #include <text/store/shard_admin/mariadb_obstacles.sql.h>
 #include <text/store/shard_admin/postgres_indexes_named.sql.h>
@@ -205,6 +205,10 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
         return end_with(&x, admin_keep(&x, json_pack("[s]", create)), out);
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
+    const char *closing = admin_closing(&x, name, id->name);
+    if (x.rc == DR_OK && json_array_append_new(all, json_string(closing)) != 0) {
+        x.rc = dr_fail_nomem(err);
+    }
     if (x.rc == DR_OK && is_shard &&
         json_array_append_new(all, json_sprintf("COMMENT ON TABLE \"%s\" IS '%s'", name, stamp))) {
         x.rc = dr_fail_nomem(err);

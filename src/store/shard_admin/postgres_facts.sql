@@ -47,6 +47,13 @@ UNION ALL SELECT DISTINCT 'flaws ' || CASE
     FROM a JOIN parts p USING (attnum) JOIN pg_type y ON y.oid = p.type LEFT JOIN pg_collation l ON l.oid = collation_id
 UNION ALL SELECT 'loose ' || substring(pg_get_indexdef(indexrelid) FROM '\(.*')
     FROM t JOIN pg_index ON indrelid = t.oid AND indisunique, k WHERE k.attnum <> ALL (indkey)
+UNION ALL SELECT DISTINCT 'outdated grants on its partitions bypass its own grants or policies'
+    FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_class p ON p.oid = inhrelid, aclexplode(p.relacl)
+    WHERE grantee <> p.relowner AND (t.relrowsecurity
+        OR NOT has_table_privilege(coalesce(pg_get_userbyid(nullif(grantee, 0)), 'public'), t.oid, privilege_type))
+UNION ALL SELECT DISTINCT 'outdated only superusers can use it, because a node has no password'
+    FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_foreign_table ON ftrelid = inhrelid
+    JOIN pg_user_mappings ON srvid = ftserver AND umuser = 0 WHERE umoptions::text !~ 'password(_required)?='
 UNION ALL SELECT 'outdated joins fetch the whole table, and deadlocks across nodes never end' FROM t
     WHERE relkind = 'p' AND EXISTS (
         SELECT FROM pg_inherits JOIN pg_foreign_table ON ftrelid = inhrelid JOIN pg_foreign_server s ON s.oid = ftserver

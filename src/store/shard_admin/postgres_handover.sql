@@ -9,9 +9,9 @@ a AS (SELECT a.*, pg_get_expr(adbin, adrelid) AS fallback, pg_get_serial_sequenc
 numbered AS (SELECT a.*, q.*, c.relacl, c.relowner FROM a JOIN pg_sequence q ON seqrelid = sequence::regclass
              JOIN pg_class c ON c.oid = seqrelid),
 lists(object, acl) AS (
-    SELECT 'ON "{shard}"', relacl FROM t
-    UNION ALL SELECT format('(%I) ON "{shard}"', attname), attacl FROM a
-    UNION ALL SELECT 'ON SEQUENCE ' || sequence, relacl FROM numbered WHERE attidentity <> ''),
+    SELECT format('ON %I."{shard}"', current_schema()), relacl FROM t
+    UNION ALL SELECT format('(%I) ON %I."{shard}"', attname, current_schema()), attacl FROM a
+    UNION ALL SELECT 'ON SEQUENCE ' || sequence, relacl FROM numbered),
 policies AS (SELECT * FROM pg_policies WHERE schemaname = current_schema()),
 statements(place, text) AS (
     SELECT 1, format('ALTER TABLE "{shard}" OWNER TO %s', relowner::regrole) FROM t
@@ -29,13 +29,20 @@ statements(place, text) AS (
         sequence, relowner::regrole, attname, CASE attidentity WHEN 'a' THEN 'ALWAYS' ELSE 'BY DEFAULT' END,
         seqincrement, seqmin, seqmax, seqstart, seqcache, CASE WHEN NOT seqcycle THEN 'NO' END))
         FROM numbered WHERE attidentity <> ''
-    UNION SELECT 5, 'REVOKE ALL ON "{shard}" FROM ' || CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END || ' CASCADE'
-        FROM t, n, LATERAL (SELECT n.relacl UNION ALL SELECT attacl FROM pg_attribute WHERE attrelid = n.oid) l(acl), aclexplode(acl)
-        WHERE grantee NOT IN (t.relowner, n.relowner)
-    UNION ALL SELECT 6, format('GRANT %s %s TO %s %s', privilege_type, object,
-                               CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
-                               CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END)
-        FROM t, lists, aclexplode(acl) WHERE grantee <> relowner
+    UNION ALL SELECT 5, {close}
+    UNION ALL SELECT 5, format('REVOKE %s ON "{shard}" FROM %s', privilege_type, relowner::regrole)
+        FROM t, aclexplode(acldefault('r', relowner)) WHERE NOT relacl @> makeaclitem(relowner, relowner, privilege_type, false)
+    -- Grants keep their order, and their grantor where this account can become it.
+    UNION ALL SELECT 6, 'DO ' || quote_literal('BEGIN ' || string_agg(CASE WHEN is_passed_on
+            THEN format('SET LOCAL ROLE %s; %s SET LOCAL ROLE %I;', grantor::regrole, line, current_user) ELSE line END,
+            ' ' ORDER BY object ~ '^[(]', ordinality) || ' END')
+        FROM t, lists, aclexplode(acl) WITH ORDINALITY g, LATERAL (
+            SELECT format('GRANT %s %s TO %s %s;', privilege_type, object, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
+                          CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END),
+                   current_setting('is_superuser')::boolean AND has_schema_privilege(grantor, relnamespace, 'USAGE') AND EXISTS (
+                       SELECT FROM aclexplode(acl) WITH ORDINALITY e WHERE e.ordinality < g.ordinality AND e.is_grantable
+                       AND (e.grantee, e.privilege_type) = (g.grantor, g.privilege_type))) x(line, is_passed_on)
+        WHERE grantee <> relowner
     UNION ALL SELECT 7, format('DROP POLICY %I ON "%s"', policyname, CASE tablename WHEN '{new}' THEN '{shard}' ELSE '{old}' END)
         FROM policies WHERE tablename IN ('{new}', '{shard}')
     UNION ALL SELECT 8, format('CREATE POLICY %I ON "{shard}" AS %s FOR %s TO %s %s %s', policyname, permissive, cmd,

@@ -12,6 +12,11 @@ BEGIN
     FOR s IN SELECT srvname, array_to_string(srvoptions, ' ') AS options,
                     '-c lock_timeout=' || wait_ms + wait_ms / 40 * ((row_number() OVER (ORDER BY oid) - 1) % 10) AS wait
              FROM pg_foreign_server WHERE starts_with(srvname, '{prefix}') LOOP
+        -- Otherwise only superusers could use a node that asks for no password. Other roles cannot make tables on the server.
+        IF current_setting('is_superuser')::boolean AND EXISTS (
+            SELECT FROM pg_user_mappings WHERE srvname = s.srvname AND umuser = 0 AND umoptions::text !~ 'password_required=') THEN
+            EXECUTE format('ALTER USER MAPPING FOR PUBLIC SERVER %I OPTIONS (password_required %L)', s.srvname, 'false');
+        END IF;
         IF s.options !~ 'use_remote_estimate=' THEN
             EXECUTE format('ALTER SERVER %I OPTIONS (use_remote_estimate %L)', s.srvname, 'true');
         END IF;

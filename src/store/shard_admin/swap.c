@@ -17,6 +17,7 @@
 #include <text/store/shard_admin/postgres_handover.sql.h>
 #include <text/store/shard_admin/postgres_mirror.sql.h>
 #include <text/store/shard_admin/postgres_numbers.sql.h>
+#include <text/store/shard_admin/postgres_try_roles.sql.h>
 
 #define SENTRY "drover sentry"
 #define MIRROR "\"drover_mirror_%s\"()"
@@ -201,6 +202,15 @@ static void drain_into_mirror(struct exchange *e)
     admin_exec(x, "ENCLOSE");
 }
 
+static bool roles_can_use_front(struct exchange *e)
+{
+    struct admin_script *x = &e->free;
+    admin_exec(x, "BEGIN");
+    admin_exec(x, admin_fill(x, admin_replace(x, postgres_try_roles_sql, "{new}", e->coming)));
+    admin_exec(x, "ROLLBACK");
+    return x->rc == DR_OK;
+}
+
 static void swap_postgres(struct exchange *e)
 {
     struct admin_script *x = &e->lock;
@@ -208,6 +218,8 @@ static void swap_postgres(struct exchange *e)
     const json_t *handover = NULL;
     if (has_mirror) {
         drain_into_mirror(e);
+    } else if (e->swap->has_front && !roles_can_use_front(e)) {
+        return;
     }
     check_turn(e, x);
     lock_postgres(e);
@@ -218,6 +230,8 @@ static void swap_postgres(struct exchange *e)
     }
     if (e->swap->has_front) {
         const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
+        query = admin_replace(x, query, "{close}",
+                              admin_literal(x, admin_closing(x, x->id->table, NULL)));
         handover = admin_query(x, admin_fill(x, admin_replace(x, query, "{old}", e->leaving)));
     }
     admin_run(x, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
@@ -229,6 +243,9 @@ static void swap_postgres(struct exchange *e)
         admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
     admin_exec_all(x, handover);
+    if (e->swap->has_front) {
+        admin_exec(x, admin_closing(x, e->leaving, x->id->table));
+    }
     if (!e->swap->has_front && e->swap->is_to_plain) {
         admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
     }

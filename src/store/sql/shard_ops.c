@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/shard_plain.h"
+#include "store/shard_privileges.h"
 #include "store/sql/shard_private.h"
 
 #include <xxhash.h>
@@ -30,6 +31,15 @@ static enum dr_code end_ddl(struct sql_store *s, struct dr_arena *a, enum dr_cod
         dr_sqldb_rollback(s->db);
     }
     dr_arena_destroy(a);
+    return rc;
+}
+
+static enum dr_code close_table(struct sql_store *s, const char *table, const char *source,
+                                struct dr_err *err)
+{
+    char *sql = dr_shard_closing(table, source);
+    const enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sql_shard_sql(s, sql, NULL, err);
+    dr_free(sql);
     return rc;
 }
 
@@ -164,15 +174,19 @@ enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const ch
     const struct recipe recipe = {columns, extra, definition};
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
+    int64_t is_first = 0;
     if (rc == DR_OK && s->is_pg) {
         /* Two sessions cannot create drover_shards concurrently. */
-        int64_t unused = 0;
         rc = sql_shard_number(
-            s->db, &unused, err,
-            "SELECT 1 FROM (SELECT pg_advisory_xact_lock(hashtext('drover_shards'))) x");
+            s->db, &is_first, err,
+            "SELECT (to_regclass(quote_ident(current_schema()) || '.drover_shards') IS NULL)::int "
+            "FROM pg_advisory_xact_lock(hashtext('drover_shards'))");
     }
     if (rc == DR_OK) {
         rc = ensure_inside(s, id, &recipe, a, err);
+    }
+    if (rc == DR_OK && is_first != 0) {
+        rc = close_table(s, SQL_SHARD_RECORDS, dr_plain_is_named(id) ? id->table : id->name, err);
     }
     return end_ddl(s, a, rc, err);
 }
@@ -306,7 +320,9 @@ static enum dr_code capture_on(struct sql_store *s, const struct dr_shard_id *id
         rc = sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, true, &t,
                                    sql_shard_lock_ms(id), err);
     }
-    return rc;
+    return rc == DR_OK && s->is_pg && !(log.exists && is_all)
+               ? close_table(s, log.table, id->name, err)
+               : rc;
 }
 
 static enum dr_code drop_log(struct sql_store *s, const struct dr_shard_id *id,
