@@ -42,6 +42,8 @@ extern const struct admin_front admin_front_postgres, admin_front_spider;
 
 /* The statements that give another table of this name the grants that x->id->name has. */
 const json_t *admin_grants(struct admin_script *x);
+/* As admin_fill, and puts postgres_settings.sql in place of {settings}. */
+const char *admin_with_settings(struct admin_script *x, const char *query);
 /* The URL with only this host, and with `option` unless that is "". Release it with dr_free. */
 char *admin_url_at(const char *url, struct dr_url_part host, const char *option);
 

@@ -29,6 +29,8 @@ flaws(name, effect) AS (
 limits(name, effect) AS (
     SELECT CONCAT('view:', TABLE_NAME), 'it will read through the front, which fetches the rows for its joins and sums'
         FROM information_schema.VIEWS WHERE INSTR(BINARY VIEW_DEFINITION, CONCAT('`', DATABASE(), '`.`{shard}`'))
+    UNION ALL SELECT 'partitions', 'only the shards will have them; change them with table exec --on-fronts never' FROM t
+        WHERE INSTR(CREATE_OPTIONS, 'partitioned')
     UNION ALL SELECT CONCAT('unique:', INDEX_NAME), 'it lacks the shard key, so it and its upserts will hold only within each shard'
         FROM i WHERE NON_UNIQUE = 0 GROUP BY INDEX_NAME
         HAVING NOT MAX(SUB_PART IS NULL AND COLUMN_NAME = (SELECT COLUMN_NAME FROM i WHERE INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1))

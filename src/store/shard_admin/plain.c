@@ -151,7 +151,8 @@ enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *i
 static json_t *ask_about_indexes(struct admin_script *x, const char *query, const char *stem,
                                  const char *name)
 {
-    const char *text = admin_fill(x, admin_format(x, "%s%s", postgres_indexes_named_sql, query));
+    const char *text =
+        admin_with_settings(x, admin_format(x, "%s%s", postgres_indexes_named_sql, query));
     text = admin_replace(x, admin_replace(x, text, "{stem}", stem), "{new}", name);
     return admin_query(x, admin_replace(x, text, "{table}", x->id->table));
 }
@@ -249,8 +250,9 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
                                    struct dr_err *err)
 {
     static const char renames[] =
-        "SELECT format('DO %L', format('BEGIN COMMENT ON INDEX %1$I IS NULL; ALTER INDEX %1$I "
-        "RENAME TO %2$I; END', relname, original)) FROM i WHERE to_regclass(quote_ident(original)) "
+        "SELECT format('DO %L', format('BEGIN COMMENT ON INDEX %1$I IS %3$L; ALTER INDEX %1$I "
+        "RENAME TO %2$I; END', relname, original, remark)) FROM i WHERE "
+        "to_regclass(quote_ident(original)) "
         "IS NULL";
     struct admin_script x = admin_begin(s, id, err);
     if (x.dialect == ADMIN_POSTGRES) {
@@ -306,6 +308,7 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
         run_briefly(&x, one, "off");
         if (is_on) {
             run_briefly(&x, one, "on");
+            run_briefly(&x, one, "comment");
         }
         admin_exec(&x, "COMMIT");
         if (is_on && x.rc == DR_OK) {

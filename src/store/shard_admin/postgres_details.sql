@@ -7,18 +7,7 @@ i AS (SELECT i.*, c.relname, c.reloptions FROM t JOIN pg_index i ON indrelid = t
       JOIN pg_class c ON c.oid = indexrelid),
 alterations(place, text) AS (
     SELECT 1, format('ADD CONSTRAINT %I %s', conname, pg_get_constraintdef(oid)) FROM k
-    UNION ALL SELECT 3, format('SET (%I = %L)', option_name, option_value) FROM t, pg_options_to_table(reloptions)
-    UNION ALL SELECT 3, format('SET (toast.%I = %L)', option_name, option_value)
-        FROM t JOIN pg_class c ON c.oid = t.reltoastrelid, pg_options_to_table(c.reloptions)
-    UNION ALL SELECT 3, format('ALTER %I SET (%I = %L)', attname, option_name, option_value)
-        FROM a, pg_options_to_table(attoptions)
-    UNION ALL SELECT 3, format('ALTER %I SET STATISTICS %s', attname, attstattarget) FROM a WHERE attstattarget >= 0
-    UNION ALL SELECT 3, format('ALTER %I SET STORAGE %s', attname, CASE attstorage
-            WHEN 'p' THEN 'PLAIN' WHEN 'e' THEN 'EXTERNAL' WHEN 'm' THEN 'MAIN' ELSE 'EXTENDED' END)
-        FROM a JOIN pg_type y ON y.oid = atttypid AND attstorage <> typstorage
-    UNION ALL SELECT 3, format('ALTER %I SET COMPRESSION ', attname)
-        || CASE to_json(x) ->> 'attcompression' WHEN 'l' THEN 'lz4' WHEN 'p' THEN 'pglz' END FROM a x
-    UNION ALL SELECT 3, 'REPLICA IDENTITY ' || CASE relreplident WHEN 'f' THEN 'FULL' WHEN 'n' THEN 'NOTHING' END FROM t
+    UNION ALL SELECT 3, text FROM ({settings}) s(text)
     UNION ALL SELECT 3, format('REPLICA IDENTITY USING INDEX %I', relname) FROM i WHERE indisreplident
     UNION ALL SELECT 3, format('CLUSTER ON %I', relname) FROM i WHERE indisclustered),
 comments(object, text) AS (
@@ -28,8 +17,10 @@ comments(object, text) AS (
     UNION ALL SELECT format('CONSTRAINT %I ON "{shard}"', conname), obj_description(oid, 'pg_constraint') FROM k)
 SELECT place, 'ALTER TABLE "{shard}" ' || text FROM alterations
 UNION ALL SELECT 2, pg_get_indexdef(indexrelid, 0, true) FROM i WHERE indexrelid NOT IN (SELECT conindid FROM k)
-UNION ALL SELECT 3, format('ALTER INDEX %I SET (%I = %L)', relname, option_name, option_value)
-    FROM i JOIN k ON conindid = indexrelid, pg_options_to_table(reloptions)
+UNION ALL SELECT 3, format('ALTER INDEX %I SET (', relname) || array_to_string(reloptions, ', ') || ')'
+    FROM i JOIN k ON conindid = indexrelid
+UNION ALL SELECT 3, format('ALTER INDEX %I ALTER %s SET STATISTICS %s', relname, attnum, attstattarget)
+    FROM i JOIN pg_attribute ON attrelid = indexrelid AND attstattarget >= 0
 UNION ALL SELECT 3, pg_get_statisticsobjdef(x.oid) FROM t JOIN pg_statistic_ext x ON stxrelid = t.oid
 UNION ALL SELECT 4, 'COMMENT ON ' || object || ' IS ' || quote_literal(text) FROM comments
 ORDER BY 1

@@ -13,6 +13,8 @@ lists(object, acl) AS (
     UNION ALL SELECT format('(%I) ON %I."{shard}"', attname, current_schema()), attacl FROM a
     UNION ALL SELECT 'ON SEQUENCE ' || sequence, relacl FROM numbered),
 policies AS (SELECT * FROM pg_policies WHERE schemaname = current_schema()),
+statistics AS (SELECT x.*, format('%s.%I', stxnamespace::regnamespace, stxname) AS name
+               FROM t JOIN pg_statistic_ext x ON stxrelid = t.oid AND pg_has_role(stxowner, 'USAGE')),
 statements(place, text) AS (
     SELECT 1, format('ALTER TABLE "{shard}" OWNER TO %s', relowner::regrole) FROM t
     UNION ALL SELECT 2, format('ALTER TABLE "{shard}" ALTER %I DROP IDENTITY', attname)
@@ -52,6 +54,13 @@ statements(place, text) AS (
     UNION ALL SELECT 8, format('ALTER TABLE "{shard}" %s ROW LEVEL SECURITY, %s FORCE ROW LEVEL SECURITY',
                                CASE WHEN relrowsecurity THEN 'ENABLE' ELSE 'DISABLE' END,
                                CASE WHEN NOT relforcerowsecurity THEN 'NO' END) FROM t
+    UNION ALL SELECT 8, format('DO %L', format(
+            'BEGIN DROP STATISTICS %1$s; %2$s; COMMENT ON STATISTICS %1$s IS %3$L; ALTER STATISTICS %1$s SET STATISTICS %4$s; '
+            'ALTER STATISTICS %1$s OWNER TO %5$s; END', name, pg_get_statisticsobjdef(oid), obj_description(oid, 'pg_statistic_ext'),
+            coalesce(stxstattarget, -1), stxowner::regrole)) FROM statistics
+    UNION ALL SELECT 9, format('COMMENT ON SEQUENCE %s IS ', sequence) || quote_literal(obj_description(seqrelid, 'pg_class')) FROM numbered
+    UNION ALL SELECT 9, format('COMMENT ON POLICY %I ON "{shard}" IS ', polname) || quote_literal(obj_description(p.oid, 'pg_policy'))
+        FROM t JOIN pg_policy p ON polrelid = t.oid
     UNION ALL SELECT 9, format('COMMENT ON COLUMN "{shard}".%I IS ', attname) || quote_literal(col_description(attrelid, attnum)) FROM a
     UNION ALL SELECT 9, format('COMMENT ON TABLE "{shard}" IS %L', nullif(concat_ws(' ',
             substring(obj_description(n.oid, 'pg_class') FROM '^drover:\S+'),

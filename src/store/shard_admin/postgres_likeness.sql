@@ -15,17 +15,23 @@
     FROM t JOIN pg_attribute a ON attrelid = t.oid AND attnum > 0 AND NOT attisdropped
     JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef d ON (adrelid, adnum) = (attrelid, attnum)
     LEFT JOIN pg_sequence ON seqrelid = pg_get_serial_sequence('"{shard}"', attname)::regclass),
-k AS (SELECT k.* FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN ('p', 'u', 'c'))
+k AS (SELECT k.*, coalesce(renamed, regexp_replace(conname, '^{shard}_', '{table}_')) AS name, i.reloptions
+      FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN ('p', 'u', 'c') LEFT JOIN i ON indexrelid = conindid)
 SELECT 1, format('CREATE %s TABLE "{new}" (%s) %s', CASE relpersistence WHEN 'u' THEN 'UNLOGGED' END,
                  (SELECT string_agg(definition, ', ' ORDER BY attnum) FROM a),
-                 'WITH (' || array_to_string(reloptions, ', ') || ')') FROM t
-UNION ALL SELECT 2, format('ALTER TABLE "{new}" ADD CONSTRAINT %I %s',
-                           coalesce(renamed, regexp_replace(conname, '^{shard}_', '{table}_')), pg_get_constraintdef(k.oid))
-    FROM k LEFT JOIN i ON indexrelid = conindid
+                 (SELECT 'USING ' || quote_ident(amname) FROM pg_am WHERE oid = relam)) FROM t
+UNION ALL SELECT 2, format('ALTER TABLE "{new}" ADD CONSTRAINT %I %s', name, pg_get_constraintdef(oid)) FROM k
 UNION ALL SELECT 3, format('CREATE %s INDEX %I ON "{new}" %s', CASE WHEN indisunique THEN 'UNIQUE' END, renamed,
                            substring(replace(pg_get_indexdef(indexrelid), 'INDEX ' || quote_ident(relname), '') FROM ' USING .*'))
     FROM i WHERE indexrelid NOT IN (SELECT conindid FROM k)
-UNION ALL SELECT 4, format('COMMENT ON INDEX %I IS %L', renamed, 'drover index ' || original) FROM i WHERE is_long
-UNION ALL SELECT 4, format('ALTER TABLE "{new}" ALTER %I SET STATISTICS %s', attname, attstattarget) FROM a WHERE attstattarget >= 0
+UNION ALL SELECT 4, 'ALTER TABLE "{new}" ' || text FROM ({settings}) s(text)
+UNION ALL SELECT 4, format('ALTER TABLE "{new}" REPLICA IDENTITY USING INDEX %I', renamed) FROM i WHERE indisreplident
+UNION ALL SELECT 4, format('ALTER TABLE "{new}" CLUSTER ON %I', renamed) FROM i WHERE indisclustered
+UNION ALL SELECT 4, format('ALTER INDEX %I SET (', name) || array_to_string(reloptions, ', ') || ')' FROM k
+UNION ALL SELECT 4, format('ALTER INDEX %I ALTER %s SET STATISTICS %s', renamed, attnum, attstattarget)
+    FROM i JOIN pg_attribute ON attrelid = indexrelid AND attstattarget >= 0
+UNION ALL SELECT 4, format('COMMENT ON INDEX %I IS %L', renamed, concat_ws(chr(10), CASE WHEN is_long THEN 'drover index ' || original END, remark))
+    FROM i WHERE is_long OR remark IS NOT NULL
+UNION ALL SELECT 4, format('COMMENT ON CONSTRAINT %I ON "{new}" IS ', name) || quote_literal(obj_description(oid, 'pg_constraint')) FROM k
 UNION ALL SELECT 4, format('COMMENT ON COLUMN "{new}".%I IS ', attname) || quote_literal(col_description(attrelid, attnum)) FROM a
 ORDER BY 1, 2

@@ -31,20 +31,22 @@ flaws(name, effect) AS (
     UNION ALL SELECT coalesce('view:' || view, pg_describe_object(classid, objid, 0)),
                      'it would keep using the old table; drop it, and create it again afterwards'
         FROM users WHERE relkind IS DISTINCT FROM 'v'),
-changes(name, effect, off, back, valid) AS (
+changes(name, effect, off, back, valid, remark) AS (
     SELECT 'foreign-key:' || conname, format('from %s to %s; it is dropped', conrelid::regclass, confrelid::regclass),
            format('ALTER TABLE %s DROP CONSTRAINT IF EXISTS %I', conrelid::regclass, conname),
            format('ALTER TABLE %s ADD CONSTRAINT %I %s %s', conrelid::regclass, conname, pg_get_constraintdef(k.oid),
                   CASE WHEN convalidated AND c.relkind = 'r' THEN 'NOT VALID' END),
-           CASE WHEN convalidated THEN format('ALTER TABLE %s VALIDATE CONSTRAINT %I', conrelid::regclass, conname) END
+           CASE WHEN convalidated THEN format('ALTER TABLE %s VALIDATE CONSTRAINT %I', conrelid::regclass, conname) END,
+           format('CONSTRAINT %I ON %s IS ', conname, conrelid::regclass) || quote_literal(obj_description(k.oid, 'pg_constraint'))
         FROM t JOIN pg_constraint k ON t.oid IN (conrelid, confrelid) AND contype = 'f' AND conparentid = 0
         JOIN pg_class c ON c.oid = conrelid
     UNION ALL SELECT 'trigger:' || tgname, 'it is dropped', format('DROP TRIGGER IF EXISTS %I ON %s', tgname, name),
            pg_get_triggerdef(g.oid), format('ALTER TABLE %s %s TRIGGER %I', name,
-               CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' WHEN 'R' THEN 'ENABLE REPLICA' ELSE 'ENABLE' END, tgname)
+               CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' WHEN 'R' THEN 'ENABLE REPLICA' ELSE 'ENABLE' END, tgname),
+           format('TRIGGER %I ON %s IS ', tgname, name) || quote_literal(obj_description(g.oid, 'pg_trigger'))
         FROM t JOIN pg_trigger g ON tgrelid = t.oid AND NOT tgisinternal AND tgname !~ '^drover_'
     UNION ALL SELECT 'rule:' || rulename, 'it is dropped', format('DROP RULE IF EXISTS %I ON %s', rulename, name),
-           pg_get_ruledef(r.oid), NULL
+           pg_get_ruledef(r.oid), NULL, format('RULE %I ON %s IS ', rulename, name) || quote_literal(obj_description(r.oid, 'pg_rewrite'))
         FROM t JOIN pg_rewrite r ON ev_class = t.oid AND rulename <> '_RETURN'
     UNION ALL SELECT 'publication:' || pubname,
            CASE WHEN r.oid IS NULL THEN 'subscribers get no more rows of it, and will need the tables drover_* and {shard}_dr_*'
@@ -53,12 +55,17 @@ changes(name, effect, off, back, valid) AS (
                'BEGIN ALTER PUBLICATION %I DROP TABLE %s; EXCEPTION WHEN undefined_object THEN END', pubname, name)) END,
            CASE WHEN r.oid IS NOT NULL THEN format('ALTER PUBLICATION %I ADD TABLE %s %s %s', pubname, name,
                (SELECT '(' || string_agg(quote_ident(c), ', ') || ')' FROM jsonb_array_elements_text(to_jsonb(v) -> 'attnames') c
-                WHERE to_jsonb(r) ->> 'prattrs' IS NOT NULL), 'WHERE (' || (to_jsonb(v) ->> 'rowfilter') || ')') END, NULL
+                WHERE to_jsonb(r) ->> 'prattrs' IS NOT NULL), 'WHERE (' || (to_jsonb(v) ->> 'rowfilter') || ')') END, NULL, NULL
         FROM t JOIN pg_publication_tables v ON (schemaname, tablename) = (current_schema(), relname)
         JOIN pg_publication p USING (pubname) LEFT JOIN pg_publication_rel r ON (prpubid, prrelid) = (p.oid, t.oid)),
 limits(name, effect) AS (
     SELECT 'view:' || view, 'it will read through the front, which fetches the rows for its joins and sums'
         FROM users WHERE relkind = 'v' AND pg_has_role(relowner, 'USAGE')
+    UNION SELECT 'tablespace:' || spcname, 'the shards, and the table that undistribute makes, will be in the default tablespace'
+        FROM t JOIN pg_class c ON c.oid = t.oid OR c.oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = t.oid)
+        JOIN pg_tablespace s ON s.oid = c.reltablespace
+    UNION ALL SELECT 'type:' || reloftype::regtype, 'the table will no longer be OF this type' FROM t WHERE reloftype <> 0
+    UNION SELECT 'security-labels', 'they are lost' FROM t JOIN pg_seclabel ON (classoid, objoid) = ('pg_class'::regclass, t.oid)
     UNION ALL SELECT 'unique:' || c.relname, 'it lacks the shard key, so it will hold only within each shard'
         FROM pk JOIN pg_index ON indrelid = conrelid AND indisunique AND indisvalid JOIN pg_class c ON c.oid = indexrelid
         WHERE conkey[1] <> ALL ((indkey::int2[])[0:indnkeyatts - 1])
@@ -66,7 +73,8 @@ limits(name, effect) AS (
         FROM t WHERE relrowsecurity AND NOT row_security_active(oid)
     UNION ALL SELECT 'upserts', 'INSERT ... ON CONFLICT will fail, except for DO NOTHING without a list of columns')
 SELECT json_build_object('name', name, 'effect', effect)::text FROM flaws
-UNION ALL SELECT json_strip_nulls(json_build_object('name', name, 'effect', effect, 'off', off, 'on', back, 'check', valid))::text
+UNION ALL SELECT json_strip_nulls(json_build_object('name', name, 'effect', effect, 'off', off, 'on', back, 'check', valid,
+                                                    'comment', 'COMMENT ON ' || remark))::text
     FROM changes
 UNION ALL SELECT json_build_object('name', limits.name, 'effect', effect, 'off', '')::text FROM limits, t WHERE is_plain
 ORDER BY 1

@@ -9,6 +9,7 @@
 #include <text/store/shard_admin/postgres_attachments.sql.h>
 #include <text/store/shard_admin/postgres_details.sql.h>
 #include <text/store/shard_admin/postgres_grants.sql.h>
+#include <text/store/shard_admin/postgres_settings.sql.h>
 #include <text/store/shard_admin/postgres_table.sql.h>
 
 static const struct {
@@ -42,6 +43,11 @@ static const struct {
         },
 };
 
+const char *admin_with_settings(struct admin_script *x, const char *query)
+{
+    return admin_fill(x, admin_replace(x, query, "{settings}", postgres_settings_sql));
+}
+
 const json_t *admin_grants(struct admin_script *x)
 {
     return admin_query(
@@ -58,7 +64,8 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
             json_array_append_new(all, json_string(admin_closing(&x, id->name, id->name))) != 0) {
             x.rc = dr_fail_nomem(err);
         }
-        if (json_array_extend(all, admin_query(&x, admin_fill(&x, *query))) != 0 && x.rc == DR_OK) {
+        if (json_array_extend(all, admin_query(&x, admin_with_settings(&x, *query))) != 0 &&
+            x.rc == DR_OK) {
             x.rc = dr_fail_nomem(err);
         }
     }
