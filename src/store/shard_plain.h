@@ -23,12 +23,13 @@ bool dr_plain_is_named(const struct dr_shard_id *id);
 
 /* What is attached to the plain table or front, and would not work after a swap:
  * [{"name": "trigger:audit", "effect": text}]. One that can be accepted has "off", which removes it
- * ("": it stays), and may have "on", which brings it back, and "check", which validates it then.
- * With "early" it must be removed before changes are logged. */
+ * ("": it stays), and may have "on", which brings it back, its "comment", and "check", which
+ * validates it then. With "early" it must be removed before changes are logged. */
 DR_MUST enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id,
                                         json_t **out, struct dr_err *err);
 /* Of any table id->name: {"schema", "columns", "key": its first column, "rows": an estimate,
- * "shape": equal for the plain table and its shards}. DR_NOT_FOUND without such a table. */
+ * "shape": equal for the plain table and its shards, "traits": texts for what a swap does not hand
+ * over}. DR_NOT_FOUND without such a table. */
 DR_MUST enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
                                        json_t **out, struct dr_err *err);
 /* DR_REFUSED if the server cannot take part in a swap, or cannot become a front. */
@@ -47,6 +48,12 @@ DR_MUST enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *fr
 /* Removes accepted obstacles or brings them back. Writers wait for id->lock_ms at most. */
 DR_MUST enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                                      const json_t *obstacles, bool is_on, struct dr_err *err);
+/* Whether a rollback takes this obstacle along to the table that gets the name. */
+bool dr_plain_is_carried(const json_t *obstacle);
+/* After a swap was undone, moves such obstacles from the parked table id->name, and removes the
+ * others. On PostgreSQL the swap has done that. */
+DR_MUST enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id,
+                                    struct dr_err *err);
 /* PostgreSQL: gives the indexes of id->name the names that they had before the table was sharded,
  * where those are free. */
 DR_MUST enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id *id,
@@ -63,7 +70,7 @@ struct dr_swap {
     struct dr_store *second; /* another one to the same database */
     struct dr_store *model;  /* the node of the first shard */
     const char *model_name;
-    bool is_to_plain;
+    bool is_to_plain, is_undo;
     bool has_front; /* without one, the name is free while the plain table is parked */
     /* Brings the last changes over while the application waits. */
     enum dr_code (*drain)(void *arg, struct dr_err *err);

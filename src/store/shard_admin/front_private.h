@@ -72,6 +72,9 @@ bool admin_writes_key(const struct admin_script *x, const char *statement, const
                       const char *key);
 const char *admin_own_names(struct admin_script *x, const char *columns); /* dr_shard_own_columns */
 
+/* plain.c: removes the obstacles in the open transaction, and returns the statements that attach
+ * the carried ones again. */
+const json_t *admin_detach_all(struct admin_script *x);
 /* mark.c: what the names of the front's servers begin with. */
 const char *admin_server_prefix(struct admin_script *x);
 /* front_name.c: the same for every password. */

@@ -8,19 +8,22 @@
 #include "store/shard_plain.h"
 
 #include <text/store/shard_admin/mariadb_obstacles.sql.h>
+#include <text/store/shard_admin/mariadb_traits.sql.h>
 #include <text/store/shard_admin/postgres_indexes_named.sql.h>
 #include <text/store/shard_admin/postgres_likeness.sql.h>
 #include <text/store/shard_admin/postgres_obstacles.sql.h>
+#include <text/store/shard_admin/postgres_traits.sql.h>
 
 #define THIS_TABLE " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'"
 #define THIS_CLASS "'\"{shard}\"'::regclass"
 
 static const struct {
-    const char *obstacles, *columns, *key, *rows, *schema, *index_count;
+    const char *obstacles, *traits, *columns, *key, *rows, *schema, *index_count;
 } dialects[ADMIN_DIALECTS] = {
     [ADMIN_MARIADB] =
         {
             .obstacles = mariadb_obstacles_sql,
+            .traits = mariadb_traits_sql,
             .columns = "SELECT GROUP_CONCAT(COLUMN_NAME, ' ', COLUMN_TYPE, IFNULL(CONCAT(' COLLATE "
                        "', COLLATION_NAME), '') ORDER BY ORDINAL_POSITION SEPARATOR ', ') FROM "
                        "information_schema.COLUMNS" THIS_TABLE,
@@ -34,6 +37,7 @@ static const struct {
     [ADMIN_POSTGRES] =
         {
             .obstacles = postgres_obstacles_sql,
+            .traits = postgres_traits_sql,
             /* Whether a type is named with its schema depends on the search path. */
             .columns =
                 "SELECT string_agg(format('%I %s', attname, regexp_replace(format_type(atttypid, "
@@ -69,23 +73,28 @@ static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **ou
     return admin_end(x);
 }
 
+static json_t *find_obstacles(struct admin_script *x)
+{
+    json_t *all = admin_keep(x, json_array());
+    const char *query = admin_replace(x, dialects[x->dialect].obstacles, "{is_front}",
+                                      admin_is_stamped(x) ? "TRUE" : "FALSE");
+    const json_t *rows = admin_query(x, admin_fill(x, query));
+    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(rows); i++) {
+        json_t *one = NULL;
+        x->rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
+                              x->err);
+        if (x->rc == DR_OK && json_array_append_new(all, one) != 0) {
+            x->rc = dr_fail_nomem(x->err);
+        }
+    }
+    return all;
+}
+
 enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                 struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    json_t *all = admin_keep(&x, json_array());
-    const char *query = admin_replace(&x, dialects[x.dialect].obstacles, "{is_front}",
-                                      admin_is_stamped(&x) ? "TRUE" : "FALSE");
-    const json_t *rows = admin_query(&x, admin_fill(&x, query));
-    for (size_t i = 0; x.rc == DR_OK && i < json_array_size(rows); i++) {
-        json_t *one = NULL;
-        x.rc =
-            dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one, err);
-        if (x.rc == DR_OK && json_array_append_new(all, one) != 0) {
-            x.rc = dr_fail_nomem(err);
-        }
-    }
-    return end_with(&x, all, out);
+    return end_with(&x, find_obstacles(&x), out);
 }
 
 enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
@@ -101,8 +110,9 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
     json_int_t rows = strtoll(ask(&x, dialects[x.dialect].rows), NULL, 10);
     const char *schema = ask(&x, dialects[x.dialect].schema);
     json_t *facts =
-        json_pack("{s:s,s:s,s:s,s:I,s:[s,s]}", "schema", schema, "columns", columns, "key", key,
-                  "rows", rows, "shape", columns, ask(&x, dialects[x.dialect].index_count));
+        json_pack("{s:s,s:s,s:s,s:I,s:[s,s],s:O?}", "schema", schema, "columns", columns, "key",
+                  key, "rows", rows, "shape", columns, ask(&x, dialects[x.dialect].index_count),
+                  "traits", admin_query(&x, admin_with_settings(&x, dialects[x.dialect].traits)));
     return end_with(&x, admin_keep(&x, facts), out);
 }
 
@@ -264,6 +274,30 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
 
 /* --- obstacles that were accepted --- */
 
+static const char *text_of(const json_t *obstacle, const char *key)
+{
+    const char *text = json_string_value(json_object_get(obstacle, key));
+    return text == NULL ? "" : text;
+}
+
+bool dr_plain_is_carried(const json_t *obstacle)
+{
+    const char *name = text_of(obstacle, "name");
+    return strstr(name, "trigger:") == name || strstr(name, "rule:") == name;
+}
+
+/* Whether a rollback has brought a newer trigger or rule of this name along. */
+static bool is_superseded(const json_t *obstacle, const json_t *present)
+{
+    for (size_t i = 0; dr_plain_is_carried(obstacle) && i < json_array_size(present); i++) {
+        const json_t *other = json_array_get(present, i);
+        if (strcmp(text_of(other, "name"), text_of(obstacle, "name")) == 0) {
+            return strcmp(text_of(other, "on"), text_of(obstacle, "on")) != 0;
+        }
+    }
+    return false;
+}
+
 static void run_briefly(struct admin_script *x, const json_t *obstacle, const char *key)
 {
     const char *statement = json_string_value(json_object_get(obstacle, key));
@@ -302,8 +336,12 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                              const json_t *obstacles, bool is_on, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
+    const json_t *present = is_on ? find_obstacles(&x) : NULL;
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
+        if (is_superseded(one, present)) {
+            continue;
+        }
         admin_exec(&x, "BEGIN");
         run_briefly(&x, one, "off");
         if (is_on) {
@@ -313,6 +351,56 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
         admin_exec(&x, "COMMIT");
         if (is_on && x.rc == DR_OK) {
             validate(&x, one);
+        }
+    }
+    return admin_end(&x);
+}
+
+/* --- what was attached during the hold --- */
+
+const json_t *admin_detach_all(struct admin_script *x)
+{
+    static const char *const keys[] = {"on", "check", "comment"};
+    const json_t *all = find_obstacles(x);
+    json_t *back = admin_keep(x, json_array());
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *one = json_array_get(all, i);
+        run_briefly(x, one, "off");
+        for (size_t k = 0; dr_plain_is_carried(one) && k < sizeof keys / sizeof *keys; k++) {
+            json_t *statement = json_object_get(one, keys[k]);
+            if (statement != NULL && json_array_append(back, statement) != 0) {
+                x->rc = dr_fail_nomem(x->err);
+            }
+        }
+    }
+    return back;
+}
+
+/* A trigger's name is unique in its database, so the old one goes first. The server finishes a
+ * block whose client has died. */
+static void move_trigger(struct admin_script *x, const json_t *trigger)
+{
+    const char *run =
+        admin_format(x, "SET STATEMENT lock_wait_timeout = %u, sql_mode = %s FOR EXECUTE IMMEDIATE",
+                     (x->id->lock_ms + 999) / 1000, admin_literal(x, text_of(trigger, "sql_mode")));
+    const char *parked = admin_literal(x, text_of(trigger, "on"));
+    const char *moved = admin_replace(x, parked, admin_fill(x, " ON `{shard}` FOR"),
+                                      admin_format(x, " ON `%s` FOR", x->id->table));
+    admin_run(x,
+              "BEGIN NOT ATOMIC %s %s; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN %s %s; "
+              "RESIGNAL; END; %s %s; END; END",
+              run, admin_literal(x, text_of(trigger, "off")), run, parked, run, moved);
+}
+
+enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    const json_t *all = x.dialect == ADMIN_MARIADB ? find_obstacles(&x) : NULL;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        if (dr_plain_is_carried(json_array_get(all, i))) {
+            move_trigger(&x, json_array_get(all, i));
+        } else {
+            run_briefly(&x, json_array_get(all, i), "off");
         }
     }
     return admin_end(&x);

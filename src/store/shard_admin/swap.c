@@ -228,6 +228,7 @@ static void swap_postgres(struct exchange *e)
     } else {
         drain(e);
     }
+    const json_t *carried = e->swap->has_front && e->swap->is_undo ? admin_detach_all(x) : NULL;
     if (e->swap->has_front) {
         const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
         query = admin_replace(x, query, "{close}",
@@ -243,6 +244,7 @@ static void swap_postgres(struct exchange *e)
         admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
     admin_exec_all(x, handover);
+    admin_exec_all(x, carried);
     if (e->swap->has_front) {
         admin_exec(x, admin_closing(x, e->leaving, x->id->table));
     }

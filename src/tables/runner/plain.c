@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "engine/queue/queue.h"
 #include "store/shard_plain.h"
 #include "tables/runner/fleet_private.h"
 
@@ -16,7 +17,7 @@ struct task {
     const char *node;
     json_t *record;
     struct dr_shard_id id; /* of the application's name */
-    char parked[DR_LAYOUT_NAME_BYTES];
+    char parked[DR_LAYOUT_NAME_BYTES], spare[DR_LAYOUT_NAME_BYTES];
     bool has_front;
 };
 
@@ -186,12 +187,55 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code note_loss(const struct task *t, const char *what, struct dr_err *err)
+{
+    char text[DR_REASON_BYTES];
+    (void)snprintf(text, sizeof text, "%s does not keep %s, which was added after the last switch",
+                   t->id.table, what);
+    return t->f->queue == NULL ? DR_OK
+                               : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_PLAIN, text, err);
+}
+
+/* Lists in the operation's report what only the table in use has. */
+static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
+{
+    const struct task *t = p->task;
+    const struct dr_swap *w = &p->swap;
+    const struct dr_shard_id next = named(t, w->is_to_plain ? t->parked : p->model_name);
+    json_t *leaving = NULL;
+    json_t *coming = NULL;
+    json_t *obstacles = NULL;
+    enum dr_code rc = dr_plain_describe(w->store, &t->id, &leaving, err);
+    if (rc != DR_OK ||
+        (rc = dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err)) !=
+            DR_OK ||
+        (rc = dr_plain_obstacles(w->store, &t->id, &obstacles, err)) != DR_OK) {
+        goto out;
+    }
+    const json_t *traits = json_object_get(leaving, "traits");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(traits); i++) {
+        const char *trait = json_string_value(json_array_get(traits, i));
+        rc = dr_record_lists(coming, "traits", trait) ? DR_OK : note_loss(t, trait, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(obstacles); i++) {
+        const json_t *one = json_array_get(obstacles, i);
+        const json_t *off = json_object_get(one, "off");
+        if ((off == NULL || json_string_length(off) > 0) &&
+            !(t->has_front && dr_plain_is_carried(one))) {
+            rc = note_loss(t, dr_record_text(one, "name"), err);
+        }
+    }
+out:
+    json_decref(leaving);
+    json_decref(coming);
+    json_decref(obstacles);
+    return rc;
+}
+
 /* A node may have failed over since the front was parked. */
 static enum dr_code renew_front(const struct task *t, struct dr_err *err)
 {
-    char name[DR_LAYOUT_NAME_BYTES];
-    (void)snprintf(name, sizeof name, "%s" DR_FRONT_SPARE, t->id.table);
-    const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, name)};
+    const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, t->spare)};
     return fleet_front(t->f, &c, t->node, err);
 }
 
@@ -213,8 +257,11 @@ static enum dr_code pass(struct passage *p, struct dr_err *err)
     if (rc == DR_OK) {
         rc = open_passage(p, err);
     }
-    if (rc == DR_OK && !dr_record_flag(t->c->entry, "undo")) {
+    if (rc == DR_OK && !p->swap.is_undo) {
         rc = check_unchanged(p, err);
+    }
+    if (rc == DR_OK && (p->swap.is_to_plain ? t->has_front : p->swap.is_undo)) {
+        rc = note_losses(p, err);
     }
     if (rc == DR_OK) {
         rc = dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, NULL, err);
@@ -261,6 +308,7 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
     struct passage p = {.task = t,
                         .swap = {.id = t->id,
                                  .is_to_plain = is_to_plain,
+                                 .is_undo = dr_record_flag(t->c->entry, "undo"),
                                  .has_front = t->has_front,
                                  .drain = drain},
                         .shards = shards,
@@ -275,6 +323,11 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
         plain == NULL ? dr_fail_nomem(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
     if (rc == DR_OK && is_plain != is_to_plain) {
         rc = pass(&p, err);
+    }
+    if (rc == DR_OK && p.swap.is_undo && t->has_front &&
+        (rc = open_node(t, t->node, &s, err)) == DR_OK) {
+        const struct dr_shard_id left = named(t, is_to_plain ? t->spare : t->parked);
+        rc = dr_plain_carry(s, &left, err);
     }
     if (rc != DR_OK) { /* whichever node it was; this also ends its locks */
         table_close_nodes(t->f);
@@ -333,6 +386,7 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
     t.id.name = t.id.table;
     t.id.lock_ms = (uint32_t)c->fence_ms / DR_SWAP_LOCK_SHARE;
     (void)snprintf(t.parked, sizeof t.parked, "%s" DR_PARKED_PLAIN, t.id.table);
+    (void)snprintf(t.spare, sizeof t.spare, "%s" DR_FRONT_SPARE, t.id.table);
     enum dr_code rc = fleet_read_record(f, t.id.table, &t.record, err);
     if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
