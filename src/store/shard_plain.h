@@ -59,6 +59,19 @@ DR_MUST enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id
 DR_MUST enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id *id,
                                            struct dr_err *err);
 
+/* --- shard_admin/replication.c --- */
+
+struct dr_replication_risk {
+    bool is_known;      /* there is such a replica, as opposed to one that may come */
+    const char *effect; /* static; NULL: no risk */
+};
+
+/* What new tables or a new front would do to this server's replication. With `has_table`, the front
+ * replaces a table that is in use. */
+DR_MUST enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_front,
+                                               bool has_table, struct dr_replication_risk *out,
+                                               struct dr_err *err);
+
 /* --- shard_admin/swap.c --- */
 
 /* A try to get a lock keeps writers waiting for this part of the time that a switch may take. */

@@ -18,6 +18,8 @@ flaws(name, effect) AS (
         WHERE is_plain AND relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE t.oid IN (inhrelid, inhparent))
     UNION ALL SELECT 'primary-key', 'rows are placed by their primary key; add one' FROM t
         WHERE is_plain AND NOT EXISTS (SELECT FROM pk)
+    UNION ALL SELECT 'subscription:' || subname, 'it cannot write to a front; take the table out of its publication, and refresh it'
+        FROM t JOIN pg_subscription_rel ON srrelid = t.oid JOIN pg_subscription s ON s.oid = srsubid
     UNION ALL SELECT 'owner', format('connect as %s or as a superuser', relowner::regrole) FROM t
         WHERE NOT pg_has_role(relowner, 'USAGE')
     UNION ALL SELECT 'row-security', 'its policies hide rows from this account; use one with BYPASSRLS' FROM t

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "store/shard_plain.h"
 #include "tables/runner/fleet_private.h"
 
 struct front_survey {
@@ -90,6 +91,36 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
     return rc;
 }
 
+static enum dr_code check_replication(struct front_survey *v, const json_t *node,
+                                      struct dr_err *err)
+{
+    const char *kind = dr_record_text(v->request, "kind");
+    const char *name = dr_record_text(node, "name");
+    const bool is_front = dr_record_flag(node, "is_front");
+    const bool is_new = dr_record_flag(node, "is_new");
+    struct dr_replication_risk risk = {0};
+    struct dr_store *s = NULL;
+    if (!dr_record_flag(node, "is_alive") ||
+        !(is_new || (is_front && strcmp(kind, "table.undistribute") == 0))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_front_replication_risk(s, is_front && is_new, strcmp(kind, "table.distribute") == 0,
+                                       &risk, err);
+    }
+    dr_store_close(s);
+    if (rc != DR_OK || risk.effect == NULL) {
+        return rc;
+    }
+    if (risk.is_known && !dr_record_lists(v->request, "accept", "replicas")) {
+        return dr_fail(err, DR_REFUSED, "%s: %s. If replication is safe, add --accept replicas",
+                       name, risk.effect);
+    }
+    dr_json_push(&v->warnings, json_sprintf("%s: %s", name, risk.effect));
+    return DR_OK;
+}
+
 enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err)
 {
     const char *engine = dr_record_text(survey, "engine");
@@ -116,6 +147,9 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
                                                v.id.table));
     }
     enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(v.nodes); i++) {
+        rc = check_replication(&v, json_array_get(v.nodes, i), err);
+    }
     for (int turn = 0; turn < 2; turn++) { /* a shard's refusal is the clearer one */
         for (size_t i = 0; rc == DR_OK && i < json_array_size(v.nodes); i++) {
             const json_t *node = json_array_get(v.nodes, i);
