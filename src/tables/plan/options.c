@@ -44,6 +44,8 @@ static const struct dr_option rebalance_options[] = {
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
+    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it",
+     DR_OPT_TEXT, .key = "accept", .is_many = true},
     {"hold", "AGE", "keep the old copies this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},

@@ -389,7 +389,10 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     read_switch_times(jr, r);
     enum dr_code rc =
         read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
-    return rc == DR_OK ? read_remove(jr, r, err) : rc;
+    if (rc != DR_OK || (rc = read_accepted(jr, r, err)) != DR_OK) {
+        return rc;
+    }
+    return read_remove(jr, r, err);
 }
 
 static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
