@@ -379,6 +379,20 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+static void say_losses(struct dr_cli *c, const struct dr_op *op)
+{
+    bool has_loss = false;
+    json_t *notes = json_array();
+    struct dr_err ignored = {0};
+    if (dr_queue_has_note(c->queue, op->id, DR_NOTE_LOSS, &has_loss, &ignored) == DR_OK &&
+        has_loss && dr_queue_notes(c->queue, op->id, notes, &ignored) == DR_OK) {
+        for (size_t i = 0; i < json_array_size(notes); i++) {
+            dr_cli_say(c, "%s", json_string_value(json_array_get(notes, i)));
+        }
+    }
+    json_decref(notes);
+}
+
 static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 {
     struct dr_str advice = {0};
@@ -411,6 +425,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                dr_human_count(op->items_done, done, sizeof done), dr_kinds_words(op->kind)->items,
                dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts),
                dr_human_ms(upto > from ? (uint64_t)(upto - from) : 0, took, sizeof took));
+    say_losses(c, op);
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);
         return;

@@ -10,6 +10,7 @@ import time
 import traceback
 
 import table_distribute_apps as apps
+import table_distribute_around as around
 from table_distribute_site import PATIENT, Site, Writer, check_writers, start_server
 from table_lib import NOT_FOUND, REFUSED, ROLLED_BACK
 from table_moves import must
@@ -302,10 +303,11 @@ def a_purge_is_rolled_back_into_what_the_table_is_then(site):
 
 SHORT = (a_purge_is_rolled_back_into_what_the_table_is_then,
          there_and_back_under_writers, obstacles_are_accepted_by_name, what_cannot_work_is_refused,
-         a_table_in_a_schema_keeps_its_shape)
+         a_table_in_a_schema_keeps_its_shape, *around.SHORT)
 LONG = (kills_at_every_point, an_open_transaction_delays_the_switch, rehearsals_change_nothing,
         a_migration_during_the_copy_stops_it, a_duplicate_is_not_lost_on_the_way_back, a_created_table_is_gathered,
-        a_table_without_a_front_is_gathered, apps.a_benchmark_keeps_its_balances, apps.django_keeps_working)
+        a_table_without_a_front_is_gathered, apps.a_benchmark_keeps_its_balances, apps.django_keeps_working,
+        *around.LONG)
 
 
 def run_case(case, server, top):
@@ -331,7 +333,8 @@ def main():
             server = start_server(kind, top)
             try:
                 results += [run_case(case, server, top) for case in SHORT + LONG * IS_LONG
-                            if any(word in case.__name__ for word in CHOSEN[1:] or [""])]
+                            if kind in getattr(case, "kinds", (kind,))
+                            and any(word in case.__name__ for word in CHOSEN[1:] or [""])]
             finally:
                 server.stop()
     print(", ".join(f"{results.count(word)} {word}" for word in ("passed", "failed", "skipped")))

@@ -530,6 +530,7 @@ DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t 
 enum dr_note_code {
     DR_NOTE_PLAIN,
     DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */
+    DR_NOTE_LOSS,           /* something was not kept; shown when the command ends */
 };
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
 DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,

@@ -19,7 +19,8 @@ BEGIN
             PERFORM set_config('role', me, true);
         EXCEPTION WHEN OTHERS THEN
             IF SQLSTATE <> '42501' OR current_setting('is_superuser')::boolean THEN
-                RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('the role %s could not use the front: %s', who, SQLERRM);
+                RAISE USING ERRCODE = replace(SQLSTATE, '2F003', '42501'),
+                            MESSAGE = format('the role %s could not use the front: %s', who, SQLERRM);
             END IF;
         END;
     END LOOP;

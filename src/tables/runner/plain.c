@@ -190,10 +190,10 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
 static enum dr_code note_loss(const struct task *t, const char *what, struct dr_err *err)
 {
     char text[DR_REASON_BYTES];
-    (void)snprintf(text, sizeof text, "%s does not keep %s, which was added after the last switch",
+    (void)snprintf(text, sizeof text, "%s does not keep %s; add it again if you need it",
                    t->id.table, what);
     return t->f->queue == NULL ? DR_OK
-                               : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_PLAIN, text, err);
+                               : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_LOSS, text, err);
 }
 
 /* Lists in the operation's report what only the table in use has. */

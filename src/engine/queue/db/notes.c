@@ -6,6 +6,7 @@
 static const char *const code_names[] = {
     [DR_NOTE_PLAIN] = "",
     [DR_NOTE_KEYS_REWRITTEN] = "keys_rewritten",
+    [DR_NOTE_LOSS] = "loss",
 };
 
 struct note_work {

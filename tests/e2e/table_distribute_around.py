@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of table_distribute.py for what surrounds a table: privileges, replication, comments and options."""
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+
+from table_apps import admin_url
+from table_distribute_site import PATIENT
+from table_lib import REFUSED
+from table_moves import must
+from table_steps import YES, kill_at
+from shard_nodes import Server
+
+ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
+RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
+LONG_NAME = "long_" * 12
+ORNATE = {
+    "postgres": f"""
+        CREATE TABLE items (id INT GENERATED ALWAYS AS IDENTITY PRIMARY KEY WITH (fillfactor = 70, deduplicate_items = off),
+            n SERIAL, v INT CONSTRAINT positive CHECK (v > 0), body TEXT COMPRESSION pglz)
+            WITH (fillfactor = 80, autovacuum_enabled = off, toast.autovacuum_enabled = off);
+        INSERT INTO items (v) VALUES (1), (2); CREATE INDEX {LONG_NAME} ON items ((v + 1));
+        ALTER INDEX {LONG_NAME} ALTER 1 SET STATISTICS 50; CREATE STATISTICS pair ON n, v FROM items;
+        ALTER TABLE items REPLICA IDENTITY FULL, CLUSTER ON items_pkey, ALTER body SET STORAGE EXTERNAL,
+            ALTER v SET (n_distinct = -0.5), ALTER v SET STATISTICS 7;
+        CREATE POLICY few ON items USING (id < 2); COMMENT ON POLICY few ON items IS 'a';
+        COMMENT ON INDEX {LONG_NAME} IS 'it''s\nlong?'; COMMENT ON INDEX items_pkey IS 'b'; COMMENT ON TABLE items IS 'c';
+        COMMENT ON CONSTRAINT positive ON items IS 'd'; COMMENT ON CONSTRAINT items_pkey ON items IS 'e';
+        COMMENT ON STATISTICS pair IS 'f'; COMMENT ON SEQUENCE items_id_seq IS 'g'; REVOKE TRUNCATE ON items FROM postgres;
+        GRANT INSERT ON items TO pg_monitor; GRANT SELECT, UPDATE (v) ON items TO drover WITH GRANT OPTION;
+        GRANT USAGE ON items_n_seq, items_id_seq TO drover; SET ROLE drover; GRANT SELECT ON items TO PUBLIC; RESET ROLE;
+        ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO pg_signal_backend;
+        ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO pg_signal_backend""",
+    "mariadb": """
+        CREATE TABLE items (id INT PRIMARY KEY, v INT COMMENT 'a', KEY by_v (v DESC) COMMENT 'b', CONSTRAINT positive CHECK (v > 0))
+            ROW_FORMAT = COMPACT STATS_PERSISTENT = 1 COMMENT 'c'
+            PARTITION BY RANGE (id) (PARTITION low VALUES LESS THAN (2), PARTITION rest VALUES LESS THAN MAXVALUE);
+        INSERT INTO items VALUES (1, 1), (2, 2)"""}
+# What the application may do with tables and privileged functions other than its own.
+OPEN = """SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p', 'f')
+          AND relname <> 'items' AND has_table_privilege('drover', oid, 'INSERT, UPDATE, DELETE, TRUNCATE' ||
+              CASE WHEN relname IN ('drover_owners', 'drover_changes') THEN '' ELSE ', SELECT' END)
+          UNION SELECT proname FROM pg_proc WHERE prosecdef AND has_function_privilege('drover', oid, 'EXECUTE')"""
+
+
+def only_postgres(case):
+    case.kinds = ("postgres",)
+    return case
+
+
+def dump(site):
+    if site.kind == "mariadb":
+        return site.ask("SHOW CREATE TABLE items")[0][1].splitlines()
+    text = subprocess.check_output(["pg_dump", "--schema-only", "-T", "drover_*", site.url("shop")], text=True)
+    return [line for line in text.splitlines() if line and not re.search(r"^--|^\\|postgres_fdw", line)]
+
+
+def bring_front_up(site):
+    front = next(node["name"] for node in site.drover.tables()["items"]["nodes"] if node.get("front"))
+    site.drover.must("table", "node", "up", front, *YES)
+
+
+def the_dump_is_the_same_afterwards(site):
+    """Meanwhile a migration replaces the front's comment."""
+    site.ask(ORNATE[site.kind])
+    before = dump(site)
+    if site.kind == "mariadb":
+        site.drover.must(*site.distribute("items"), wanted=REFUSED, says="--accept partitions")
+    site.drover.must(*site.distribute("items", "partitions"))
+    erase = "COMMENT ON TABLE items IS 'c'" if site.kind == "postgres" else "ALTER TABLE items COMMENT = ''"
+    for job in (RESHARD, site.undistribute("items")):
+        site.ask(erase)
+        site.drover.must(*job)
+    must(dump(site) == before, f"differences: {set(dump(site)) ^ set(before)}")
+    must("does not keep" not in site.drover.run("report", 3)[1], "the report lists a loss")
+
+
+@only_postgres
+def default_privileges_open_nothing(site):
+    def check_closed():
+        for database in ("shop", "n1"):
+            must(not site.ask(OPEN, database=database), f"open in {database}: {site.ask(OPEN, database=database)}")
+
+    for database in ("shop", "n1", "n2"):
+        site.ask("ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO drover", database=database)
+    site.ask(*ITEMS, "ALTER TABLE items ENABLE ROW LEVEL SECURITY", "REVOKE DELETE ON items FROM drover")
+    op = kill_at(site, "fleet.plain.swap", *site.distribute("items", "row-security", nodes=("shop", "n1")))
+    check_closed()
+    kill_at(site, "fleet.plain.swap.done", "run", op, *YES)
+    check_closed()
+    site.drover.must("run", op, *YES)
+    site.drover.must(*RESHARD)
+    check_closed()
+    site.drover.must("table", "rebalance", "items", "--front", "second=" + site.url("n2"), *YES)
+    must(site.ask("SELECT has_table_privilege('drover', 'items', 'DELETE')", database="n2") == [("f",)], "it is open")
+    site.ask("GRANT ALL ON ALL TABLES IN SCHEMA public TO drover", "DROP TRIGGER drover_key ON items")
+    must("bypass" in site.drover.run("health")[1], "health is silent")
+    bring_front_up(site)
+    check_closed()
+
+
+@only_postgres
+def every_role_can_use_the_front(site):
+    rules = pathlib.Path(site.ask("SHOW hba_file")[0][0])
+    before = rules.read_text()
+    rules.write_text("host n1 all 127.0.0.1/32 trust\n" + before)
+    try:
+        site.ask("SELECT pg_reload_conf()", *ITEMS, "GRANT SELECT ON items TO drover")
+        op = kill_at(site, "fleet.plain.swap", *site.distribute("items", nodes=("n1",)))
+        server = site.ask("SELECT srvname FROM pg_foreign_server")[0][0]
+        site.ask(f"CREATE USER MAPPING FOR drover SERVER {server}")
+        code, out = site.drover.run("run", op, *YES)
+        must(code != 0 and "role drover" in out and not site.is_front("items"), out)
+        site.drover.must(*site.distribute("items"))
+        must(len(site.ask("TABLE items", is_admin=False)) == 3, "rows are missing")
+    finally:
+        rules.write_text(before)
+        site.ask("SELECT pg_reload_conf()")
+
+
+def a_rollback_keeps_or_lists_what_was_added(site):
+    def add_trigger(name, mark):
+        action = f"EXECUTE FUNCTION note({mark})" if site.kind == "postgres" else f"INSERT INTO audit VALUES ('{mark}')"
+        site.ask(f"CREATE TRIGGER {name} AFTER INSERT ON items FOR EACH ROW {action}")
+
+    def marks_of_insert(key):
+        return site.ask("DELETE FROM audit", f"INSERT INTO items VALUES ({key}, 1)", "SELECT * FROM audit ORDER BY 1")
+
+    site.ask(*ITEMS, "CREATE TABLE audit (mark TEXT)")
+    if site.kind == "postgres":
+        site.ask("CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS "
+                 "'BEGIN INSERT INTO audit VALUES (TG_ARGV[0]); RETURN NULL; END'")
+    add_trigger("one", 0)
+    op = kill_at(site, "fleet.plain.swap.done", *site.distribute("items", "trigger:one", hold="1h"))
+    add_trigger("one", 1), add_trigger("two", 2)
+    site.ask("GRANT SELECT ON items TO drover", "INSERT INTO items VALUES (4, 4)")
+    site.drover.must("rollback", op, *YES)
+    must(len(site.ask("SELECT * FROM audit")) == 2, "a trigger fired on the way back")
+    must(marks_of_insert(5) == [("1",), ("2",)] and site.ask("SELECT 1 FROM items", is_admin=False), "not kept")
+
+    site.drover.must(*site.distribute("items", "trigger:one", "trigger:two"))
+    op = kill_at(site, "fleet.plain.swap.done", *site.undistribute("items", "1h"))
+    add_trigger("three", 3)
+    site.ask("CREATE INDEX later ON items (v)",
+             "CREATE TABLE child (id INT, CONSTRAINT of_item FOREIGN KEY (id) REFERENCES items (id))")
+    code, out = site.drover.run("rollback", op, "--yes")
+    must(code == 0 and "foreign-key:of_item" in out and "the index" in out, out)
+    must(marks_of_insert(6) == [("3",)], "the front lacks the trigger")
+
+
+def a_switch_gets_more_time(site):
+    site.ask(*ITEMS)
+    op = kill_at(site, "fleet.plain.swap", *site.distribute("items"))
+    site.drover.must("tune", op, "--fence-ms", 44)
+    with contextlib.closing(site.server.connect("shop", True)) as link:
+        link.query("BEGIN")
+        link.query("UPDATE items SET v = 9")
+        run = site.drover.start("run", op, *YES)
+        site.until(lambda: site.drover.has_step_error(op, "BUSY", "11 ms"), 60, pause=0.2)
+        site.drover.must("tune", op, "--fence-ms", "20s")
+    must(site.drover.finish(run)[0] == 0 and site.is_front("items"), "it did not go on")
+
+
+@contextlib.contextmanager
+def replicating_server(site):
+    """Yields the URL of a server whose table `items` is replicated to the site's database "shop"."""
+    is_postgres = site.kind == "postgres"
+    os.chmod(site.dir, 0o755)
+    source = Server(site.kind, os.path.join(site.dir, "source"), ("shop",),
+                    *(("-c", "wal_level=logical") if is_postgres else ("--log-bin=bin", "--server-id=7")))
+    try:
+        site.ask(ITEMS[0])
+        with contextlib.closing(source.connect("shop", True)) as link:
+            link.query(ITEMS[0])
+            if is_postgres:
+                link.query("CREATE PUBLICATION news FOR ALL TABLES")
+                site.ask(f"CREATE SUBSCRIPTION news CONNECTION '{admin_url(source, 'shop')}' PUBLICATION news")
+            else:
+                file, position = link.query("SHOW MASTER STATUS")[0][:2]
+                site.ask(f"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {source.port}, MASTER_USER = 'root', "
+                         f"MASTER_PASSWORD = '{source.password}', MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {position}",
+                         "START SLAVE")
+            link.query(ITEMS[1])
+        site.until(lambda: site.ask("SELECT 1 FROM items"))
+        yield admin_url(source, "shop")
+    finally:
+        site.ask(*(["DROP SUBSCRIPTION IF EXISTS news"] if is_postgres else ["STOP SLAVE", "RESET SLAVE ALL"]))
+        source.stop()
+
+
+def replication_is_not_broken(site):
+    create = ("table", "create", "more", "--columns", "id INT PRIMARY KEY", "--shards", 1, "--rf", 1, *site.nodes(), *YES)
+    with replicating_server(site) as source:
+        if site.kind == "mariadb":
+            site.ask("STOP SLAVE")
+        site.drover.must(*site.distribute("items"), wanted=REFUSED,
+                         says="subscription:news" if site.kind == "postgres" else "--accept replicas")
+        distribute = [source if word == site.url("shop") else word for word in site.distribute("items")]
+        for job in (distribute, (*create, "--front", source)):
+            site.drover.must(*job, wanted=REFUSED, says="--accept replicas")
+        site.drover.must(*create, "--front", site.url("shop"))
+        rebalance = ("table", "rebalance", "more", "--front", source, "--dry-run")
+        site.drover.must(*rebalance, wanted=REFUSED, says="--accept replicas")
+        site.drover.must(*rebalance, "--accept", "replicas")
+
+
+SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing)
+LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
+        replication_is_not_broken)
