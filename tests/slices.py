@@ -42,7 +42,7 @@ SLICES = {
     "stores": ("long e2e test_(mongodb|redis|qdrant)", "long forms: MongoDB, Redis and Qdrant"),
     "distribute": ("long e2e test_table_distribute", "long form: sharding a table in use"),
     "reshard": ("long e2e test_table_(reshard|purge)", "long forms: resharding, and purges of sharded tables"),
-    "fronts": ("long e2e test_table_life", "long form: fronts and nodes that die"),
+    "fronts": ("long e2e test_table_(life|judge)", "long form: fronts and nodes that die"),
     "tables": ("long e2e test_table", "long forms: the other changes of sharded tables"),
     "peers": ("long e2e test_(cluster|peers|catalog|points)", "long forms: collections and their peers"),
     "daemons": ("long e2e test_(daemons|shared_state|kubernetes|remote|serve)", "long forms: several daemons"),

@@ -106,8 +106,8 @@ WITH_LONG_FORM = {"test_ages_sql", "test_approvals", "test_archive_outcomes", "t
                   "test_sql_move", "test_sql_night", "test_sql_partitions", "test_sql_proxy", "test_sql_rollback",
                   "test_sql_selection", "test_sql_servers", "test_subject_django", "test_subject_shop",
                   "test_subject_sql", "test_table",
-                  "test_table_distribute", "test_table_life", "test_table_manticore", "test_table_purge",
-                  "test_table_reshard", "test_tokenserver", "test_week"}
+                  "test_table_distribute", "test_table_judge", "test_table_life", "test_table_manticore",
+                  "test_table_purge", "test_table_reshard", "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()

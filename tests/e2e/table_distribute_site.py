@@ -21,11 +21,11 @@ IS_FRONT = {"postgres": "SELECT 1 FROM pg_class WHERE oid = '{}'::regclass AND r
             "mariadb": "SELECT 1 FROM information_schema.TABLES WHERE ENGINE = 'SPIDER' AND TABLE_NAME = '{}'"}
 
 
-def start_server(kind, top):
+def start_server(kind, top, *more):
     os.chmod(top, 0o755)
     options = (*SPIDER, "--spider-same-server-link=1") if kind == "mariadb" else (
         "-c", "deadlock_timeout=1s", "-c", "max_connections=200")
-    return Server(kind, os.path.join(top, kind), (), *options)
+    return Server(kind, os.path.join(top, kind), (), *options, *more)
 
 
 class Site:
