@@ -61,6 +61,23 @@ enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const c
     return is_short ? dr_fail_nomem(err) : dr_cli_confirm(c, what, target, err);
 }
 
+/* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
+static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, struct dr_err *err)
+{
+    bool is_open = false;
+    for (size_t i = 0; will_ask(c) && i < json_array_size(scope); i++) {
+        const json_t *line = json_array_get(scope, i);
+        if (json_object_get(line, "accept") != NULL) {
+            (void)fprintf(stderr, "  %s\n", json_string_value(json_object_get(line, "text")));
+            is_open = true;
+        }
+    }
+    return is_open ? dr_fail(err, DR_REFUSED,
+                             "check that the application can live with each of these, and add the "
+                             "options to the job; nothing was done")
+                   : DR_OK;
+}
+
 /* For a plan that was stored without a scope. */
 static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                         struct dr_err *err)
@@ -129,6 +146,9 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     char what[WHAT_BYTES];
     const char *target = dr_request_target(p->request);
     c->place = DR_AT_NOTHING;
+    if (check_accepted(c, dr_plan_scope(p->plan), err) != DR_OK) {
+        return DR_REFUSED;
+    }
     const bool shows_plan = will_ask(c) && !c->is_quiet;
     if (shows_plan) {
         struct dr_str out;
@@ -164,6 +184,9 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     }
     describe(op, op->target, what, sizeof what);
     enum dr_code rc = read_scope(c, op, &scope, err);
+    if (rc == DR_OK) {
+        rc = check_accepted(c, scope, err);
+    }
     if (rc == DR_OK) {
         rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
     }

@@ -112,7 +112,7 @@ void dr_front_unlock(struct dr_store *s);
  *   shards     those that a PostgreSQL front has as partitions
  *   flaws      why a front cannot carry the table
  *   loose      unique indexes without the shard key
- *   cautions   what works differently through a front
+ *   settings   what the server of a front lacks
  *   outdated   what is wrong with a front that an earlier release made */
 DR_MUST enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
                                        struct dr_err *err);
@@ -136,5 +136,12 @@ DR_MUST enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_fro
 /* How long a deadlock across nodes lasts on this node; 0 if it ends within seconds. */
 DR_MUST enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out,
                                               struct dr_err *err);
+
+/* --- front_limits.c --- */
+
+/* Appends {"effect", "name"} for what this server lacks and, with `is_first`, for what every front
+ * does differently. Those that give a wrong answer without an error have a name. */
+DR_MUST enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first, json_t *list,
+                                         struct dr_err *err);
 
 #endif

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import os
+import re
 import subprocess
 import threading
 
@@ -12,6 +13,7 @@ from table_live import ask
 from table_moves import must
 from table_standby import postgres_program
 from table_steps import YES, fails
+from sql_wire import SqlError
 import column_types
 
 SERIAL = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT", "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT"}
@@ -69,7 +71,7 @@ def every_type_comes_back(f):
                    for declared in (*(c.declared for c in lacking), "TEXT COMPRESSED", "INT UNIQUE")]
     for definition in refused:
         f.create("typed", definition, wanted=REFUSED)
-    definition = "id INT PRIMARY KEY, " + ", ".join(f"{c.name} {c.declared}" for c in columns)
+    definition = "id INT PRIMARY KEY, " + ", ".join(f"{c.name} {c.declared}" for c in columns) + ", n INT"
     f.create("typed", definition)
     f.ask(f"CREATE TABLE plain ({definition})")
     session = column_types.SESSION[f.kind] + ("SET NAMES utf8mb4;" if f.kind == "mariadb" else "")
@@ -78,10 +80,12 @@ def every_type_comes_back(f):
     for table in ("plain", "typed"):
         for i in range(max(len(c.literals) for c in columns) + 1):
             values = ", ".join(c.literals[i] if i < len(c.literals) else "NULL" for c in columns)
-            f.ask(f"{session} INSERT INTO {table} VALUES ({i}, {values})")
-        seen.append(f.ask(f"{session} SELECT {shown} FROM {table} ORDER BY id"))
+            f.ask(f"{session} INSERT INTO {table} VALUES ({i}, {values}, 0)")
+        each_read = ", ".join(f"{c.name} = {c.name}" for c in columns)
+        f.ask(f"{session} UPDATE {table} SET n = id + 1, {each_read}")
+        seen.append(f.ask(f"{session} SELECT {shown}, n FROM {table} ORDER BY id"))
     wrong = {c.declared for one, two in zip(*seen) for c, a, b in zip(columns, one, two) if a != b}
-    must(len(seen[0]) == len(seen[1]) > 1 and not wrong, f"changed on the way: {wrong}")
+    must(seen[0] == seen[1] and len(seen[0]) > 1, f"changed on the way: {wrong}")
 
 
 def the_key_keeps_its_hash(f):
@@ -135,7 +139,7 @@ def other_collations_are_refused(f):
 
 
 def a_migration_is_noticed(f):
-    f.create("users", SERIAL[f.kind], says="dump")
+    f.create("users", SERIAL[f.kind], says="warning*--accept snapshots")
     migration = "ALTER TABLE users ADD age INT"
     if f.kind == "postgres":
         must("table exec users --do 'ALTER TABLE {shard} ADD age INT'" in str(fails(f.ask, migration)), "no advice")
@@ -159,16 +163,59 @@ def an_old_front_is_updated(f):
     """Takes away what version 0.2.0 did not make. The following steps use this front."""
     if f.kind == "postgres":
         f.ask("DROP FUNCTION drover_guard_fronts CASCADE; ALTER TABLE users DROP CONSTRAINT drover_key_users")
+        f.ask("DROP TRIGGER drover_writes ON users")
         for server, in f.ask("SELECT srvname FROM pg_foreign_server"):
             f.ask(f"ALTER SERVER {server} OPTIONS (DROP use_remote_estimate, DROP options)")
         f.ask("ALTER DATABASE f1 SET drover.lock_timeout = '2s'")
     else:
-        definition = f.ask("SHOW CREATE TABLE users")[0][1].replace(', auto_increment_mode "1"', "")
-        f.ask("DROP TABLE users; " + definition)
+        f.change("users", "CREATE INDEX n ON {shard} (n)")
+        definition = f.ask("SHOW CREATE TABLE users")[0][1]
+        must("IGNORED" in definition, "the front uses a new index")
+        f.ask("DROP TABLE users; " + re.sub(", auto_increment_mode [^']*| IGNORED", "", definition))
+        f.ask("SET GLOBAL spider_direct_aggregate = ON")
+        f.must("health", says="spider_direct_aggregate = OFF")
+        f.ask("SET GLOBAL spider_direct_aggregate = OFF")
     f.fill("users", 2000)
     f.must("health", says="table node up f1")
     f.must("table", "node", "up", "f1", *YES)
     must(not f.case.drover.findings("table_mismatch"), "it is still outdated")
+    fails(f.ask, "DELETE FROM ONLY users" if f.kind == "postgres" else "UPDATE users SET id = -2 WHERE id = 1")
+    must(f.value("SELECT count(*) FROM users WHERE n <> 9 OR id < 5") == "1999", "rows are doubled")
+
+
+def a_person_accepts_what_differs(f):
+    def ask_at_terminal(*more):
+        args = [str(word) for word in f.case.create_args(2, 1, (1, 2), *f.option("f1"), *more, table="asked")]
+        args.remove("--yes")
+        keyboard, terminal = os.openpty()
+        with open(keyboard, "wb", 0) as keys, open(terminal) as stdin:
+            keys.write(b"asked\n")
+            return subprocess.run([f.case.drover.program, "--data", f.case.drover.data, *args], stdin=stdin,
+                                  capture_output=True, text=True)
+    first = ask_at_terminal()
+    options = [word for found in re.findall(r"(--accept) (\S+)", first.stderr) for word in found]
+    must(first.returncode == REFUSED and "snapshots" in options, first.stderr)
+    must(ask_at_terminal(*options[2:]).returncode == REFUSED, "one was not accepted")
+    must(ask_at_terminal(*options).returncode == 0, "all were accepted")
+    f.must("table", "drop", "asked", "--hold", "0s", *YES)
+
+
+def no_update_is_lost(f):
+    def add(statement):
+        with f.connect() as link:
+            return sum(succeeds(link, statement) for _ in range(40))
+
+    def succeeds(link, statement):
+        with contextlib.suppress(SqlError):
+            return link.query(statement) == []
+        return False
+    statements = ["UPDATE users SET n = n + 1 WHERE id = 1"] * 2
+    statements += ["INSERT INTO users (id) VALUES (1) ON DUPLICATE KEY UPDATE n = n + 1"] * 2 * (f.kind == "mariadb")
+    f.ask("UPDATE users SET n = 0 WHERE id = 1")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        added = sum(pool.map(add, statements))
+    found = int(f.value("SELECT n FROM users WHERE id = 1"))
+    must(found == added >= 40, f"{found} of {added}")
 
 
 def a_join_fetches_its_rows(f):
@@ -276,7 +323,7 @@ def a_front_answers_rightly(case):
     try:
         for step in (every_type_comes_back, the_key_keeps_its_hash, other_collations_are_refused,
                      a_migration_is_noticed, an_old_front_is_updated, a_join_fetches_its_rows,
-                     a_deadlock_ends,
+                     a_person_accepts_what_differs, no_update_is_lost, a_deadlock_ends,
                      no_number_is_given_twice, a_backup_is_restored):
             step(fronts)
     finally:

@@ -131,6 +131,8 @@ DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct 
 
 /* Adds the line "label: text" to what the plan and every confirmation show. */
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
+/* A warning that a person who is asked to confirm the plan must first accept by name. */
+void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect);
 
 /* Texts that live as long as the plan. Never NULL: "" when memory is short. */
 const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...) DR_PRINTF(2, 3);

@@ -55,6 +55,13 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     dr_free(text);
 }
 
+void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect)
+{
+    dr_plan_add_scope(p, "warning", "--accept %s  -- %s", name, effect);
+    json_t *line = json_array_get(p->scope, json_array_size(p->scope) - 1);
+    p->is_short |= json_object_set_new(line, "accept", json_string(name)) != 0;
+}
+
 static const char *date_text(const struct dr_request *r, dr_wall_ms at,
                              char buf[DR_ZONE_TIME_BYTES])
 {

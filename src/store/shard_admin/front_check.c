@@ -8,6 +8,7 @@
 #include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/mariadb_facts.sql.h>
+#include <text/store/shard_admin/mariadb_settings.sql.h>
 #include <text/store/shard_admin/postgres_facts.sql.h>
 
 #define TRIAL "drover_trial"
@@ -17,11 +18,14 @@ enum { TRIAL_WAIT_S = 2, TRIAL_TIME_S = 10, DEADLOCK_WAIT_S_MAX = 15, SAMPLE_ROW
 
 const json_t *admin_facts(struct admin_script *x, const char *table)
 {
-    const char *query = x->dialect == ADMIN_POSTGRES ? postgres_facts_sql : mariadb_facts_sql;
+    const char *query =
+        x->dialect == ADMIN_POSTGRES
+            ? postgres_facts_sql
+            : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
     json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
                                             "columns", "rules", "key", "hash", "numbered", "flaws",
-                                            "loose", "cautions", "outdated", "shards"));
+                                            "loose", "settings", "outdated", "shards"));
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(lines); i++) {
         const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");

@@ -10,6 +10,7 @@
 #include <text/store/shard_admin/postgres_numbers.sql.h>
 #include <text/store/shard_admin/postgres_servers.sql.h>
 #include <text/store/shard_admin/postgres_unbind.sql.h>
+#include <text/store/shard_admin/postgres_writes.sql.h>
 
 #define KEY_GUARD "drover_key_"
 
@@ -117,7 +118,7 @@ static void add_partition(struct admin_script *x, struct admin_layout layout, si
 /* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
  * trigger for each row would keep every UPDATE from being sent to the nodes whole. The argument is
  * the front's mark. */
-static void guard_key(struct admin_script *x)
+static void guard_writes(struct admin_script *x)
 {
     const char *table = x->id->name;
     const char *key = admin_text(
@@ -125,13 +126,11 @@ static void guard_key(struct admin_script *x)
         "SELECT quote_ident(attname) FROM pg_partitioned_table JOIN pg_attribute ON (attrelid, "
         "attnum) = (partrelid, partattrs[0]) WHERE partrelid = '\"%s\"'::regclass",
         table);
-    admin_run(
-        x,
-        "CREATE OR REPLACE FUNCTION \"" KEY_GUARD
-        "%s\"() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE feature_not_supported USING "
-        "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
-        "and insert it again'; END$$",
-        x->id->table);
+    admin_exec(x, admin_replace(x, postgres_writes_sql, "{table}", x->id->table));
+    admin_run(x,
+              "CREATE OR REPLACE TRIGGER drover_writes BEFORE INSERT OR UPDATE OR DELETE ON \"%s\" "
+              "EXECUTE FUNCTION \"" KEY_GUARD "%s\"()",
+              table, x->id->table);
     admin_run(x,
               "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
               "\"" KEY_GUARD "%s\"('%s')",
@@ -166,7 +165,7 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     }
     admin_exec(x, "BEGIN");
     admin_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
-    guard_key(x);
+    guard_writes(x);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
     }
@@ -184,11 +183,12 @@ static void update(struct admin_script *x, struct admin_script *model)
 {
     admin_exec(x, "BEGIN");
     admin_run(x, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
-    if (json_array_size(admin_list(x,
-                                   "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
-                                   "AND tgname = 'drover_key' AND tgnargs > 0",
-                                   x->id->name)) == 0) {
-        guard_key(x);
+    if (json_array_size(
+            admin_list(x,
+                       "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
+                       "AND tgname IN ('drover_key', 'drover_writes') AND tgenabled <> 'D'",
+                       x->id->name)) < 2) {
+        guard_writes(x);
     }
     admin_close_exposed(x);
     declare_key(x, model);

@@ -6,8 +6,16 @@
 #include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/mariadb_generated.sql.h>
+#include <text/store/shard_admin/mariadb_indexes_used.sql.h>
 
 #define OWN_COUNTER "auto_increment_mode \"1\""
+
+/* Spider would send EXTRACT and COLLATE to the nodes as other expressions, and would apply a LIMIT
+ * there before parts of the filter. It reads pages of a multiple of the LIMIT instead. */
+#define OWN_FILTERS "skip_default_condition \"1\", direct_order_limit \"0\", semi_split_read \"32\""
+
+/* By default a changed row must also equal every value that was read, as text. */
+#define FIND_BY_KEY "SET SESSION spider_use_cond_other_than_pk_for_update = 0"
 
 enum { COUNTER_WAIT_S = 2 };
 
@@ -71,7 +79,7 @@ static const char *partitioning(struct admin_script *x, const char *key, struct 
     dr_str_init(&out);
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
-        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER "'",
+        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER ", " OWN_FILTERS "'",
                     shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
     }
     dr_str_addc(&out, ')');
@@ -127,39 +135,94 @@ static const char *front_columns(struct admin_script *x, const char *from, const
     return admin_take(x, &out);
 }
 
-/* A DELETE that Spider sends to the nodes whole reports that it has deleted nothing, which an ORM
- * takes for a stale row. With a trigger, the server deletes row by row and counts. A front whose
- * account may not create triggers stays without. */
-static void count_deletes(struct admin_script *x)
+static const char *quoted_key(struct admin_script *x)
 {
-    if (x->rc != DR_OK ||
-        json_array_size(admin_list(
-            x,
-            "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
-            "AND EVENT_OBJECT_TABLE = '%s' AND EVENT_MANIPULATION = 'DELETE'",
-            x->id->name)) > 0) {
+    return admin_text(x,
+                      "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
+                      "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
+                      "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
+                      x->id->name);
+}
+
+/* Goes on if the account lacks the right. `health` then reports what the front is without. */
+static void exec_if_allowed(struct admin_script *x, const char *statement)
+{
+    if (x->rc != DR_OK) {
         return;
     }
-    admin_run(
-        x,
-        "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER \"drover_deletes_%s\" BEFORE "
-        "DELETE ON \"%s\" FOR EACH ROW BEGIN END",
-        ADMIN_UPDATE_WAIT_S, x->id->owner, x->id->name);
+    admin_exec(x, statement);
     if (x->rc != DR_OK && dr_code_retry(x->rc) == DR_RETRY_NEVER) {
         x->rc = DR_OK;
         dr_err_clear(x->err);
     }
 }
 
+static void add_trigger(struct admin_script *x, const char *event, const char *body)
+{
+    const char *name = admin_format(x, "drover_%ss_%s", event, x->id->owner);
+    if (json_array_size(admin_list(
+            x,
+            "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
+            "AND EVENT_OBJECT_TABLE = '%s' AND TRIGGER_NAME = '%s'",
+            x->id->name, name)) == 0) {
+        exec_if_allowed(x, admin_format(x,
+                                        "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
+                                        "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
+                                        ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
+    }
+}
+
+/* With a trigger, the front works row by row. Sent to the nodes whole, a DELETE would report no
+ * rows, and an UPDATE would compute some values differently. A row that moved to another shard
+ * would lose the columns that the statement does not name. */
+static void add_triggers(struct admin_script *x)
+{
+    const char *key = quoted_key(x);
+    add_trigger(x, "delete", FIND_BY_KEY);
+    add_trigger(x, "update",
+                admin_format(x,
+                             "IF NOT (NEW.%s <=> OLD.%s) THEN SIGNAL SQLSTATE '0A000' SET "
+                             "MESSAGE_TEXT = 'the shard key cannot be updated; delete the row and "
+                             "insert it again'; ELSE " FIND_BY_KEY "; END IF",
+                             key, key));
+}
+
+/* Leaves alone what an operator has chosen, and a server with Spider tables of somebody else. */
+static void apply_settings(struct admin_script *x)
+{
+    const char *lines = admin_spider_settings(x, "NOT is_set AND origin = 'COMPILE-TIME'");
+    if (lines[0] != '\0') {
+        exec_if_allowed(x,
+                        admin_format(x,
+                                     "IF NOT EXISTS (SELECT 1 FROM mysql.spider_tables WHERE NOT "
+                                     "(LEFT(server, 7) <=> 'drover_')) THEN SET GLOBAL %s; END IF",
+                                     lines));
+    }
+}
+
+void admin_mend_spider(struct admin_script *x, uint32_t wait_s)
+{
+    const char *const queries[] = {mariadb_generated_sql, mariadb_indexes_used_sql};
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        const char *statement = admin_at(admin_query(x, admin_fill(x, queries[i])), 0);
+        if (statement[0] != '\0') {
+            admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+        }
+    }
+}
+
+static void update(struct admin_script *x, struct admin_script *model)
+{
+    (void)model;
+    admin_mend_spider(x, ADMIN_UPDATE_WAIT_S);
+    add_triggers(x);
+    apply_settings(x);
+}
+
 static void make(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
 {
     const char *shard = model->id->name;
-    const char *key =
-        admin_text(model,
-                   "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
-                   "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
-                   "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
-                   shard);
+    const char *key = quoted_key(model);
     const char *collation =
         admin_text(model,
                    "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE "
@@ -171,25 +234,10 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
         admin_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
                   front_columns(x, from, upto, key), collation, comment(x),
                   partitioning(x, key, layout));
-        count_deletes(x);
+        update(x, model);
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
-}
-
-void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s)
-{
-    const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
-    if (statement[0] != '\0') {
-        admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
-    }
-}
-
-static void update(struct admin_script *x, struct admin_script *model)
-{
-    (void)model;
-    admin_plain_spider_columns(x, ADMIN_UPDATE_WAIT_S);
-    count_deletes(x);
 }
 
 /* By default Spider would lock the shards as well, and drover could not fence them. */

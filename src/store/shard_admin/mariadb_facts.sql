@@ -27,12 +27,14 @@ UNION ALL SELECT CONCAT('flaws the shard key ', name, ' is only a prefix in the 
     FROM k WHERE SUB_PART IS NOT NULL
 UNION ALL SELECT CONCAT('loose (', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX SEPARATOR ', '), ')')
     FROM i, k WHERE NOT NON_UNIQUE GROUP BY INDEX_NAME HAVING NOT MAX(COLUMN_NAME = name)
-UNION ALL SELECT CONCAT('cautions Spider evaluates MIN, MAX and functions of TIMESTAMP columns (', GROUP_CONCAT(name SEPARATOR ', '),
-                        ') in UTC; sessions on the front must use that time zone')
-    FROM c WHERE DATA_TYPE = 'timestamp' HAVING COUNT(*) > 0
+UNION ALL SELECT 'outdated an index can double rows or crash the server' FROM t WHERE EXISTS (
+    SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND INDEX_NAME <> 'PRIMARY'
+    /*M!100600 AND `IGNORED` = 'NO' */ AND (NULLABLE = 'YES' OR INSTR(@@global.optimizer_switch, 'index_merge=on')))
 UNION ALL SELECT CONCAT('outdated inserts fail on the generated column ', name) FROM t, c WHERE INSTR(EXTRA, 'GENERATED')
 UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM t
     WHERE NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))
-UNION ALL SELECT 'outdated DELETE reports 0 rows until drover may create a trigger on the front' FROM t
-    WHERE NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS
-                      WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = '{shard}' AND EVENT_MANIPULATION = 'DELETE')
+UNION ALL SELECT 'outdated an UPDATE of the key empties the row, and other statements give wrong results, until drover may create its triggers'
+    FROM t WHERE 2 > (SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE()
+                      AND EVENT_OBJECT_TABLE = '{shard}' AND LEFT(TRIGGER_NAME, 15) IN ('drover_deletes_', 'drover_updates_'))
+/*M! UNION ALL SELECT CONCAT('settings aggregates give wrong results: add ', GROUP_CONCAT(line SEPARATOR ', '),
+                        ' to the configuration of the front, and restart it') FROM t, ({settings}) s WHERE NOT is_set */

@@ -266,8 +266,8 @@ static void lock_mariadb(struct exchange *e)
     const char *tables = admin_fill(
         x, e->swap->is_to_plain
                ? "\"{shard}\" WRITE"
-               : "\"{shard}\" WRITE, \"{shard}\" AS t READ, \"drover_log_{shard}\" WRITE, "
-                 "\"drover_log_{shard}\" AS l WRITE, drover_shards READ");
+               : "\"{shard}\" WRITE, \"{shard}\" AS drover_t READ, \"drover_log_{shard}\" WRITE, "
+                 "\"drover_log_{shard}\" AS drover_l WRITE, drover_shards READ");
     const char *lock = admin_format(x, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
     uint32_t ms = x->id->lock_ms;
     admin_run(x, "CREATE TABLE \"%s\" (n INT PRIMARY KEY) COMMENT = '" SENTRY "'", e->leaving);

@@ -78,9 +78,10 @@ enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *
     if (x->m->source->is_pg || x->entries == 0) {
         return DR_OK;
     }
-    return sql_shard_exec(x->m->source->db, NULL, err,
-                          "DELETE l FROM %s AS l FORCE INDEX (PRIMARY) WHERE l.drover_id IN (%s)",
-                          x->log, dr_str_text(&x->ids));
+    return sql_shard_exec(
+        x->m->source->db, NULL, err,
+        "DELETE drover_l FROM %s AS drover_l FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)", x->log,
+        dr_str_text(&x->ids));
 }
 
 enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err)
@@ -119,9 +120,11 @@ void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
     const struct sql_shard_move *m = x->m;
     shard_entries_add_keys(to, x, true);
     dr_str_addf(to, " %s %s%s ON ", m->source->is_pg ? "JOIN ONLY" : "STRAIGHT_JOIN",
-                m->table.quoted, m->source->is_pg ? " AS t" : " AS t FORCE INDEX (PRIMARY)");
+                m->table.quoted,
+                m->source->is_pg ? " AS drover_t" : " AS drover_t FORCE INDEX (PRIMARY)");
     for (uint32_t i = 0; i < m->table.key_count; i++) {
-        dr_str_addf(to, "%st.%s = k.drover_k%u", i > 0 ? " AND " : "", m->table.key[i]->quoted, i);
+        dr_str_addf(to, "%sdrover_t.%s = k.drover_k%u", i > 0 ? " AND " : "",
+                    m->table.key[i]->quoted, i);
     }
 }
 

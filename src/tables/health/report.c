@@ -117,6 +117,10 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
         tell(h->fronts, table, node,
              json_sprintf("%s: run drover table node up %s", outdated, node));
     }
+    json_t *settings = json_array_get(json_object_get(front, "settings"), 0);
+    if (settings != NULL) {
+        tell(h->fronts, table, node, json_copy(settings));
+    }
     const json_t *flaws = json_object_get(front, "flaws");
     for (size_t i = 0; i < json_array_size(flaws); i++) {
         tell(h->fronts, table, node, json_copy(json_array_get(flaws, i)));

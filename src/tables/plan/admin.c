@@ -27,11 +27,33 @@ static bool has_copy(struct table_plan_planner *p, uint32_t shard, uint32_t node
     return dr_record_flag(seen, "exists") && dr_record_flag(seen, "owned");
 }
 
+bool table_plan_accepts(const struct dr_table_job *job, const char *name)
+{
+    for (uint32_t i = 0; i < job->accept_count; i++) {
+        if (strcmp(job->accept[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void table_plan_add_warnings(struct table_plan_planner *p)
 {
     const json_t *warnings = json_object_get(p->plan->extra, "warnings");
     for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(warnings); i++) {
         dr_plan_add_scope(p->plan, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    }
+    const json_t *limits = json_object_get(p->plan->extra, "limits");
+    for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(limits); i++) {
+        const char *name = dr_record_text(json_array_get(limits, i), "name");
+        const char *effect = dr_record_text(json_array_get(limits, i), "effect");
+        if (name[0] == '\0') {
+            dr_plan_add_scope(p->plan, "warning", "%s", effect);
+        } else if (table_plan_accepts(p->job, name)) {
+            dr_plan_add_scope(p->plan, "accepted", "%s: %s", name, effect);
+        } else {
+            dr_plan_add_unaccepted(p->plan, name, effect);
+        }
     }
 }
 

@@ -56,16 +56,6 @@ static bool can_be_accepted(const json_t *obstacle)
     return json_object_get(obstacle, "off") != NULL;
 }
 
-static bool is_accepted(const struct dr_table_job *job, const json_t *obstacle)
-{
-    for (uint32_t i = 0; can_be_accepted(obstacle) && i < job->accept_count; i++) {
-        if (strcmp(job->accept[i], dr_record_text(obstacle, "name")) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Lists the open obstacles as far as they fit, and returns how many do not. */
 static size_t list_open(const struct course *c, bool with_effects, struct dr_str *out)
 {
@@ -75,7 +65,7 @@ static size_t list_open(const struct course *c, bool with_effects, struct dr_str
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
         const bool is_told = with_effects || !can_be_accepted(one);
-        if (is_accepted(c->p->job, one)) {
+        if (can_be_accepted(one) && table_plan_accepts(c->p->job, dr_record_text(one, "name"))) {
             continue;
         }
         const char *line =

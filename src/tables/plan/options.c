@@ -18,6 +18,9 @@
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY
+#define OPT_ACCEPT \
+    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
+     DR_OPT_TEXT, .key = "accept", .is_many = true}
 /* clang-format on */
 
 static const struct dr_option create_options[] = {
@@ -31,6 +34,7 @@ static const struct dr_option create_options[] = {
      .is_many = true, .is_required = true, .is_url = true},
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
+    OPT_ACCEPT,
     {"if-not-exists", NULL, "do nothing if the table exists", DR_OPT_FLAG, .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
     DR_OPTIONS_SPEED,
@@ -44,8 +48,7 @@ static const struct dr_option rebalance_options[] = {
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
-    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it",
-     DR_OPT_TEXT, .key = "accept", .is_many = true},
+    OPT_ACCEPT,
     {"hold", "AGE", "keep the old copies this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
@@ -67,8 +70,7 @@ static const struct dr_option reshard_options[] = {
 
 /* clang-format off */
 #define OPT_PLAIN_JOB \
-    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
-     DR_OPT_TEXT, .key = "accept", .is_many = true}, \
+    OPT_ACCEPT, \
     {"hold", "AGE", "keep what is replaced this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"}, \
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
      .key = "fence_ms"}, \

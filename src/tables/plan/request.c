@@ -290,6 +290,28 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     return jr->rc;
 }
 
+static enum dr_code read_accepted(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    const json_t *array = NULL;
+    if (!dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array)) {
+        return jr->rc;
+    }
+    t->accept = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->accept);
+    for (; t->accept != NULL && t->accept_count < json_array_size(array); t->accept_count++) {
+        const char *name = json_string_value(json_array_get(array, t->accept_count));
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "%s.accept[%u]: expected a name from the plan's list",
+                           jr->path, t->accept_count);
+        }
+        t->accept[t->accept_count] = dr_arena_strdup(r->arena, name);
+        if (t->accept[t->accept_count] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return t->accept == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
@@ -300,7 +322,9 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     read_number(jr, "rf", RF_MAX, &t->rf);
     read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
-    return read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
+    enum dr_code rc =
+        read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
+    return rc == DR_OK ? read_accepted(jr, r, err) : rc;
 }
 
 /* The times of a job that copies rows and switches to them. */
@@ -329,28 +353,6 @@ static enum dr_code parse_reshard(struct dr_jr *jr, struct dr_request *r, struct
                        jr->path);
     }
     return jr->rc;
-}
-
-static enum dr_code read_accepted(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
-{
-    struct dr_table_job *t = r->details;
-    const json_t *array = NULL;
-    if (!dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array)) {
-        return jr->rc;
-    }
-    t->accept = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->accept);
-    for (; t->accept != NULL && t->accept_count < json_array_size(array); t->accept_count++) {
-        const char *name = json_string_value(json_array_get(array, t->accept_count));
-        if (name == NULL) {
-            return dr_fail(err, DR_INPUT, "%s.accept[%u]: expected a name from the plan's list",
-                           jr->path, t->accept_count);
-        }
-        t->accept[t->accept_count] = dr_arena_strdup(r->arena, name);
-        if (t->accept[t->accept_count] == NULL) {
-            return dr_fail_nomem(err);
-        }
-    }
-    return t->accept == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* The keys that distribute and undistribute share. */

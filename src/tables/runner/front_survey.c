@@ -12,6 +12,7 @@ struct front_survey {
     struct dr_shard_id id;
     uint32_t front_count;
     json_t *warnings;
+    json_t *limits; /* belongs to the survey */
 };
 
 static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
@@ -19,7 +20,6 @@ static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, s
     json_t *facts = NULL;
     enum dr_code rc = dr_front_try_columns(node, dr_record_text(v->request, "columns"),
                                            dr_record_text(v->request, "extra"), &facts, err);
-    (void)json_array_extend(v->warnings, json_object_get(facts, "cautions"));
     const json_t *loose = json_object_get(facts, "loose");
     for (size_t i = 0; i < json_array_size(loose); i++) {
         dr_json_push(
@@ -67,25 +67,27 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
     const char *shard =
         dr_record_text(json_array_get(json_object_get(v->record, "shards"), 0), "table");
     const bool is_front = dr_record_flag(node, "is_front");
-    const bool is_new_node = dr_record_flag(node, "is_new") && !is_front;
+    const bool is_new = dr_record_flag(node, "is_new");
     const bool is_tried = strcmp(dr_record_text(v->request, "kind"), "table.exec") == 0 &&
                           strcmp(dr_record_text(v->record, "state"), "ready") == 0 &&
                           (is_front ? strcmp(dr_record_text(v->request, "on_fronts"), "never") != 0
                                     : dr_record_is_holder(v->record, shard, name));
     struct dr_store *s = NULL;
-    if (!dr_record_flag(node, "is_alive") || (!is_new_node && !is_tried)) {
+    if (!dr_record_flag(node, "is_alive") || (!is_new && !is_tried)) {
         return DR_OK;
     }
     enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
     if (rc == DR_OK && is_tried) {
         rc = try_change(v, s, is_front ? v->id.table : shard, name, err);
     }
-    if (rc == DR_OK && is_first && v->record == NULL &&
+    if (rc == DR_OK && is_first && !is_front && v->record == NULL &&
         json_object_get(v->request, "columns") != NULL) {
         rc = try_columns(v, s, err);
     }
-    if (rc == DR_OK && is_new_node) {
-        rc = warn_of_deadlocks(v, s, name, err);
+    if (rc == DR_OK && is_new) {
+        const bool is_first_front = v->record == NULL && json_array_size(v->limits) == 0;
+        rc = is_front ? dr_front_add_limits(s, is_first_front, v->limits, err)
+                      : warn_of_deadlocks(v, s, name, err);
     }
     dr_store_close(s);
     return rc;
@@ -142,6 +144,8 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     }
     v.warnings = json_array();
     if (has_new_front) {
+        (void)json_object_set_new(survey, "limits", json_array()); /* NULL fails at the first one */
+        v.limits = json_object_get(survey, "limits");
         dr_json_push(&v.warnings, json_sprintf("a dump of a front has none of the rows of %s; back "
                                                "up the nodes (docs/table-fronts.md)",
                                                v.id.table));

@@ -137,15 +137,8 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
     const json_t *nodes = json_object_get(survey, "nodes");
     char name[DR_LAYOUT_NAME_BYTES];
     json_t *definition = NULL;
-    json_t *facts = NULL;
     (void)snprintf(name, sizeof name, "%s_dr_try", id->table);
     enum dr_code rc = dr_front_check_table(s, id->table, err);
-    if (rc == DR_OK) {
-        rc = dr_front_describe(s, id->table, &facts, err);
-    }
-    (void)json_array_extend(json_object_get(survey, "warnings"),
-                            json_object_get(facts, "cautions"));
-    json_decref(facts);
     if (rc == DR_OK) {
         rc = dr_plain_definition(s, id, name, &definition, err);
     }

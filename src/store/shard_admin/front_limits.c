@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a front does differently from a plain table, although its definition and guards are in
+ * place. tests/e2e/front_judge.py finds these kinds. Runs on the thread that owns the store. */
+#include "store/shard_admin/front_private.h"
+
+#include <text/store/shard_admin/mariadb_settings.sql.h>
+
+static const struct {
+    enum admin_dialect dialect;
+    const char *name; /* NULL if it gives no wrong answer */
+    const char *effect;
+} limits[] = {
+    {ADMIN_POSTGRES, NULL,
+     "these fail on a front: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
+     "WHERE CURRENT OF, PREPARE TRANSACTION, and the second of two concurrent updates of a row"},
+    {ADMIN_POSTGRES, "snapshots",
+     "a transaction sees each node as it was when it first read there, even in READ COMMITTED: a "
+     "second SELECT misses what others have committed"},
+    {ADMIN_POSTGRES, "own-writes",
+     "a statement or cursor can see its own changes, as in WITH d AS (DELETE FROM t ...) SELECT "
+     "count(*) FROM t; writes with a correlated subquery or a join of the same table are refused"},
+    {ADMIN_POSTGRES, "system-columns",
+     "SELECT ... FROM ONLY t finds nothing, TABLESAMPLE finds everything, a ctid is not unique, "
+     "and "
+     "xmin has no meaning; writes with ONLY or ctid are refused"},
+    {ADMIN_MARIADB, NULL,
+     "Spider is not safe for general SQL. Use it for statements by key and with plain comparisons, "
+     "and test yours first (docs/table-fronts.md)"},
+    {ADMIN_MARIADB, NULL,
+     "aggregates fetch every matching row. So do joins and ORDER BY on other columns than the "
+     "primary key, unless their index is NOT NULL and the front's configuration has "
+     "optimizer_switch = index_merge=off"},
+    {ADMIN_MARIADB, "filters",
+     "a WHERE can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, TIME or CAST with "
+     "fractions of seconds, WEIGHT_STRING, 0x03 as a number, TRUE in JSON, or a function that "
+     "depends on the session, such as DATE(a_timestamp) outside UTC; NULLIF fails there"},
+    {ADMIN_MARIADB, "join-writes",
+     "a DELETE or UPDATE with a join, or a subquery of its own table, can miss or miscount rows: "
+     "DELETE a FROM t a JOIN t b ON ..."},
+    {ADMIN_MARIADB, "partial-rollbacks",
+     "SAVEPOINT fails once a transaction has used the table, and COMMIT after a failed INSERT ... "
+     "VALUES (1), (2), (2) keeps the first rows; roll back the transaction after any error"},
+    {ADMIN_MARIADB, "snapshots",
+     "a transaction sees each node as it was when it first read there, so two SELECTs can see "
+     "half of another transaction"},
+};
+
+const char *admin_spider_settings(struct admin_script *x, const char *condition)
+{
+    return admin_text(x, "SELECT GROUP_CONCAT(line SEPARATOR ', ') FROM (%s) s WHERE %s",
+                      mariadb_settings_sql, condition);
+}
+
+static void add_limit(struct admin_script *x, json_t *list, const char *name, const char *effect)
+{
+    if (json_array_append_new(list, json_pack("{s:s*,s:s}", "name", name, "effect", effect)) != 0) {
+        x->rc = dr_fail_nomem(x->err);
+    }
+}
+
+enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first, json_t *list,
+                                 struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, NULL, err);
+    for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
+        if (limits[i].dialect == x.dialect) {
+            add_limit(&x, list, limits[i].name, limits[i].effect);
+        }
+    }
+    const char *lines =
+        x.dialect == ADMIN_MARIADB ? admin_spider_settings(&x, "NOT is_set OR origin = 'SQL'") : "";
+    if (lines[0] != '\0') {
+        add_limit(&x, list, "settings",
+                  admin_format(&x,
+                               "COUNT(*) ... WHERE a = 3 OR b = 4 is wrong unless the front's "
+                               "configuration has these lines: %s. drover tries to set them until "
+                               "the next restart, but the application must reconnect",
+                               lines));
+    }
+    return admin_end(&x);
+}
