@@ -71,8 +71,8 @@ ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble", 
               "test_queue_trouble", "test_shard_ops", "test_fleet"}
 # No C program tests most of the code behind these, so `make test` runs them under ASan.
 # `make soak` runs every script so.
-UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_|legal_holds_|s3_purge|drafts|mongodb_drafts|ages_sql|"
-                        "policies)")
+UNDER_ASAN = re.compile("test_(sql_family|subject_|erasure_identity|legal_holds_(?!meaning)|s3_purge|drafts|"
+                        "mongodb_drafts|ages_sql|policies)")
 # Each of these, and the tests of `make test` that run the same code.
 ONLY_IN_SOAK = {
     "crash table manticore": "test_manticore_store, test_plan_manticore",
@@ -83,6 +83,8 @@ ONLY_IN_SOAK = {
     "e2e test_mongodb_windows": "test_mongodb_filters",
     "e2e test_sql_indexes": "test_sql_walk, test_sql_plan",
     "e2e test_export_readers": "test_export",
+    "e2e test_cluster": "test_cluster, test_catalog",
+    "parts left out": "clean root",
     "e2e test_week": "test_nights",
     "plain test_queue_io": "test_queue_trouble",
 }
