@@ -19,7 +19,7 @@ VERDICTS = ("equal", "refused", "listed", "different")
 TABLES = ("t", "r")
 SHARDS = 4
 LONG_ROUNDS = 5
-TUNED = ("--optimizer-switch=index_merge=off", "--spider-direct-aggregate=OFF", "--spider-disable-group-by-handler=ON")
+TUNED = ("--spider-direct-order-limit=0", "--spider-direct-aggregate=OFF", "--spider-disable-group-by-handler=ON")
 
 
 def read_rules(engine):
@@ -193,7 +193,7 @@ def main():
     first = int(os.environ.get("SEED", 1))
     seeds = range(first, first + (LONG_ROUNDS if "--long" in sys.argv else 1))
     total = collections.Counter()
-    for name in words[:1] or ("postgres", "mariadb", "mariadb-tuned"):
+    for name in words[:1] or ("postgres", "mariadb", *["mariadb-tuned"] * ("--long" in sys.argv)):
         with tempfile.TemporaryDirectory(prefix="drover-judge.") as top:
             server = start_server(name.removesuffix("-tuned"), top, *TUNED * name.endswith("-tuned"))
             try:

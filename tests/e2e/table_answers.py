@@ -170,8 +170,7 @@ def an_old_front_is_updated(f):
     else:
         f.change("users", "CREATE INDEX n ON {shard} (n)")
         definition = f.ask("SHOW CREATE TABLE users")[0][1]
-        must("IGNORED" in definition, "the front uses a new index")
-        f.ask("DROP TABLE users; " + re.sub(", auto_increment_mode [^']*| IGNORED", "", definition))
+        f.ask("DROP TABLE users; " + re.sub(", auto_increment_mode [^']*", "", definition))
         f.ask("SET GLOBAL spider_direct_aggregate = ON")
         f.must("health", says="spider_direct_aggregate = OFF")
         f.ask("SET GLOBAL spider_direct_aggregate = OFF")

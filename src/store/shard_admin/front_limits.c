@@ -5,6 +5,8 @@
 
 #include <text/store/shard_admin/mariadb_settings.sql.h>
 
+#define BOTH ADMIN_DIALECTS
+
 static const struct {
     enum admin_dialect dialect;
     const char *name; /* NULL if it gives no wrong answer */
@@ -13,36 +15,47 @@ static const struct {
     {ADMIN_POSTGRES, NULL,
      "these fail on a front: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
      "WHERE CURRENT OF, PREPARE TRANSACTION, and the second of two concurrent updates of a row"},
-    {ADMIN_POSTGRES, "snapshots",
-     "a transaction sees each node as it was when it first read there, even in READ COMMITTED: a "
-     "second SELECT misses what others have committed"},
-    {ADMIN_POSTGRES, "own-writes",
-     "a statement or cursor can see its own changes, as in WITH d AS (DELETE FROM t ...) SELECT "
-     "count(*) FROM t; writes with a correlated subquery or a join of the same table are refused"},
-    {ADMIN_POSTGRES, "system-columns",
-     "SELECT ... FROM ONLY t finds nothing, TABLESAMPLE finds everything, a ctid is not unique, "
-     "and "
-     "xmin has no meaning; writes with ONLY or ctid are refused"},
     {ADMIN_MARIADB, NULL,
      "Spider is not safe for general SQL. Use it for statements by key and with plain comparisons, "
      "and test yours first (docs/table-fronts.md)"},
-    {ADMIN_MARIADB, NULL,
-     "aggregates fetch every matching row. So do joins and ORDER BY on other columns than the "
-     "primary key, unless their index is NOT NULL and the front's configuration has "
-     "optimizer_switch = index_merge=off"},
+    {ADMIN_POSTGRES, "snapshots",
+     "a transaction sees each node as it was when it first read there: in READ COMMITTED a second "
+     "SELECT misses what others have committed, and SERIALIZABLE holds only within a node"},
+    {ADMIN_MARIADB, "snapshots",
+     "a transaction sees each node as it was when it first read there, so two SELECTs can see "
+     "half of another transaction"},
+    {BOTH, "locks",
+     "NOWAIT, SKIP LOCKED and the session's lock timeout are ignored, and LIMIT 1 FOR UPDATE locks "
+     "more than one row"},
+    {BOTH, "time-zones",
+     "the nodes work in UTC and ignore most settings of the session, so DATE(a_timestamp) can be "
+     "a day off in a check, a generated column or Spider's WHERE"},
+    {ADMIN_POSTGRES, "own-writes",
+     "a statement or cursor can see its own changes, as in DELETE FROM t WHERE a = 1 OR id IN "
+     "(SELECT ... FROM t); writes with a correlated subquery or a join of the same table fail"},
+    {ADMIN_POSTGRES, "system-columns",
+     "SELECT ... FROM ONLY t finds nothing, TABLESAMPLE finds everything, a ctid is not unique, "
+     "xmin has no meaning, and errors and triggers name a shard; writes with ONLY or ctid fail"},
     {ADMIN_MARIADB, "filters",
-     "a WHERE can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, TIME or CAST with "
-     "fractions of seconds, WEIGHT_STRING, 0x03 as a number, TRUE in JSON, or a function that "
-     "depends on the session, such as DATE(a_timestamp) outside UTC; NULLIF fails there"},
+     "a WHERE can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, CHAR, "
+     "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, or TRUE in JSON; "
+     "NULLIF fails there"},
+    {ADMIN_MARIADB, "ranges",
+     "with ORDER BY, GROUP BY or a hint on an index, several ranges of it return rows twice: "
+     "WHERE id = 3 OR id > 9 ORDER BY id, or a <> 8 ORDER BY a. A hint that names two indexes can "
+     "crash the server, unless it has optimizer_switch = index_merge=off"},
+    {ADMIN_MARIADB, "order-limit",
+     "ORDER BY ... LIMIT can miss rows in a DELETE, an UPDATE, a correlated subquery and WITH "
+     "TIES; SET STATEMENT spider_direct_order_limit = 0 cures most of these, but reads all rows"},
     {ADMIN_MARIADB, "join-writes",
      "a DELETE or UPDATE with a join, or a subquery of its own table, can miss or miscount rows: "
      "DELETE a FROM t a JOIN t b ON ..."},
     {ADMIN_MARIADB, "partial-rollbacks",
      "SAVEPOINT fails once a transaction has used the table, and COMMIT after a failed INSERT ... "
      "VALUES (1), (2), (2) keeps the first rows; roll back the transaction after any error"},
-    {ADMIN_MARIADB, "snapshots",
-     "a transaction sees each node as it was when it first read there, so two SELECTs can see "
-     "half of another transaction"},
+    {ADMIN_MARIADB, "views-and-copies",
+     "an UPDATE through a view crashes the server, and CREATE TABLE copy LIKE t makes a second "
+     "name for the same rows, so TRUNCATE copy empties t"},
 };
 
 const char *admin_spider_settings(struct admin_script *x, const char *condition)
@@ -63,7 +76,7 @@ enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first, json_t *list
 {
     struct admin_script x = admin_begin(s, NULL, err);
     for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
-        if (limits[i].dialect == x.dialect) {
+        if (limits[i].dialect == x.dialect || limits[i].dialect == BOTH) {
             add_limit(&x, list, limits[i].name, limits[i].effect);
         }
     }

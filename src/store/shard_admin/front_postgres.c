@@ -135,6 +135,10 @@ static void guard_writes(struct admin_script *x)
               "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
               "\"" KEY_GUARD "%s\"('%s')",
               key, table, x->id->table, admin_stamp(x));
+    admin_run(x,
+              "ALTER TABLE ONLY \"%s\" ENABLE ALWAYS TRIGGER drover_key, ENABLE ALWAYS TRIGGER "
+              "drover_writes",
+              table);
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
@@ -186,7 +190,7 @@ static void update(struct admin_script *x, struct admin_script *model)
     if (json_array_size(
             admin_list(x,
                        "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
-                       "AND tgname IN ('drover_key', 'drover_writes') AND tgenabled <> 'D'",
+                       "AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A'",
                        x->id->name)) < 2) {
         guard_writes(x);
     }

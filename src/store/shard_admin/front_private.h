@@ -49,9 +49,8 @@ char *admin_url_at(const char *url, struct dr_url_part host, const char *option)
 
 /* front_postgres.c: runs a user's statement in the open transaction. */
 void admin_change_postgres_front(struct admin_script *x, const char *statement);
-/* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill, and
- * hides the indexes that Spider would read wrongly. */
-void admin_mend_spider(struct admin_script *x, uint32_t wait_s);
+/* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill. */
+void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s);
 /* front_limits.c: "a = 1, b = 2" for the rows of mariadb_settings.sql that meet the condition. */
 const char *admin_spider_settings(struct admin_script *x, const char *condition);
 /* change.c: a user's statement as MariaDB is to run it. */

@@ -6,13 +6,16 @@
 #include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/mariadb_generated.sql.h>
-#include <text/store/shard_admin/mariadb_indexes_used.sql.h>
 
 #define OWN_COUNTER "auto_increment_mode \"1\""
 
-/* Spider would send EXTRACT and COLLATE to the nodes as other expressions, and would apply a LIMIT
- * there before parts of the filter. It reads pages of a multiple of the LIMIT instead. */
-#define OWN_FILTERS "skip_default_condition \"1\", direct_order_limit \"0\", semi_split_read \"32\""
+/* Spider would send EXTRACT and COLLATE to the nodes as other expressions, and sorts wrongly what
+ * it reads in pages. Several ranges of an index return rows twice, and merging two indexes crashes
+ * the server. So every range is estimated as the whole table, and the front chooses a scan. It
+ * sends the filter along, and the nodes use their indexes. */
+#define OWN_FILTERS                                                                                \
+    "skip_default_condition \"1\", semi_split_read \"0\", crd_mode \"0\", crd_weight "             \
+    "\"2000000000\", scan_rate \"0\""
 
 /* By default a changed row must also equal every value that was read, as text. */
 #define FIND_BY_KEY "SET SESSION spider_use_cond_other_than_pk_for_update = 0"
@@ -200,21 +203,18 @@ static void apply_settings(struct admin_script *x)
     }
 }
 
-void admin_mend_spider(struct admin_script *x, uint32_t wait_s)
+void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s)
 {
-    const char *const queries[] = {mariadb_generated_sql, mariadb_indexes_used_sql};
-    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
-        const char *statement = admin_at(admin_query(x, admin_fill(x, queries[i])), 0);
-        if (statement[0] != '\0') {
-            admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
-        }
+    const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
+    if (statement[0] != '\0') {
+        admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
     }
 }
 
 static void update(struct admin_script *x, struct admin_script *model)
 {
     (void)model;
-    admin_mend_spider(x, ADMIN_UPDATE_WAIT_S);
+    admin_plain_spider_columns(x, ADMIN_UPDATE_WAIT_S);
     add_triggers(x);
     apply_settings(x);
 }

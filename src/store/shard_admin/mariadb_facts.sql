@@ -27,13 +27,10 @@ UNION ALL SELECT CONCAT('flaws the shard key ', name, ' is only a prefix in the 
     FROM k WHERE SUB_PART IS NOT NULL
 UNION ALL SELECT CONCAT('loose (', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX SEPARATOR ', '), ')')
     FROM i, k WHERE NOT NON_UNIQUE GROUP BY INDEX_NAME HAVING NOT MAX(COLUMN_NAME = name)
-UNION ALL SELECT 'outdated an index can double rows or crash the server' FROM t WHERE EXISTS (
-    SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND INDEX_NAME <> 'PRIMARY'
-    /*M!100600 AND `IGNORED` = 'NO' */ AND (NULLABLE = 'YES' OR INSTR(@@global.optimizer_switch, 'index_merge=on')))
 UNION ALL SELECT CONCAT('outdated inserts fail on the generated column ', name) FROM t, c WHERE INSTR(EXTRA, 'GENERATED')
 UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for each other' FROM t
     WHERE NOT INSTR(TABLE_COMMENT, 'auto_increment_mode') AND EXISTS (SELECT 1 FROM c WHERE INSTR(EXTRA, 'auto_increment'))
-UNION ALL SELECT 'outdated an UPDATE of the key empties the row, and other statements give wrong results, until drover may create its triggers'
+UNION ALL SELECT 'outdated it lacks the triggers of this version, so statements can give wrong results, empty rows or crash the server'
     FROM t WHERE 2 > (SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE()
                       AND EVENT_OBJECT_TABLE = '{shard}' AND LEFT(TRIGGER_NAME, 15) IN ('drover_deletes_', 'drover_updates_'))
 /*M! UNION ALL SELECT CONCAT('settings aggregates give wrong results: add ', GROUP_CONCAT(line SEPARATOR ', '),

@@ -27,7 +27,8 @@ flaws(name, effect) AS (
     UNION ALL SELECT CONCAT('default:', COLUMN_NAME), 'the nodes lack its sequence; use AUTO_INCREMENT' FROM c
         WHERE COLUMN_DEFAULT LIKE 'nextval(%'),
 limits(name, effect) AS (
-    SELECT CONCAT('view:', TABLE_NAME), 'it will read through the front, which fetches the rows for its joins and sums'
+    SELECT CONCAT('view:', TABLE_NAME), IF(IS_UPDATABLE = 'YES', 'an UPDATE through it will crash the server; give it ALGORITHM = TEMPTABLE',
+                                         'it will read through the front, which fetches the rows for its joins and sums')
         FROM information_schema.VIEWS WHERE INSTR(BINARY VIEW_DEFINITION, CONCAT('`', DATABASE(), '`.`{shard}`'))
     UNION ALL SELECT 'partitions', 'only the shards will have them; change them with table exec --on-fronts never' FROM t
         WHERE INSTR(CREATE_OPTIONS, 'partitioned')
