@@ -18,7 +18,8 @@ RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT,
 LONG_NAME = "long_" * 12
 ORNATE = {
     "postgres": f"""
-        CREATE TABLE items (id INT GENERATED ALWAYS AS IDENTITY PRIMARY KEY WITH (fillfactor = 70, deduplicate_items = off),
+        CREATE TABLE items (id INT GENERATED ALWAYS AS IDENTITY PRIMARY KEY
+            WITH (fillfactor = 70, deduplicate_items = off),
             n SERIAL, v INT CONSTRAINT positive CHECK (v > 0), body TEXT COMPRESSION pglz)
             WITH (fillfactor = 80, autovacuum_enabled = off, toast.autovacuum_enabled = off);
         INSERT INTO items (v) VALUES (1), (2); CREATE INDEX {LONG_NAME} ON items ((v + 1));
@@ -26,15 +27,19 @@ ORNATE = {
         ALTER TABLE items REPLICA IDENTITY FULL, CLUSTER ON items_pkey, ALTER body SET STORAGE EXTERNAL,
             ALTER v SET (n_distinct = -0.5), ALTER v SET STATISTICS 7;
         CREATE POLICY few ON items USING (id < 2); COMMENT ON POLICY few ON items IS 'a';
-        COMMENT ON INDEX {LONG_NAME} IS 'it''s\nlong?'; COMMENT ON INDEX items_pkey IS 'b'; COMMENT ON TABLE items IS 'c';
+        COMMENT ON INDEX {LONG_NAME} IS 'it''s\nlong?'; COMMENT ON INDEX items_pkey IS 'b';
+        COMMENT ON TABLE items IS 'c';
         COMMENT ON CONSTRAINT positive ON items IS 'd'; COMMENT ON CONSTRAINT items_pkey ON items IS 'e';
-        COMMENT ON STATISTICS pair IS 'f'; COMMENT ON SEQUENCE items_id_seq IS 'g'; REVOKE TRUNCATE ON items FROM postgres;
+        COMMENT ON STATISTICS pair IS 'f'; COMMENT ON SEQUENCE items_id_seq IS 'g';
+        REVOKE TRUNCATE ON items FROM postgres;
         GRANT INSERT ON items TO pg_monitor; GRANT SELECT, UPDATE (v) ON items TO drover WITH GRANT OPTION;
-        GRANT USAGE ON items_n_seq, items_id_seq TO drover; SET ROLE drover; GRANT SELECT ON items TO PUBLIC; RESET ROLE;
+        GRANT USAGE ON items_n_seq, items_id_seq TO drover;
+        SET ROLE drover; GRANT SELECT ON items TO PUBLIC; RESET ROLE;
         ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO pg_signal_backend;
         ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO pg_signal_backend""",
     "mariadb": """
-        CREATE TABLE items (id INT PRIMARY KEY, v INT COMMENT 'a', KEY by_v (v DESC) COMMENT 'b', CONSTRAINT positive CHECK (v > 0))
+        CREATE TABLE items (id INT PRIMARY KEY, v INT COMMENT 'a', KEY by_v (v DESC) COMMENT 'b',
+            CONSTRAINT positive CHECK (v > 0))
             ROW_FORMAT = COMPACT STATS_PERSISTENT = 1 COMMENT 'c'
             PARTITION BY RANGE (id) (PARTITION low VALUES LESS THAN (2), PARTITION rest VALUES LESS THAN MAXVALUE);
         INSERT INTO items VALUES (1, 1), (2, 2)"""}
@@ -179,8 +184,9 @@ def replicating_server(site):
                 site.ask(f"CREATE SUBSCRIPTION news CONNECTION '{admin_url(source, 'shop')}' PUBLICATION news")
             else:
                 file, position = link.query("SHOW MASTER STATUS")[0][:2]
-                site.ask(f"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {source.port}, MASTER_USER = 'root', "
-                         f"MASTER_PASSWORD = '{source.password}', MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {position}",
+                site.ask(f"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {source.port}, "
+                         f"MASTER_USER = 'root', MASTER_PASSWORD = '{source.password}', "
+                         f"MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {position}",
                          "START SLAVE")
             link.query(ITEMS[1])
         site.until(lambda: site.ask("SELECT 1 FROM items"))
@@ -191,7 +197,8 @@ def replicating_server(site):
 
 
 def replication_is_not_broken(site):
-    create = ("table", "create", "more", "--columns", "id INT PRIMARY KEY", "--shards", 1, "--rf", 1, *site.nodes(), *YES)
+    create = ("table", "create", "more", "--columns", "id INT PRIMARY KEY", "--shards", 1, "--rf", 1,
+              *site.nodes(), *YES)
     with replicating_server(site) as source:
         if site.kind == "mariadb":
             site.ask("STOP SLAVE")

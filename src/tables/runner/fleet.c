@@ -301,7 +301,8 @@ static enum dr_code begin_command(void *impl, struct dr_queue *queue, int64_t op
 {
     struct fleet *f = impl;
     struct dr_tuning tuning = {0};
-    const enum dr_code rc = dr_steer_read_tuning(queue, op_id, &tuning, err);
+    const enum dr_code rc =
+        queue == NULL ? DR_OK : dr_steer_read_tuning(queue, op_id, &tuning, err);
     f->queue = queue;
     f->op_id = op_id;
     f->tuned_fence_ms = tuning.fence_ms;
