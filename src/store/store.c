@@ -205,6 +205,16 @@ enum dr_code dr_store_open_partition(struct dr_store *s, const struct dr_range *
                : s->ops->partition->open(s->impl, range, owner, out, err);
 }
 
+enum dr_code dr_store_attached(struct dr_store *s, const struct dr_range *range,
+                               const struct dr_batch *batch, bool only_orphans,
+                               struct dr_range *out, struct dr_err *err)
+{
+    *out = (struct dr_range){0};
+    return s->ops->attached == NULL || batch->count == 0
+               ? DR_OK
+               : s->ops->attached(s->impl, range, batch, only_orphans, out, err);
+}
+
 enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err)
 {
     return s->ops->confirm == NULL ? DR_OK : s->ops->confirm(s->impl, err);

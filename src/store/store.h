@@ -352,6 +352,9 @@ struct dr_store_ops {
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
+    enum dr_code (*attached)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                             bool only_orphans, struct dr_range *out,
+                             struct dr_err *err); /* optional */
     enum dr_code (*identify)(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err); /* optional */
     enum dr_code (*check_undo)(void *impl, const struct dr_range *range,
@@ -440,6 +443,12 @@ DR_MUST enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *r
  * returns DR_UNKNOWN with that part in take->count. */
 DR_MUST enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range,
                                    struct dr_take *take, struct dr_err *err);
+/* The items of another collection that go with the batch's, as chunks go with their file. The batch
+ * may also hold such items, with values. `only_orphans` leaves out those whose owner exists.
+ * out->collection is NULL if there are none. *out points into the batch's arena. */
+DR_MUST enum dr_code dr_store_attached(struct dr_store *s, const struct dr_range *range,
+                                       const struct dr_batch *batch, bool only_orphans,
+                                       struct dr_range *out, struct dr_err *err);
 /* Call after an erase whose outcome is unknown. DR_OK once a failover can no longer undo it, or if
  * the store cannot tell. DR_BUSY until then. May block for as long as a write. */
 DR_MUST enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err);

@@ -240,7 +240,8 @@ def one_tenant_goes_from_every_collection(site):
 
 
 def fill_files(site):
-    site.fill("fs.files", [{"_id": i, "uploadDate": date(i * 4 + 1), "length": 3} for i in range(20)], "uploadDate")
+    site.fill("fs.files", [{"_id": i, "uploadDate": date(i * 4 + 1), "length": 3, "chunkSize": 1} for i in range(20)],
+              "uploadDate")
     site.fill("fs.chunks", [{"files_id": i, "n": n, "data": Bin(0, b"x")} for i in range(20) for n in range(3)])
     site.run(createIndexes="fs.chunks", indexes=[{"key": {"files_id": 1, "n": 1}, "name": "own", "unique": True}])
 
@@ -265,6 +266,51 @@ def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
     site.drover.run("run", "1", "--yes")
     left = [*range(8), renewed]
     same((site.values("fs.files"), site.values("fs.chunks", "files_id")), (left, sorted(left * 3)))
+
+
+def read_files(site, bucket="fs"):
+    """As a driver does. Fails for a broken file, and for a chunk without one."""
+    files = {file["_id"]: file["length"] for file in site.client.find(DB, bucket + ".files")}
+    same(sorted((chunk["files_id"], chunk["n"]) for chunk in site.client.find(DB, bucket + ".chunks")),
+         sorted((id, n) for id, length in files.items() for n in range(length)))
+    return files
+
+
+def files_are_whole_whenever_a_purge_ends(site):
+    fill_files(site)
+    before = site.contents("fs.files", "fs.chunks")
+    words = *by_age("fs.files", "uploadDate"), "--batch-min", "9", "--batch-max", "9"
+    done = site.purge(*words, "--rate", "8", "--run-time", "1s")
+    assert 0 < done < 48 and len(read_files(site)) == 20 - done // 4, done
+    site.roll_back()
+    for n, point in enumerate(("erase.archived@3", "erase.before@2", "erase.after@2", "erase.owners@2"), 2):
+        site.killed(point + "=kill", *words)
+        if "owners" not in point:
+            read_files(site)
+        same(site.drover.json("run", str(n), "--yes")["items"]["done"], 48)
+        same(len(read_files(site)), 8)
+        site.roll_back(n)
+        same(site.contents("fs.files", "fs.chunks"), before)
+    same((site.purge(*words, "--irreversible"), len(read_files(site))), (48, 8))
+
+
+def a_file_is_restored_and_in_conflict_as_a_whole(site):
+    for n, words, command in (1, by_age("fs.files", "uploadDate"), "purge"), (4, (), "drop"):
+        site.run(dropDatabase=1)
+        fill_files(site)
+        site.purge(*words, command=command)
+        left = read_files(site)
+        site.drover.run("restore", str(n), "--table", "fs.files", "--key", "9", "--yes")
+        same(read_files(site), {**left, 9: 3})
+        site.drover.run("restore", str(n), "--table", "fs.files", "--into", "old.files", "--yes")
+        same(len(read_files(site, "old")), 20 - len(left))
+        site.fill("fs.chunks", [{"files_id": id, "n": 0, "data": Bin(0, b"new")} for id in (10, 12)])
+        newer = [{"_id": id, "length": length, "chunkSize": 1} for id, length in ((10, 1), (11, 0), (12, 1))]
+        site.fill("fs.files", newer if command == "drop" else newer[:2])  # the last one is still being uploaded
+        same(site.roll_back(n)["items"]["conflicts"], 12)
+        if command == "purge":
+            site.fill("fs.files", newer[2:])
+        same(read_files(site), {**dict.fromkeys(range(20), 3), 10: 1, 11: 0, 12: 1})
 
 
 def fill_series(site):
@@ -444,6 +490,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
+         files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
          a_policy_s_edit_waits_only_if_it_adds_documents]

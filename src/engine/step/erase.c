@@ -156,11 +156,6 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
         rc = erase_secured(run, &tally, err);
     }
     dr_ahead_join(run);
-    /* Generated keys need not have been there: their absence says nothing. */
-    if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
-        await_outcome(run);
-        run->lease->mark.done += count_absent(run);
-    }
     if (rc == DR_OK) {
         note_erased(run, &tally, report);
     }
@@ -256,7 +251,13 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     const bool is_sent = rc == DR_OK && dr_ahead_take(run, budget, report);
     if (rc == DR_OK && !is_sent) {
-        rc = dr_store_scan(run->env->session.store, &run->spec.range, &own, &run->cursor, b, err);
+        struct dr_budget owners = own;
+        if (run->group_items > 0) {
+            owners.items_max =
+                own.items_max > run->group_items ? own.items_max / run->group_items : 1;
+        }
+        rc =
+            dr_store_scan(run->env->session.store, &run->spec.range, &owners, &run->cursor, b, err);
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("erase.read", err);
@@ -274,11 +275,18 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
-    if (b->count > 0 && run->move == NULL && is_remote(run)) {
+    rc = dr_step_erase_groups(run, &own, report, &is_taken, err);
+    if (rc == DR_OK && !is_taken && b->count > 0 && run->move == NULL && is_remote(run)) {
         rc = dr_ahead_secure(run, &own, is_sent, err);
     }
-    if (rc == DR_OK && b->count > 0) {
+    if (rc == DR_OK && !is_taken && b->count > 0) {
         rc = run->move != NULL ? move_items(run, report, err) : erase_items(run, report, err);
+    }
+    /* Generated keys need not have been there: their absence says nothing. */
+    if (rc == DR_UNKNOWN && !run->spec.with_archive && run->move == NULL &&
+        run->spec.range.access != DR_BY_KEYS) {
+        await_outcome(run);
+        run->lease->mark.done += count_absent(run);
     }
     return rc == DR_OK ? advance(run, report, err) : rc;
 }

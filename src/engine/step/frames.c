@@ -109,10 +109,9 @@ static enum dr_code list_items(struct dr_step_run *run, const struct dr_batch *b
     return DR_OK;
 }
 
-void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
-                        uint64_t gone)
+void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint64_t n,
+                        enum dr_archive_certainty certainty, uint64_t gone)
 {
-    const struct dr_batch *b = run->env->batch;
     uint64_t stayed = 0;
     if (gone == b->count) {
         dr_archive_note_all(run->writer, n, certainty, DR_ARCHIVE_DELETED);
@@ -135,9 +134,13 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
 {
     const struct probing *p = arg;
     const struct dr_step_env *env = p->run->env;
-    const enum dr_code rc = dr_step_load_frame(p->reader, n, env->batch, err);
+    enum dr_code rc = dr_step_load_frame(p->reader, n, env->batch, err);
+    if (rc == DR_OK && p->run->writer != NULL) {
+        rc = dr_step_erase_orphans(p->run, err);
+    }
+    const struct dr_range range = dr_step_frame_range(p->run);
     return rc == DR_OK && env->batch->count > 0
-               ? dr_store_probe(env->session.store, &p->run->spec.range, env->batch, tally, err)
+               ? dr_store_probe(env->session.store, &range, env->batch, tally, err)
                : rc;
 }
 
@@ -186,7 +189,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
         return rc;
     }
     if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
-        dr_step_note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
+        dr_step_note_frame(run, run->env->batch, n, DR_ARCHIVE_PROBABLE, tally.absent);
     } else if (run->writer != NULL && 2 * tally.absent < batch->count) {
         /* Most items are back, so readers must expect them again. The outcomes stay as they are. */
         dr_archive_note_all(run->writer, n, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
@@ -261,16 +264,21 @@ void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait)
     dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
 }
 
-void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
+void dr_step_close_frames(struct dr_step_run *run, bool has_stayers)
 {
     struct dr_progress_mark *m = &run->lease->mark;
     m->archive_frames = run->frame.number + 1;
     m->archive_bytes = run->frame.upto;
     run->has_open_frame = false;
-    dr_step_note_frame(run, run->frame.number, DR_ARCHIVE_CERTAIN, erased);
-    if (erased < run->env->batch->count) {
+    if (has_stayers) {
         dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
     }
+}
+
+void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
+{
+    dr_step_note_frame(run, run->env->batch, run->frame.number, DR_ARCHIVE_CERTAIN, erased);
+    dr_step_close_frames(run, erased < run->env->batch->count);
 }
 
 void dr_step_seal(struct dr_step_run *run)

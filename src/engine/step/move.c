@@ -157,8 +157,8 @@ static enum dr_code note_stayers(void *arg, struct dr_err *err)
     const uint64_t stayers = mark_stayers(run);
     if (stayers > 0 || run->move->is_noted) {
         run->move->is_noted = true;
-        dr_step_note_frame(run, dr_archive_frames(run->writer) - 1, DR_ARCHIVE_PROBABLE,
-                           run->env->batch->count - stayers);
+        dr_step_note_frame(run, run->env->batch, dr_archive_frames(run->writer) - 1,
+                           DR_ARCHIVE_PROBABLE, run->env->batch->count - stayers);
         dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
     }
     return stayers > 0 ? dr_step_note_partial(run, DR_REMOTE_BRIEFLY, err) : DR_OK;
@@ -216,7 +216,7 @@ static enum dr_code take_stayers(struct dr_step_run *run, uint64_t erased, struc
     if (erased == run->env->batch->count) {
         return DR_OK;
     }
-    dr_step_note_frame(run, n, DR_ARCHIVE_CERTAIN, erased);
+    dr_step_note_frame(run, run->env->batch, n, DR_ARCHIVE_CERTAIN, erased);
     return dr_dest_take_out(run->move->dest, n, run->env->batch, &missing, err);
 }
 

@@ -12,6 +12,7 @@
 #include "engine/step/step_private.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
+#include "store/values/document.h"
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
  * counted before it is put back. A frame that cannot be probed any more counts as erased. */
@@ -219,6 +220,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
     const bool is_certain = frame.deleted + frame.stayed > 0;
     struct dr_undo *undo = run->env->undo;
+    const char *table = dr_step_frame_range(run).collection;
     enum dr_code rc = is_certain ? DR_OK : forgive_stayers(run, n, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
@@ -234,7 +236,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             continue;
         }
         c->fate[fate]++;
-        dr_undo_list(undo, run->lease->mark.undo_position, run->spec.range.collection, reject);
+        dr_undo_list(undo, run->lease->mark.undo_position, table, reject);
     }
     return rc;
 }
@@ -285,8 +287,8 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         rc = dr_fault_pass("restore.before", err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_restore(run->env->session.store, &run->spec.range, run->env->batch, &tally,
-                              err);
+        const struct dr_range range = dr_step_frame_range(run);
+        rc = dr_store_restore(run->env->session.store, &range, run->env->batch, &tally, err);
     }
     if (rc == DR_OK && is_writing) {
         dr_fault_mark("restore.after");
@@ -376,7 +378,7 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     struct dr_undo *undo = run->env->undo;
     const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
     const uint64_t position = run->lease->mark.undo_position;
-    struct dr_range range = run->spec.range;
+    struct dr_range range = dr_step_frame_range(run);
     struct dr_batch b = *run->env->batch;
     struct dr_tally tally = {0};
     range.restore = &trying;
@@ -400,6 +402,142 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     return rc;
 }
 
+/* --- groups: an owner and the items attached to it come back together or not at all --- */
+
+/* The key of the item's owner, or its own. Empty if it has none. */
+static void read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    dr_str_clear(out);
+    if (ops != NULL) {
+        (void)(is_attached ? ops->add_owner_key : ops->add_key)(item->value, item->value_len, out);
+    }
+}
+
+/* Sets each item's reject as a write would. */
+static enum dr_code try_batch(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
+    struct dr_range range = dr_step_frame_range(run);
+    struct dr_tally ignored;
+    range.restore = &trying;
+    return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
+}
+
+static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
+                          enum dr_fate fate, struct dr_err *err)
+{
+    struct dr_str key = {0};
+    read_group(item, is_attached, &key);
+    const bool is_noted =
+        !key.is_short && json_object_setn_new_nocheck(run->spoiled, dr_str_text(&key), key.len,
+                                                      json_integer(fate)) == 0;
+    dr_str_fini(&key);
+    return is_noted ? DR_OK : dr_fail_nomem(err);
+}
+
+/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. */
+static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
+                              struct dr_err *err)
+{
+    const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
+    const struct dr_batch *b = run->env->batch;
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    enum dr_code rc = erased == NULL ? DR_OK : dr_archive_read(run->reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
+        rc = dr_choice_has_item(erased, i) ? spoil(run, &one, is_attached, DR_FATE_CONFLICT, err)
+                                           : DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = try_batch(run, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        const struct dr_reject *reject = b->item[i].reject;
+        if (reject != NULL &&
+            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables)) {
+            rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
+        }
+    }
+    return rc;
+}
+
+/* A damaged frame counts as an empty one of attached items. It is listed in its turn. */
+static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_attached_out,
+                                struct dr_err *err)
+{
+    static const struct dr_chosen_frame none;
+    const struct dr_chosen_frame *chosen =
+        is_partial(run) ? dr_choice_frame(run->env->undo->choice, run->lease->step_id, n) : NULL;
+    const enum dr_code rc = dr_step_load_items(
+        run->reader, n, is_partial(run) && chosen == NULL ? &none : chosen, run->env->batch, err);
+    *is_attached_out = rc == DR_CORRUPT || dr_document_is_attached(run->env->batch->schema);
+    if (rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* Tries the frames that were erased together with frame `n`: one of owners, and those after it. */
+static enum dr_code find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    if ((run->spoiled != NULL && n >= run->spoiled_from) ||
+        undo->restore.mode == DR_RESTORE_COMPARE ||
+        (is_partial(run) && dr_choice_frame(undo->choice, run->lease->step_id, n) == NULL) ||
+        dr_document_attached_name(run->spec.range.collection, run->env->batch->arena) == NULL) {
+        return DR_OK;
+    }
+    json_decref(run->spoiled);
+    run->spoiled = json_object();
+    bool is_attached = true;
+    uint64_t upto = n + 1;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && is_attached && upto < dr_archive_frame_count(run->reader)) {
+        rc = load_member(run, upto, &is_attached, err);
+        upto += is_attached;
+    }
+    run->spoiled_from = upto;
+    for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
+        rc = load_member(run, --run->spoiled_from, &is_attached, err);
+        if (rc == DR_OK && (is_attached || run->spoiled_from + 1 < upto)) {
+            rc = try_frame(run, run->spoiled_from, is_attached, err);
+        }
+    }
+    return rc;
+}
+
+/* Takes the items of spoiled groups out of the batch, but for those that the store rejects itself.
+ */
+static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld group[2],
+                                     struct dr_err *err)
+{
+    static const char reason[] = "another part of the same file cannot come back";
+    static const struct dr_reject conflict = {DR_REJECT_PARENT_CONFLICT, .reason = reason};
+    static const struct dr_reject misfit = {DR_REJECT_PARENT_MISFIT, .reason = reason};
+    struct dr_batch *b = run->env->batch;
+    const bool is_attached = dr_document_is_attached(b->schema);
+    struct dr_str key = {0};
+    uint64_t kept = 0;
+    enum dr_code rc = try_batch(run, err);
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        read_group(&b->item[i], is_attached, &key);
+        const json_t *fate = json_object_getn(run->spoiled, dr_str_text(&key), key.len);
+        if (fate == NULL || b->item[i].reject != NULL) {
+            b->item[kept++] = b->item[i];
+        } else {
+            rc = withhold(group, b, i,
+                          json_integer_value(fate) == DR_FATE_CONFLICT ? &conflict : &misfit, err);
+        }
+    }
+    b->count = kept;
+    dr_str_fini(&key);
+    return rc;
+}
+
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
@@ -407,8 +545,12 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         run->lease->mark.done == 0) {
         return DR_OK; /* its rows never left the table */
     }
-    struct withheld withheld[2] = {0};
-    enum dr_code rc = load_chosen(run, n, err);
+    struct withheld withheld[4] = {0}; /* two for later operations, two for groups */
+    enum dr_code rc = find_spoiled(run, n, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = load_chosen(run, n, err);
     if (rc == DR_OK) {
         rc = dr_erasure_clear_documents(run->env, err);
     }
@@ -425,13 +567,17 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         dr_err_clear(err);
         return DR_OK;
     }
+    if (rc == DR_OK && json_object_size(run->spoiled) > 0) {
+        rc = withhold_spoiled(run, withheld + 2, err);
+    }
     if (rc == DR_OK && run->env->batch->count > 0) {
         rc = restore_batch(run, n, c, report, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < 2 && withheld[i].count > 0; i++) {
-        rc = count_withheld(run, &withheld[i], c, err);
+    report->read = run->env->batch->count;
+    for (size_t i = 0; rc == DR_OK && i < sizeof withheld / sizeof withheld[0]; i++) {
+        rc = withheld[i].count > 0 ? count_withheld(run, &withheld[i], c, err) : DR_OK;
+        report->read += withheld[i].count;
     }
-    report->read = run->env->batch->count + withheld[0].count + withheld[1].count;
     report->bytes = run->env->batch->bytes;
     report->items = c->written;
     return rc;

@@ -88,7 +88,10 @@ struct dr_step_run {
     bool is_commit_put_off;  /* until the bucket knows that the frame is partial */
     struct open_frame frame; /* that of the environment's batch */
     struct ahead *early;     /* NULL unless the archive is in a bucket */
+    uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
     /* restore */
+    json_t *spoiled;       /* by an owner's key: why its group cannot come back (restore.c) */
+    uint64_t spoiled_from; /* the first of the frames that this was found out for */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
@@ -167,6 +170,18 @@ DR_MUST enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr
 void dr_step_offer_parts(struct dr_step_run *run);
 bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame just read */
 
+/* --- attached.c: items that go with others, such as the chunks of a file --- */
+
+/* Archives and erases the environment's batch with the items attached to it, and counts all in the
+ * mark and the report. May read a smaller batch instead. Does nothing without such items. */
+DR_MUST enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budget *budget,
+                                          struct dr_step_report *report, bool *is_erased_out,
+                                          struct dr_err *err);
+/* If the batch is a frame of attached items, erases those whose owner is gone. */
+DR_MUST enum dr_code dr_step_erase_orphans(struct dr_step_run *run, struct dr_err *err);
+/* The step's range, with the collection of the frame in the batch. Valid as long as that. */
+struct dr_range dr_step_frame_range(const struct dr_step_run *run);
+
 /* --- move.c: a range that goes to a history table --- */
 
 /* Each sets run->move. The second also makes sure of the destination. */
@@ -222,8 +237,10 @@ DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct
                                            struct dr_err *err);
 /* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
  * which, and are believed only if they add up. */
-void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
-                        uint64_t gone);
+void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint64_t n,
+                        enum dr_archive_certainty certainty, uint64_t gone);
+/* Moves the mark past run->frame. `has_stayers` keeps the notes. */
+void dr_step_close_frames(struct dr_step_run *run, bool has_stayers);
 /* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
 /* Lets the notes outlive this process, if it can. In a folder they do anyway. */

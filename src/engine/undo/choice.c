@@ -46,13 +46,18 @@ bool dr_choice_add_step(struct dr_choice *c, int64_t step_id)
 bool dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, uint64_t item)
 {
     const struct dr_chosen_frame added = {.step_id = step_id, .number = frame};
-    if (c->frame_count == 0 || compare_frames(&c->frame[c->frame_count - 1], &added) != 0) {
+    const struct dr_chosen_frame *found = dr_choice_frame(c, step_id, frame);
+    size_t at = found != NULL ? (size_t)(found - c->frame) : c->frame_count;
+    if (found == NULL) {
         if (!DR_ARRAY_GROW(c->frame, c->frame_count, c->frame_room)) {
             return false;
         }
-        c->frame[c->frame_count++] = added;
+        for (c->frame_count++; at > 0 && compare_frames(&c->frame[at - 1], &added) > 0; at--) {
+            c->frame[at] = c->frame[at - 1];
+        }
+        c->frame[at] = added;
     }
-    struct dr_chosen_frame *f = &c->frame[c->frame_count - 1];
+    struct dr_chosen_frame *f = &c->frame[at];
     while (f->word_count <= item / WORD_BITS) {
         if (!DR_ARRAY_GROW(f->word, f->word_count, f->word_room)) {
             return false;

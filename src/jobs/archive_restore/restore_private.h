@@ -39,6 +39,9 @@ struct restore_selection { /* zeroed it is empty */
     struct dr_choice choice;
     struct restore_step *step; /* one for each of choice.step */
     size_t step_room;
+    const struct dr_archived_table *attached; /* whose items come along with the table's, or NULL */
+    bool lacks_attached;                      /* they have no place beside "into" */
+    bool has_groups;   /* the archive has such a table, so a step may hold items of two */
     bool has_children; /* the source's runner decides which other rows come along */
 };
 

@@ -13,6 +13,7 @@
 #include "engine/erasure/sieve.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/steer.h"
+#include "store/values/document.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -185,7 +186,7 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
         c->step[kept] = c->step[i];
         s->step[kept++] = step;
         const uint64_t items = restore_count(c->counts, step.collection) + step.items;
-        if (!s->has_children &&
+        if (!s->has_children && !s->has_groups &&
             json_object_set_new(c->counts, step.collection, json_integer((json_int_t)items)) != 0) {
             return dr_fail_nomem(err);
         }
@@ -196,18 +197,58 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
 
 /* ---- items ---- */
 
+/* The table with the chunks of the files in `t`, or NULL. */
+static const struct dr_archived_table *find_attached(const struct restore_selection *s,
+                                                     const struct dr_archived_table *t)
+{
+    const char *name = t != NULL && t->kind == DR_ARCHIVED_DOCUMENT
+                           ? dr_document_attached_name(t->shape.table, s->arena)
+                           : NULL;
+    for (uint32_t i = 0; name != NULL && i < dr_rows_table_count(s->rows); i++) {
+        if (strcmp(dr_rows_table_at(s->rows, i)->shape.table, name) == 0) {
+            return dr_rows_table_at(s->rows, i);
+        }
+    }
+    return NULL;
+}
+
+/* Counts the row and notes its key in `owners`. An attached row is chosen if its owner is there. */
+static enum dr_code join_group(struct restore_selection *s, const struct dr_archived_row *row,
+                               json_t *owners, bool *is_chosen_out, struct dr_err *err)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has read the row */
+    struct dr_str text = {0};
+    int failure = 0;
+    if (row->table == s->attached) {
+        *is_chosen_out = ops->add_owner_key(row->item->value, row->item->value_len, &text) &&
+                         json_object_getn(owners, text.data, text.len) != NULL;
+    } else if (s->attached != NULL && ops->add_key(row->item->value, row->item->value_len, &text)) {
+        failure = json_object_setn_new_nocheck(owners, text.data, text.len, json_true());
+    }
+    dr_str_clear(&text);
+    dr_str_addf(&text, "%s.%s", row->table->shape.schema, row->table->shape.table);
+    const uint64_t items = restore_count(s->choice.counts, text.data) + *is_chosen_out;
+    failure |= json_object_set_new(s->choice.counts, text.data, json_integer((json_int_t)items));
+    dr_str_fini(&text);
+    return failure == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
 /* The rows come in the order of the steps. A big Redis key has several, but is one item. */
-static enum dr_code choose_items(struct restore_selection *s, struct dr_err *err)
+static enum dr_code choose_items(struct restore_selection *s, json_t *owners, struct dr_err *err)
 {
     struct dr_choice *c = &s->choice;
     const struct dr_archived_row *row = NULL;
     size_t at = 0;
-    for (size_t i = 0; i < c->step_count; i++) {
-        s->step[i].items = 0;
-    }
     enum dr_code rc = dr_rows_next(s->rows, &row, err);
     for (; rc == DR_OK && row != NULL; rc = dr_rows_next(s->rows, &row, err)) {
         const struct dr_archived_position *p = &row->position;
+        bool is_chosen = true;
+        if (s->has_groups && (rc = join_group(s, row, owners, &is_chosen, err)) != DR_OK) {
+            return rc;
+        }
+        if (!is_chosen) {
+            continue;
+        }
         while (at < c->step_count && c->step[at] < p->step_id) {
             at++;
         }
@@ -218,7 +259,7 @@ static enum dr_code choose_items(struct restore_selection *s, struct dr_err *err
                            s->source.id);
         }
         s->step[at].items += !dr_choice_has_item(dr_choice_frame(c, p->step_id, p->frame), p->item);
-        s->table = row->table;
+        s->table = s->has_groups ? s->table : row->table;
         if (!dr_choice_add_item(c, p->step_id, p->frame, p->item)) {
             return dr_fail_nomem(err);
         }
@@ -246,20 +287,45 @@ static enum dr_code check_matches(const struct dr_request *r, struct restore_sel
                          s->source.id);
 }
 
+static enum dr_code choose(const struct dr_request *r, struct restore_selection *s, json_t *owners,
+                           struct dr_err *err)
+{
+    for (size_t i = 0; i < s->choice.step_count; i++) {
+        s->step[i].items = 0;
+    }
+    enum dr_code rc = start_query(r, s, err);
+    if (rc != DR_OK || (rc = choose_items(s, owners, err)) != DR_OK ||
+        (rc = check_matches(r, s, err)) != DR_OK || s->attached == NULL) {
+        return rc;
+    }
+    rc = dr_rows_select(s->rows, &(struct dr_rows_query){.table = s->attached}, err);
+    if (rc == DR_OK) {
+        rc = choose_items(s, owners, err);
+    }
+    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
+    s->choice.minds_damage |= gaps.damaged_frames + gaps.damaged_items > 0;
+    return rc;
+}
+
 /* Without children, whole steps are the rows of a table, and nothing need be read. */
 enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
                             struct restore_selection *s, struct dr_err *err)
 {
+    const struct restore_job *job = r->details;
     enum dr_code rc = list_steps(q, s, err);
-    s->choice.is_partial = has_condition(r) || (s->has_children && s->table != NULL);
+    for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
+        s->has_groups |= find_attached(s, dr_rows_table_at(s->rows, i)) != NULL;
+    }
+    const bool is_apart =
+        job->into != NULL && dr_document_attached_name(job->into, s->arena) == NULL;
+    s->attached = is_apart ? NULL : find_attached(s, s->table);
+    s->lacks_attached = is_apart && find_attached(s, s->table) != NULL;
+    s->choice.is_partial =
+        has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
     if (rc == DR_OK && s->choice.is_partial) {
-        rc = start_query(r, s, err);
-        if (rc == DR_OK) {
-            rc = choose_items(s, err);
-        }
-        if (rc == DR_OK) {
-            rc = check_matches(r, s, err);
-        }
+        json_t *owners = json_object();
+        rc = choose(r, s, owners, err);
+        json_decref(owners);
     }
     if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
         s->table = dr_rows_table_at(s->rows, 0);

@@ -189,6 +189,9 @@ static json_t *warnings_json(const struct surveyor *v)
                            s->source.origin.op_id == 0;
     const char *const texts[] = {
         v->target.warning,
+        s->lacks_attached
+            ? "the files come without their contents, unless the name after --into ends in .files"
+            : NULL,
         gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)
             ? "a part of the archive is damaged, and may have held more of these items"
             : NULL,

@@ -12,6 +12,7 @@
 #include "store/dest.h"
 #include "store/sharded.h"
 #include "store/sql_text/sql_create.h"
+#include "store/values/document.h"
 
 static bool is_engine(const char *url, const char *name)
 {
@@ -341,7 +342,12 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     struct dr_store_command command = {
         .action = DR_DO_CREATE_TABLE,
         .schema = aim->schema != NULL ? aim->schema : table->shape.schema,
-        .table = aim->table != NULL ? aim->table : short_name(s, table)};
+        .table = aim->table == NULL     ? short_name(s, table)
+                 : table == s->attached ? dr_document_attached_name(aim->table, s->arena)
+                                        : aim->table};
+    if (command.table == NULL) {
+        return dr_fail_nomem(err);
+    }
     const struct dr_fit_place place = {json_object_get(r->json, "options"), command.schema,
                                        command.table, NULL};
     struct dr_str text = {0};

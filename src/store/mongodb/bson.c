@@ -458,7 +458,8 @@ static char *filter_text(const struct mongodb_store *s, const struct dr_range *r
 enum dr_code mongodb_filter_use(struct mongodb_store *s, const struct dr_range *r,
                                 const bson_t **query_out, struct dr_err *err)
 {
-    struct mongodb_filter *f = &s->filter;
+    struct mongodb_filter *f =
+        &s->filter[r->collection != NULL && dr_glob_match("*.chunks", r->collection)];
     *query_out = NULL;
     if (r->filter == NULL && r->spec == NULL && !dr_legal_has_holds(s->holds)) {
         return DR_OK;

@@ -538,8 +538,10 @@ void mongodb_close(void *impl)
     mongodb_coll_fini(&s->coll);
     bson_destroy(s->key_hint);
     bson_destroy(s->key_padding);
-    dr_free(s->filter.text);
-    bson_destroy(s->filter.query);
+    for (size_t i = 0; i < sizeof s->filter / sizeof s->filter[0]; i++) {
+        dr_free(s->filter[i].text);
+        bson_destroy(s->filter[i].query);
+    }
     fini_shards(s);
     if (s->config != s->client) {
         mongoc_client_destroy(s->config);

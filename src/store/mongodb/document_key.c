@@ -54,12 +54,22 @@ static bool add_canonical(const bson_iter_t *it, unsigned depth, struct dr_str *
     return is_whole;
 }
 
-bool mongodb_document_add_key(const void *document, size_t bytes, struct dr_str *out)
+static bool add_field(const void *document, size_t bytes, const char *field, struct dr_str *out)
 {
     bson_t doc;
     bson_iter_t id;
     return document != NULL && bson_init_static(&doc, document, bytes) &&
-           bson_iter_init_find(&id, &doc, "_id") && add_canonical(&id, 0, out);
+           bson_iter_init_find(&id, &doc, field) && add_canonical(&id, 0, out);
+}
+
+bool mongodb_document_add_key(const void *document, size_t bytes, struct dr_str *out)
+{
+    return add_field(document, bytes, "_id", out);
+}
+
+bool mongodb_document_add_owner_key(const void *document, size_t bytes, struct dr_str *out)
+{
+    return add_field(document, bytes, "files_id", out);
 }
 
 enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,

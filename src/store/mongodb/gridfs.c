@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps GridFS files and their chunks together. The plan lists the files' ids. Their entries are
- * deleted first, and then the chunks of those that are gone, so a reader never finds a file without
- * its contents. Runs on the handle's thread. */
+/* Keeps GridFS files and their chunks together. The plan lists the files' ids. Each batch of files
+ * takes its chunks along (engine/step/attached.c), and the step on the chunks only sweeps up. Runs
+ * on the handle's thread. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_scan.h"
+#include "store/mongodb/restore_private.h"
 #include "store/mongodb/select_private.h"
+#include "store/values/document.h"
 
 enum { FILES_MAX = 40000 }; /* their ids must fit into a stored job twice */
 
@@ -123,4 +126,144 @@ enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files
     }
     bson_destroy(&ids);
     return rc;
+}
+
+/* ---- the chunks of a batch ---- */
+
+static bool find_file_id(const struct dr_item *item, bool is_chunk, bson_iter_t *out)
+{
+    return is_chunk ? bson_iter_init_from_data(out, item->value, item->value_len) &&
+                          bson_iter_find(out, "files_id")
+                    : bson_iter_init_from_data(out, item->key, item->key_len) &&
+                          bson_iter_find(out, "_id");
+}
+
+/* {field: {$in: [the ids of the items' files]}} */
+static bson_t *list_files(const char *field, const struct dr_item *item, uint64_t count,
+                          bool is_chunk)
+{
+    char key[24];
+    bson_t ids = BSON_INITIALIZER;
+    bson_iter_t id;
+    for (uint32_t i = 0, listed = 0; i < count; i++) {
+        if (find_file_id(&item[i], is_chunk, &id)) {
+            (void)snprintf(key, sizeof key, "%u", listed++);
+            (void)bson_append_iter(&ids, key, -1, &id);
+        }
+    }
+    bson_t *query = BCON_NEW(field, "{", "$in", BCON_ARRAY(&ids), "}");
+    bson_destroy(&ids);
+    return query;
+}
+
+static enum dr_code aim_at_chunks(struct mongodb_store *s, const char *ns, struct dr_arena *a,
+                                  struct dr_range *out, struct dr_err *err)
+{
+    bson_t indexes = BSON_INITIALIZER, key;
+    enum dr_code rc = mongodb_coll_use(s, ns, err);
+    if (rc != DR_OK || !s->coll.is_there) {
+        return rc;
+    }
+    rc = mongodb_read_indexes(s, &indexes, err);
+    const struct mongodb_coll by_file = {.pattern = BCON_NEW("files_id", BCON_INT32(1))};
+    const char *index = mongodb_find_key_index(&by_file, &indexes, &key);
+    out->collection = dr_arena_strdup(a, ns);
+    out->index = dr_arena_strdup(a, index != NULL ? index : "_id_");
+    out->epoch = s->coll.epoch;
+    bson_destroy(by_file.pattern);
+    bson_destroy(&indexes);
+    return out->collection == NULL || out->index == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static bool selects(const char *job, const char *ns)
+{
+    const struct dr_json_span all =
+        dr_json_scan_member(dr_json_scan_value(job, strlen(job)), "selections");
+    return dr_json_scan_member(all, strchr(ns, '.') + 1).at != NULL;
+}
+
+enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
+                                     const struct dr_batch *batch, bool only_orphans,
+                                     struct dr_range *out, struct dr_err *err)
+{
+    char chunks[MONGODB_NS_BYTES];
+    if (range->spec == NULL || range->mask != NULL ||
+        !mongodb_gridfs_sibling(strchr(range->collection, '.') + 1, ".files", "", chunks) ||
+        !mongodb_gridfs_sibling(range->collection, ".files", ".chunks", chunks) ||
+        !selects(range->spec, chunks)) {
+        return DR_OK;
+    }
+    bson_t *query =
+        list_files("files_id", batch->item, batch->count, dr_document_is_attached(batch->schema));
+    const enum dr_code rc =
+        only_orphans ? mongodb_gridfs_spare(impl, range->collection, query, err) : DR_OK;
+    char *text = bson_as_canonical_extended_json(query, NULL);
+    *out = (struct dr_range){
+        .node = range->node,
+        .access = DR_BY_INDEX,
+        .spec = text == NULL ? NULL : dr_arena_printf(batch->arena, "{\"filter\":%s}", text)};
+    bson_free(text);
+    bson_destroy(query);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return out->spec == NULL ? dr_fail_nomem(err)
+                             : aim_at_chunks(impl, chunks, batch->arena, out, err);
+}
+
+/* ---- restoring ---- */
+
+static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
+                                const bson_iter_t *id, bool *is_out, struct dr_err *err)
+{
+    const struct mongodb_coll *c = &s->coll;
+    bson_t *file = NULL, *query = BCON_NEW("_id", "{", "$eq", BCON_ITER(id), "}");
+    double length = 0, size = 0, count = 0;
+    enum dr_code rc =
+        mongodb_find_one(s, c->database, strchr(files_ns, '.') + 1, query, NULL, &file, err);
+    *is_out = false;
+    if (file != NULL && mongodb_number(file, "length", &length) &&
+        mongodb_number(file, "chunkSize", &size) && size > 0) {
+        bson_t reply;
+        bson_t *command =
+            BCON_NEW("count", BCON_UTF8(c->name), "query", "{", "files_id", "{", "$eq",
+                     BCON_ITER(id), "}", "n", "{", "$lt", BCON_DOUBLE(length / size), "}", "}");
+        rc = mongodb_run(s, c->database, command, false, false, &reply, "count", err);
+        *is_out = rc == DR_OK && mongodb_number(&reply, "n", &count) && count * size >= length;
+        bson_destroy(&reply);
+        bson_destroy(command);
+    }
+    bson_destroy(file);
+    bson_destroy(query);
+    return rc;
+}
+
+/* This needs no archived file, so it also serves a step that has only chunks, as in a drop. */
+enum dr_code mongodb_reject_surplus(struct mongodb_restorer *r, struct dr_err *err)
+{
+    char files[MONGODB_NS_BYTES];
+    bson_t present = BSON_INITIALIZER;
+    bson_iter_t id, own;
+    if (r->count == 0 || !dr_glob_match("?*.chunks", r->s->coll.name) ||
+        !mongodb_gridfs_sibling(r->s->coll.ns, ".chunks", ".files", files)) {
+        return DR_OK;
+    }
+    bson_t *query = list_files("_id", r->item, r->count, true);
+    enum dr_code rc = read_ids(r->s, files, query, &present, err);
+    memset(r->is_picked, 0, sizeof r->is_picked);
+    for (bool is_open = bson_iter_init(&id, &present);
+         rc == DR_OK && is_open && bson_iter_next(&id);) {
+        bool is_so = false;
+        rc = is_complete(r->s, files, &id, &is_so, err);
+        for (uint32_t k = 0; is_so && k < r->count; k++) {
+            r->is_picked[k] |=
+                find_file_id(&r->item[k], true, &own) && mongodb_compare(&own, &id) == 0;
+        }
+    }
+    bson_destroy(query);
+    bson_destroy(&present);
+    return rc != DR_OK
+               ? rc
+               : mongodb_restorer_reject_picked(r, DR_REJECT_PARENT_CONFLICT,
+                                                "another file has the _id of its file", err);
 }

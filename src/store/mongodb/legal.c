@@ -519,8 +519,10 @@ static void use(void *impl, struct dr_legal_holds *holds)
     struct mongodb_store *s = impl;
     s->holds = holds;
     mongodb_live_close(s);
-    dr_free(s->filter.text);
-    s->filter.text = NULL;
+    for (size_t i = 0; i < sizeof s->filter / sizeof s->filter[0]; i++) {
+        dr_free(s->filter[i].text);
+        s->filter[i].text = NULL;
+    }
 }
 
 const struct dr_legal_ops mongodb_legal_ops = {

@@ -116,7 +116,8 @@ struct mongodb_store {
     bson_t *key_hint;            /* {hint: ...}, see mongodb_key_hint_use */
     bson_t *key_padding;         /* completes a shard key to a bound in that index */
     uint64_t key_hint_epoch;
-    struct mongodb_filter filter;
+    struct mongodb_filter
+        filter[2];                /* the second is for chunks, which alternate with their files */
     struct dr_legal_holds *holds; /* NULL until there are any */
     struct mongodb_live live;
     struct mongodb_watch watch;

@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "store/mongodb/mongodb_private.h"
+#include "store/mongodb/select_private.h"
 
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 
@@ -48,7 +48,7 @@ static void rest(void *impl)
         .legacy = DR_LEGACY_MONGODB, .publish = mongodb_publish, .take = mongodb_follow_take,      \
         .confirm = confirm, .identify = mongodb_identify, .recreate = mongodb_recreate,            \
         .check_undo = mongodb_check_undo, .rest = rest, .outline = mongodb_outline,                \
-        .legal = &mongodb_legal_ops,                                                               \
+        .legal = &mongodb_legal_ops, .attached = mongodb_gridfs_attached,                          \
     }
 
 static const struct dr_store_ops plain_ops = MONGODB_OPS("mongodb");

@@ -77,6 +77,9 @@ bool mongodb_has_expiry(const struct mongodb_restorer *r);
 DR_MUST enum dr_code mongodb_reject_expired(struct mongodb_restorer *r, struct dr_err *err);
 DR_MUST enum dr_code mongodb_reject_overflow(struct mongodb_restorer *r, struct dr_err *err);
 
+/* ---- gridfs.c: the same for chunks whose file is complete without them ---- */
+DR_MUST enum dr_code mongodb_reject_surplus(struct mongodb_restorer *r, struct dr_err *err);
+
 /* ---- restore_predict.c ---- */
 /* Rejects the open documents that an insert would fail for, by reading alone. Sweeps. */
 DR_MUST enum dr_code mongodb_predict_refusals(struct mongodb_restorer *r, struct dr_err *err);

@@ -133,6 +133,10 @@ DR_MUST enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chu
 /* Turns a query for files into one for their chunks; into an empty one if they are too many. */
 DR_MUST enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns,
                                               bson_t *query, struct dr_err *err);
+/* See dr_store_attached. */
+DR_MUST enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
+                                             const struct dr_batch *batch, bool only_orphans,
+                                             struct dr_range *out, struct dr_err *err);
 /* Narrows the query for chunks to those whose file is gone from `files_ns`. */
 DR_MUST enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
                                           bson_t *query, struct dr_err *err);

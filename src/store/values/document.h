@@ -5,6 +5,7 @@
 #define DR_STORE_VALUES_DOCUMENT_H
 
 #include "base/json.h"
+#include "base/mem.h"
 #include "base/str.h"
 
 struct dr_document_filter;
@@ -24,6 +25,8 @@ struct dr_document_ops {
 
     /* Appends the canonical key of a document's _id; see docs/archive-format.md. False likewise. */
     bool (*add_key)(const void *document, size_t bytes, struct dr_str *out);
+    /* The same for the _id of the file that a chunk belongs to. */
+    bool (*add_owner_key)(const void *document, size_t bytes, struct dr_str *out);
     /* Gives the canonical key of each _id that a typed text may mean. */
     enum dr_code (*parse_key)(const char *text, const struct dr_document_keys *keys,
                               struct dr_err *err);
@@ -41,6 +44,11 @@ struct dr_document_ops {
     void (*add_cleared)(const void *document, size_t bytes, const json_t *paths,
                         struct dr_str *out);
 };
+
+/* The collection that would have the chunks of the files in `name`, in the arena; or NULL. */
+const char *dr_document_attached_name(const char *name, struct dr_arena *a);
+/* Whether a batch's schema, which may be NULL, describes such a collection. */
+bool dr_document_is_attached(const char *schema);
 
 /* NULL, with DR_UNSUPPORTED in `err` (may be NULL), if the adapter is not built or installed. */
 const struct dr_document_ops *dr_document_ops(struct dr_err *err);

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases items together with those attached to them (dr_store_attached), as one batch:
+ *
+ *   archive the owners -> archive the attached items -> erase the owners -> erase their orphans
+ *
+ * So no brake comes between them, and nobody finds an owner without its contents. Only the keys of
+ * the attached items stay in memory. Runs on the step's thread. */
+#include <inttypes.h>
+
+#include "base/array.h"
+#include "base/fault.h"
+#include "engine/step/step_private.h"
+#include "store/values/document.h"
+
+struct group {
+    struct dr_step_run *run;
+    struct dr_store *store;
+    struct dr_range range; /* of the attached items */
+    uint64_t counted;
+    struct dr_batch *read, *keys;
+    uint64_t *frame_items; /* how many of the keys each frame has */
+    size_t frame_count, frame_room;
+};
+
+struct dr_range dr_step_frame_range(const struct dr_step_run *run)
+{
+    const struct dr_batch *b = run->env->batch;
+    struct dr_range range = run->spec.range;
+    const char *name = dr_document_is_attached(b->schema)
+                           ? dr_document_attached_name(range.collection, b->arena)
+                           : NULL;
+    if (name != NULL) {
+        range.collection = name;
+        range.spec = NULL;
+    }
+    return range;
+}
+
+static enum dr_code add_keys(struct dr_batch *to, const struct dr_batch *from, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && i < from->count; i++) {
+        rc = dr_batch_add(to, from->item[i].key, from->item[i].key_len, NULL, 0, err);
+    }
+    return rc;
+}
+
+/* An item without its value is erased only if the range selects it. */
+static enum dr_code erase_orphans(struct dr_step_run *run, const struct dr_batch *keys,
+                                  struct dr_tally *tally, struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    struct dr_range range;
+    const enum dr_code rc =
+        dr_store_attached(store, &run->spec.range, run->env->batch, true, &range, err);
+    return rc == DR_OK && range.collection != NULL ? dr_store_erase(store, &range, keys, tally, err)
+                                                   : rc;
+}
+
+enum dr_code dr_step_erase_orphans(struct dr_step_run *run, struct dr_err *err)
+{
+    struct dr_batch *keys = NULL;
+    struct dr_tally ignored;
+    if (!dr_document_is_attached(run->env->batch->schema)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_batch_create(&keys, err);
+    if (rc == DR_OK && (rc = add_keys(keys, run->env->batch, err)) == DR_OK) {
+        rc = erase_orphans(run, keys, &ignored, err);
+    }
+    dr_batch_destroy(keys);
+    return rc;
+}
+
+/* Reads fewer owners until they fit the budget with their attached items. One is always allowed. */
+static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, struct dr_err *err)
+{
+    struct dr_step_run *run = g->run;
+    struct dr_batch *b = run->env->batch;
+    struct dr_budget fewer = *budget;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK) {
+        rc = dr_store_attached(g->store, &run->spec.range, b, false, &g->range, err);
+        if (rc != DR_OK || g->range.collection == NULL) {
+            return rc;
+        }
+        rc = dr_store_count(g->store, &g->range, &g->counted, err);
+        run->group_items = 1 + (g->counted + b->count - 1) / b->count;
+        if (rc != DR_OK || b->count == 1 || b->count + g->counted <= budget->items_max) {
+            return rc;
+        }
+        fewer.items_max =
+            budget->items_max > run->group_items ? budget->items_max / run->group_items : 1;
+        rc = dr_store_scan(g->store, &run->spec.range, &fewer, &run->cursor, b, err);
+    }
+    return rc;
+}
+
+static enum dr_code secure_frame(struct group *g, const struct dr_batch *b, struct dr_err *err)
+{
+    const struct dr_step_env *env = g->run->env;
+    const enum dr_code rc =
+        g->run->spec.with_archive ? dr_step_archive_batch(g->run, b, err) : DR_OK;
+    return rc == DR_OK ? env->still_mine(env->arg, err) : rc;
+}
+
+static enum dr_code keep_read(struct group *g, struct dr_err *err)
+{
+    if (g->keys->count + g->read->count > g->counted) {
+        return dr_fail(err, DR_BUSY, "%s changed while it was read", g->range.collection);
+    }
+    if (!DR_ARRAY_GROW(g->frame_items, g->frame_count, g->frame_room)) {
+        return dr_fail_nomem(err);
+    }
+    g->frame_items[g->frame_count++] = g->read->count;
+    const enum dr_code rc = add_keys(g->keys, g->read, err);
+    return rc == DR_OK ? secure_frame(g, g->read, err) : rc;
+}
+
+static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_step_report *report,
+                           struct dr_err *err)
+{
+    struct dr_cursor from = {0};
+    budget.items_max = g->counted + 1;
+    budget.looked_max = 0;
+    enum dr_code rc = secure_frame(g, g->run->env->batch, err);
+    while (rc == DR_OK && !g->read->is_end) {
+        rc = dr_store_scan(g->store, &g->range, &budget, &from, g->read, err);
+        if (rc == DR_OK && g->read->count > 0) {
+            rc = keep_read(g, err);
+        }
+        report->bytes += g->read->bytes;
+        from = g->read->after;
+    }
+    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+}
+
+static void note_outcomes(const struct group *g, uint64_t owners, uint64_t attached)
+{
+    struct dr_step_run *run = g->run;
+    struct dr_batch part = {.item = g->keys->item};
+    uint64_t n = run->frame.number - g->frame_count;
+    dr_step_note_frame(run, run->env->batch, n, DR_ARCHIVE_CERTAIN, owners);
+    for (size_t f = 0; f < g->frame_count; f++, part.item += part.count) {
+        uint64_t gone = 0;
+        part.count = g->frame_items[f];
+        for (uint64_t i = 0; i < part.count; i++) {
+            gone += !part.item[i].has_stayed;
+        }
+        dr_step_note_frame(run, &part, ++n, DR_ARCHIVE_CERTAIN, gone);
+    }
+    dr_step_close_frames(run, owners + attached < run->env->batch->count + g->keys->count);
+}
+
+static enum dr_code erase(struct group *g, struct dr_step_report *report, struct dr_err *err)
+{
+    struct dr_step_run *run = g->run;
+    struct dr_tally owners = {0}, attached = {0};
+    enum dr_code rc = dr_store_erase(g->store, &run->spec.range, run->env->batch, &owners, err);
+    if (rc == DR_OK && (rc = dr_fault_pass("erase.owners", err)) == DR_OK) {
+        rc = erase_orphans(run, g->keys, &attached, err);
+    }
+    if (rc != DR_OK) { /* frames are probed when the step begins again */
+        run->lease->mark.done += run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
+        return rc;
+    }
+    dr_fault_mark("erase.after");
+    report->items = owners.erased + attached.erased;
+    run->lease->mark.done += report->items;
+    if (run->spec.with_archive) {
+        note_outcomes(g, owners.erased, attached.erased);
+    }
+    dr_passes_note(&run->passes, run->env->batch, &owners);
+    return DR_OK;
+}
+
+enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budget *budget,
+                                  struct dr_step_report *report, bool *is_erased_out,
+                                  struct dr_err *err)
+{
+    const struct dr_step_env *env = run->env;
+    struct group g = {.run = run, .store = env->session.store};
+    enum dr_code rc = fit_budget(&g, budget, err);
+    *is_erased_out = g.range.collection != NULL;
+    if (rc != DR_OK || !*is_erased_out) {
+        return rc;
+    }
+    report->read = env->batch->count + g.counted;
+    report->is_full = report->read + env->batch->count + run->group_items > budget->items_max;
+    if (env->may_erase != NULL && !env->may_erase(env->arg, report->read)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the next %" PRIu64
+                       " items can only go together; raise \"max_items\" and retry",
+                       run->spec.range.collection, report->read);
+    }
+    if ((rc = dr_batch_create(&g.read, err)) == DR_OK &&
+        (rc = dr_batch_create(&g.keys, err)) == DR_OK &&
+        (rc = secure(&g, *budget, report, err)) == DR_OK) {
+        rc = erase(&g, report, err);
+    }
+    dr_batch_destroy(g.read);
+    dr_batch_destroy(g.keys);
+    dr_free(g.frame_items);
+    return rc;
+}
