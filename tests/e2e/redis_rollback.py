@@ -241,6 +241,22 @@ def the_fields_of_a_big_hash_keep_their_expiries(site):
     assert server("HPEXPIRETIME", key("hash"), "FIELDS", 3, 5, 6, 3000) == [FAR_MS, -1, FAR_MS]
 
 
+@case(VALKEY)
+def fields_that_have_expired_since_are_not_a_conflict(site):
+    server = site.server()
+    if server("COMMAND", "INFO", "HPEXPIRE") == [None]:
+        return
+    sizes = 3, 4, 600, 1500, 3000, 9000
+    for size in sizes:
+        server.many(("HSET", key(size), i, noise(100, i)) for i in range(size))
+    server.many(("HPEXPIRE", key(size), 1500, "FIELDS", 1, 1) for size in sizes)
+    site.purge(server.url, layout=TYPES)
+    assert site.rollback() == (6, 0, 0)
+    wait_until(lambda: all(server("HLEN", key(size)) == size - 1 for size in sizes))
+    server("HDEL", key(4), 2)
+    assert site.rollback() == (5, 1, 0), site.rejects()
+
+
 @case(REDIS)
 def a_restore_that_dies_leaves_no_half_key(site):
     server = site.server()

@@ -26,8 +26,10 @@ static const char script[] =
     "end\n"
     "redis.call('RESTORE', KEYS[2], 60000, ARGV[1])\n"
     "local ok, same = pcall(function() return\n"
-    " redis.call(way[1], KEYS[1]) == redis.call(way[1], KEYS[2]) and read(KEYS[1]) == "
-    "read(KEYS[2])\n"
+    /* HLEN also counts the expired fields that the server has not removed yet. */
+    " math.abs(redis.call(way[1], KEYS[1]) - redis.call(way[1], KEYS[2]))\n"
+    " <= (kind == 'hash' and #ARGV[1] or 0)\n"
+    " and read(KEYS[1]) == read(KEYS[2])\n"
     "end)\n"
     "redis.call('UNLINK', KEYS[2])\n"
     "return not ok and -1 or same and 1 or 0";
