@@ -15,6 +15,7 @@ import qdrant_server  # noqa: E402
 from ports import reserve_port  # noqa: E402
 from qdrant_cases import (BLOCKED, DROVER, INPUT, KEY, KILLED, NO_ACCESS, NOT_FOUND, PLAIN, REFUSED, Site,  # noqa: E402
                           case, main, make_points, real_case)
+from qdrant_limits import OVERFLOW, Limits  # noqa: E402
 from qdrant_standin import LOSE_REPLY  # noqa: E402
 from secrecy import MARK, Vault  # noqa: E402
 
@@ -26,6 +27,19 @@ def without_acme(points):
 
 
 class PurgeSite(Site):
+    def __init__(self, server, *more):
+        super().__init__(server, *more)
+        if not server.cluster and not isinstance(server.exchange, Limits):
+            server.exchange = Limits(server.exchange)
+
+    def strict(self, **settings):
+        self.server.call("PATCH", f"/collections/{self.name}",
+                         {"strict_mode_config": {"enabled": bool(settings), **settings}})
+
+    def index(self, field, schema):
+        self.server.call("PUT", f"/collections/{self.name}/index?wait=true",
+                         {"field_name": field, "field_schema": schema})
+
     def purge(self, *words, chosen=ACME, name=None, url=None, **more):
         return self.drover("qdrant", "purge", "--url", url or self.server.url, "--collection", name or self.name,
                            "--filter", json.dumps(chosen), "--yes", "--batch-min", "8", "--batch-max", "8",
@@ -136,6 +150,8 @@ def one_id_under_several_shard_keys_is_several_points(s):
     before = s.create(keys=["eu", 7, "7"], points=make_points(30))
     s.purge()
     assert s.points() == without_acme(before) and len(before) == 90
+    s.drover("restore", "1", "--yes", "--key", "3")
+    assert len(s.points()) == 63
     s.roll_back()
     assert s.points() == before
 
@@ -274,6 +290,7 @@ def filters_that_would_select_more_than_meant_are_refused(s):
                    {"must": [{"key": "n", "range": {"less": 5}}]}, {"must": [{"key": "n", "range": {}}]},
                    {"must": [{"key": "n", "range": {"lt": 5}, "match": {"value": 80}}]},
                    {"must": [{"key": "tenant", "match": {"except": []}}]},
+                   {"must": [{"key": "tenant", "match": {"prefix": ""}}]},
                    {"min_should": {"conditions": ACME["must"], "min_count": 0}}):
         s.purge(chosen=chosen, code=INPUT)
     s.purge(chosen={"must": [{"key": "n", "range": {"gte": 0}}]}, code=REFUSED)
@@ -313,18 +330,105 @@ def a_daemon_takes_the_job_over_http(s):
     assert s.points() == without_acme(before)
 
 
-@real_case
+@case
 def strict_mode_limits_the_batches_and_the_plan(s):
-    strict = {"enabled": True, "max_query_limit": 5, "upsert_max_batchsize": 3, "unindexed_filtering_update": False}
-    before = s.create()
-    s.server.call("PATCH", f"/collections/{s.name}", {"strict_mode_config": strict})
+    before = s.create(points=make_points(30))
+    s.strict(max_query_limit=5, upsert_max_batchsize=3, unindexed_filtering_update=False, search_allow_exact=False,
+             filter_max_conditions=1)
     s.purge(code=REFUSED)
-    s.server.call("PUT", f"/collections/{s.name}/index?wait=true", {"field_name": "tenant", "field_schema": "keyword"})
+    s.index("tenant", "keyword")
+    s.purge(chosen={"must": [{"key": "tenant", "match": {"any": ["acme", "other"]}}]}, code=REFUSED)
+    assert "filter_max_conditions" in s.purge("--dry-run").stdout
     s.purge()
-    assert s.server.call("POST", f"/collections/{s.name}/points/count", {"exact": True})["count"] == 60
+    assert s.erased() == 10
     s.roll_back()
-    s.server.call("PATCH", f"/collections/{s.name}", {"strict_mode_config": {"enabled": False}})
+    moved = {**before[None, 0], "payload": {"tenant": "new owner"}}
+    s.once("POST", "/points", lambda _: s.put([moved]))
+    assert json.loads(s.purge("--irreversible", "--json").stdout)["items"]["done"] == 9
+    s.strict()
+    assert s.points() == {**without_acme(before), (None, 0): moved}
+
+
+@case
+def an_age_needs_only_its_own_index_and_spares_today_s_date(s):
+    today = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 300))
+    payloads = [{"at": "2020-01-01T10:00:00Z"}, {"at": "2020-01-02"}, {"at": today}, {"s": 1600000000}, {"s": 4 * 10**9}]
+    s.create(points=[{**point, "payload": payload} for point, payload in zip(make_points(5), payloads)])
+    s.strict(unindexed_filtering_retrieve=False, unindexed_filtering_update=False)
+    for field, schema in ("at", "datetime"), ("s", "integer"):
+        s.index(field, schema)
+        s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "0",
+                 "--field", field, "--yes")
+    assert set(s.points()) == {(None, 2), (None, 4)}
+
+
+@case
+def most_of_a_write_rate_is_left_to_the_application(s):
+    s.create(points=make_points(600))
+    s.strict(write_rate_limit=300)
+    began = time.monotonic()
+    s.purge("--run-time", "1s")
+    assert 0 < s.erased() <= 40 + (time.monotonic() - began) * 2
+    s.put(make_points(240, 600))
+
+
+@case
+def requests_above_the_server_s_size_are_split(s):
+    before = s.create()
+    s.server.before = lambda method, _, body: 413 if body and len(body.get("points") or body.get("ids", [])) > 3 else None
+    s.purge()
+    assert s.erased() == 30
+    s.roll_back()
     assert s.points() == before
+
+
+@case
+def points_that_could_not_come_back_stay_and_are_named(s):
+    points = [{**point, "vector": {"null": [OVERFLOW if point["id"] < 27 else 1, 2]}} for point in make_points(60)]
+    before = s.create({"vectors": {"null": {"size": 2, "distance": "Dot", "datatype": "float16"}}}, points)
+    run = s.purge(code=BLOCKED)
+    assert "0, 3, 6, 9, 12, 15, 18, 21, 24" in run.stdout + run.stderr and s.erased() == 11
+    s.roll_back()
+    assert s.points() == before
+    s.purge("--irreversible")
+    assert s.points() == without_acme(before)
+
+
+@case
+def a_lossy_datatype_is_purged_only_without_an_archive(s):
+    def as_1_19(*request):
+        status, text = exchange(*request)
+        return status, text.replace('"float16"', '"turbo4"')
+    s.create({"vectors": {**PLAIN["vectors"], "datatype": "float16"}}, make_points(6))
+    exchange, s.server.exchange = s.server.exchange, as_1_19
+    try:
+        s.purge(code=REFUSED)
+        s.purge("--irreversible")
+    finally:
+        s.server.exchange = exchange
+
+
+@case
+def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
+    def point(id, tenant, **more):
+        return {"id": id, "vector": [1.0] * 4, "payload": {"owner": {"id": tenant}, **more}}
+    s.create(keys=["default", "old"], points=[])
+    s.put([point(n, tenant, friend="acme") for n, tenant in enumerate(("acme", "acme", "x", "x", "empty", "old", 7))],
+          key="default")
+    s.purge("--whole-collection", chosen={"must": [{"has_id": [*range(7)]}]})
+    for key in "acme", "empty", 7:
+        s.server.call("PUT", f"/collections/{s.name}/shards", {"shard_key": key})
+    if s.server.cluster:
+        s.server.cluster.wait_for_shards(s.name)
+    for id, key in (1, "acme"), (3, "old"), (9, 7):
+        s.put([point(id, key)], key=key)
+    for _ in range(2):
+        s.roll_back()
+        assert set(s.points()) == {("acme", 0), ("acme", 1), ("default", 2), ("old", 3), ("empty", 4), ("default", 5),
+                                   (7, 6), (7, 9)}
+        assert s.not_restored() == {(1, "key_taken"), (3, "key_taken")}
+    s.roll_back("--convert-column", "id")
+    assert ("default", 3) in s.points()
 
 
 @real_case

@@ -35,7 +35,8 @@ def values_at(payload, key):
 
 
 def is_within(value, test, bound):
-    """Times are compared as texts, so both need the same form."""
+    """Times are compared as texts, so both need the same form. A date is its midnight."""
+    value, bound = (f"{one}T00:00:00Z" if isinstance(one, str) and len(one) == 10 else one for one in (value, bound))
     return type(value) in ((str,) if isinstance(bound, str) else (int, float)) and TESTS[test](value, bound)
 
 

@@ -8,9 +8,9 @@
 #include "base/json_build.h"
 #include "jobs/qdrant_purge/kind.h"
 #include "store/legal_hold.h"
-#include "store/qdrant/client.h"
+#include "store/qdrant/collection.h"
 
-enum { DAY_S = 86400, DAY_BYTES = 10, MICROSECONDS_IN_A_MS = 1000 };
+enum { DAY_S = 86400, DAY_BYTES = 10, MICROSECONDS_IN_A_MS = 1000, PAGE_POINTS = 100 };
 
 struct aging {
     struct dr_qdrant *client;
@@ -18,7 +18,9 @@ struct aging {
     struct dr_age *age;
     enum dr_time_type type;
     bool is_policy, lacks_field;
-    bool has_days; /* texts without a time of day */
+    bool has_days;                       /* texts without a time of day */
+    bool has_last_day;                   /* the cutoff's own day is among them */
+    bool refuses_texts, refuses_numbers; /* in a range, by strict mode and the field's index */
 };
 
 static json_t *time_json(enum dr_time_type type, int64_t seconds)
@@ -72,6 +74,10 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
                           unsigned *seen, struct dr_err *err)
 {
     json_t *point = NULL;
+    if (type == DR_TIME_TEXT ? a->refuses_texts : a->refuses_numbers) {
+        json_decref(condition);
+        return DR_OK;
+    }
     enum dr_code rc =
         find_point(a, json_pack("{s:{s:[o]}}", "filter", "must", condition), &point, err);
     const json_t *value = value_at(json_object_get(point, "payload"), a->age->column);
@@ -80,6 +86,21 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
         a->has_days |= json_string_length(value) == DAY_BYTES;
     }
     json_decref(point);
+    return rc;
+}
+
+static enum dr_code read_index(struct aging *a, struct dr_err *err)
+{
+    struct dr_qdrant_collection c;
+    const enum dr_code rc = dr_qdrant_describe(a->client, a->collection, &c, err);
+    const json_t *index =
+        json_object_get(json_object_get(c.info, "payload_schema"), a->age->column);
+    const char *type = json_string_value(json_object_get(index, "data_type"));
+    if (type != NULL && json_is_false(json_object_get(c.strict, "unindexed_filtering_retrieve"))) {
+        a->refuses_numbers = strcmp(type, "datetime") == 0;
+        a->refuses_texts = strcmp(type, "integer") == 0 || strcmp(type, "float") == 0;
+    }
+    dr_qdrant_collection_fini(&c);
     return rc;
 }
 
@@ -105,10 +126,12 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     }
     if (point != NULL && a->is_policy) { /* it may have deleted all points that had a value */
         json_decref(point);
-        rc = find_point(a,
-                        json_pack("{s:{s:[{s:{s:s}}, {s:s, s:{s:i}}]}}", "filter", "must_not",
-                                  "is_empty", "key", field, "key", field, "range", "lte", 0),
-                        &point, err);
+        rc =
+            find_point(a,
+                       json_pack("{s:{s:[{s:{s:s}}, {s:s, s:{s:o}}]}}", "filter", "must_not",
+                                 "is_empty", "key", field, "key", field, "range", "lte",
+                                 time_json(a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS, 0)),
+                       &point, err);
         a->lacks_field = point == NULL;
     }
     if (point != NULL) {
@@ -121,13 +144,13 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_age_choose_type(age, field, seen, &a->type, err);
     }
-    a->type = a->type == DR_TIME_UNKNOWN ? DR_TIME_SECONDS : a->type;
+    a->type = a->type == DR_TIME_UNKNOWN ? (a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS)
+                                         : a->type;
     return rc;
 }
 
-/* Qdrant reads a text without a zone as UTC, and does not say which texts have one. A list would
- * match by any of its values. */
-static json_t *make_filter(const struct aging *a, json_t *own)
+/* Qdrant reads a text without a zone as UTC, and does not say which texts have one. */
+static int64_t find_cutoff_s(const struct aging *a)
 {
     const struct dr_age *age = a->age;
     int64_t cutoff_s = age->cutoff / DR_SECOND_MS;
@@ -136,9 +159,59 @@ static json_t *make_filter(const struct aging *a, json_t *own)
         cutoff_s = local_s < cutoff_s ? local_s : cutoff_s;
         cutoff_s -= a->has_days ? cutoff_s % DAY_S : 0;
     }
-    return json_pack("{s:[o, {s:s, s:{s:i}}, O*]}", "must",
-                     range_json(age->column, a->type, first_s(age, a->type), cutoff_s), "key",
-                     age->column, "values_count", "lte", 1, own);
+    return cutoff_s;
+}
+
+/* To Qdrant, the date of the cutoff's day is its midnight, although that day has not ended. */
+static json_t *midnight_json(const struct aging *a)
+{
+    const int64_t at_s = find_cutoff_s(a) / DAY_S * DAY_S;
+    return json_pack("[{s:s, s:{s:o, s:o}}]", "key", a->age->column, "range", "gte",
+                     time_json(DR_TIME_TEXT, at_s), "lte", time_json(DR_TIME_TEXT, at_s));
+}
+
+static bool see_midnight(void *arg, struct dr_json_span point)
+{
+    struct aging *a = arg;
+    json_t *payload = NULL;
+    a->has_last_day =
+        dr_qdrant_parse(dr_json_scan_member(point, "payload"), &payload, NULL) != DR_OK ||
+        json_string_length(value_at(payload, a->age->column)) <= DAY_BYTES;
+    json_decref(payload);
+    return !a->has_last_day;
+}
+
+static enum dr_code find_last_day(struct aging *a, struct dr_err *err)
+{
+    if (a->type != DR_TIME_TEXT || a->has_days) {
+        return DR_OK;
+    }
+    json_t *filter = json_pack("{s:o}", "must", midnight_json(a));
+    char *text = filter == NULL ? NULL : dr_json_text(filter);
+    const struct dr_qdrant_walk w = {a->collection,
+                                     {text, text == NULL ? 0 : strlen(text)},
+                                     .page_points = PAGE_POINTS,
+                                     .with_payload = true,
+                                     .visit = see_midnight,
+                                     .arg = a};
+    const enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_qdrant_walk(a->client, &w, err);
+    dr_free(text);
+    json_decref(filter);
+    return rc;
+}
+
+/* A list would match by any of its values. */
+static json_t *make_filter(const struct aging *a, json_t *own)
+{
+    const struct dr_age *age = a->age;
+    json_t *filter =
+        json_pack("{s:[o, {s:s, s:{s:i}}, O*]}", "must",
+                  range_json(age->column, a->type, first_s(age, a->type), find_cutoff_s(a)), "key",
+                  age->column, "values_count", "lte", 1, own);
+    if (a->has_last_day) {
+        dr_json_put(&filter, "must_not", midnight_json(a));
+    }
+    return filter;
 }
 
 /* Without a payload index Qdrant cannot order the points, and it stays unknown. */
@@ -168,8 +241,9 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
                       .is_policy = json_is_true(json_object_get(r->json, "is_policy"))};
     dr_age_fix(r->age, r->planned_at, 0);
     enum dr_code rc = dr_qdrant_open(r->store_url, &a.client, err);
-    if (rc == DR_OK) {
-        rc = choose_type(&a, err);
+    if (rc == DR_OK && (rc = read_index(&a, err)) == DR_OK &&
+        (rc = choose_type(&a, err)) == DR_OK) {
+        rc = find_last_day(&a, err);
     }
     json_t *filter = rc == DR_OK ? make_filter(&a, json_object_get(r->json, "filter")) : NULL;
     if (rc == DR_OK && json_object_set(r->json, "planned_filter", filter) != 0) {

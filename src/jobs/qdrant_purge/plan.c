@@ -92,6 +92,19 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
+    const char *lossy = json_string_value(json_object_get(p->extra, "lossy"));
+    if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: a rollback would change vectors of the datatype %s; set "
+                       "\"irreversible\": true to purge without an archive",
+                       p->target, lossy);
+    }
+    if (json_is_true(json_object_get(p->extra, "full_filter"))) {
+        dr_plan_add_scope(
+            p, "warning",
+            "strict mode leaves no room to repeat the filter in a delete, so a point that stops "
+            "matching at that moment goes too; raise filter_max_conditions by one to prevent that");
+    }
     part->is_estimate_known = true;
     part->estimated = c->rows_matched;
     dr_plan_select_by(p, selecting);

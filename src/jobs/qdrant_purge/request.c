@@ -17,6 +17,7 @@ enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struc
     dr_request_read_name(jr, "collection", r->arena, &d->collection);
     (void)dr_jr_string(jr, "resolved", false, &ignored); /* every survey replaces it */
     (void)dr_jr_object(jr, "planned_filter", false, &(const json_t *){NULL});
+    (void)dr_jr_bool(jr, "ids_repeat", false, &(bool){false});
     jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
     (void)dr_jr_object(jr, "filter", r->age == NULL, &filter);
     if (jr->rc != DR_OK) {
@@ -49,6 +50,11 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
         rc = d->resolved == NULL || json_object_set(r->json, "resolved", name) != 0
                  ? dr_fail_nomem(err)
                  : dr_request_check_name("collection", d->resolved, err);
+    }
+    (void)json_object_del(r->json, "ids_repeat");
+    if (json_is_true(json_object_get(extra, "ids_repeat")) &&
+        json_object_set_new(r->json, "ids_repeat", json_true()) != 0) {
+        rc = dr_fail_nomem(err);
     }
     json_decref(extra);
     return rc;

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "store/http.h"
+#include "store/qdrant/limits_private.h"
 
 enum { TIMEOUT_S = 120, TIMEOUT_S_MAX = 24 * 3600, DEFAULT_PORT = 6333, INT64_DIGITS = 19 };
 
@@ -283,8 +284,13 @@ static struct dr_http_request make_request(const struct dr_qdrant *q,
     };
 }
 
-enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
-                                size_t count, struct dr_qdrant_answer *out, struct dr_err *err)
+const char *qdrant_address(const struct dr_qdrant *q)
+{
+    return q->base;
+}
+
+enum dr_code qdrant_send_plainly(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
+                                 size_t count, struct dr_qdrant_answer *out, struct dr_err *err)
 {
     struct dr_http_request request[DR_QDRANT_CALLS_MAX] = {0};
     struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {0};
@@ -304,11 +310,7 @@ enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call
         if (rc == DR_OK) {
             rc = judge(q, &calls[i], &answer[i], &result, err);
         }
-        if (out != NULL) {
-            out[i] = (struct dr_qdrant_answer){answer[i].body, result, answer[i].status};
-        } else {
-            dr_free(answer[i].body);
-        }
+        out[i] = (struct dr_qdrant_answer){answer[i].body, result, answer[i].status};
         dr_str_fini(&url[i]);
     }
     return rc;

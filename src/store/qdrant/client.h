@@ -3,7 +3,10 @@
  *
  *   http[s]://[:API_KEY@]host[:6333][/prefix]?password_env=NAME&ca_file=PATH&timeout=SECONDS
  *
- * Without a key in the URL or password_env, QDRANT_API_KEY is used if it is set. */
+ * Without a key in the URL or password_env, QDRANT_API_KEY is used if it is set.
+ *
+ * Calls on points keep to the collection's limits (limits.c). They may wait for their turn, and a
+ * list of points or ids may be sent in parts, so a write that fails may have been done in part. */
 #ifndef DR_STORE_QDRANT_CLIENT_H
 #define DR_STORE_QDRANT_CLIENT_H
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "store/qdrant/qdrant_private.h"
 
 enum { BATCH_POINTS_MAX = 10000, QUEUED_UPDATES_MAX = 100, HEALTH_VALID_MS = 1000 };
 
@@ -38,20 +39,14 @@ static json_t *list_keys(struct dr_json_span cluster)
     return keys;
 }
 
-static void read_settings(struct dr_qdrant_collection *c)
+static void read_settings(struct dr_qdrant_collection *c, uint64_t points)
 {
-    static const char *const limits[] = {"max_query_limit", "upsert_max_batchsize",
-                                         "condition_max_size"};
     const json_t *config = json_object_get(c->info, "config");
     const json_t *strict = json_object_get(config, "strict_mode_config");
     c->params = json_object_get(config, "params");
     c->strict = json_is_true(json_object_get(strict, "enabled")) ? strict : NULL;
     c->is_custom = strcmp(text_of(c->params, "sharding_method"), "custom") == 0;
-    c->batch_points = BATCH_POINTS_MAX;
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
-        const uint64_t limit = (uint64_t)json_integer_value(json_object_get(c->strict, limits[i]));
-        c->batch_points = limit > 0 && limit < c->batch_points ? limit : c->batch_points;
-    }
+    c->batch_points = points > 0 && points < BATCH_POINTS_MAX ? points : BATCH_POINTS_MAX;
 }
 
 enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
@@ -64,7 +59,7 @@ enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
     if (rc != DR_OK) {
         goto out;
     }
-    read_settings(out);
+    read_settings(out, qdrant_note_limits(q, name, out->info).points);
     if (out->params == NULL) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server does not describe it as Qdrant does",
                      name);
@@ -145,6 +140,62 @@ enum dr_code dr_qdrant_send_built(struct dr_qdrant *q, struct dr_qdrant_call cal
     return rc;
 }
 
+enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w, struct dr_err *err)
+{
+    const struct dr_qdrant_call call = {
+        .method = "POST", .collection = w->collection, .path = "/points/scroll"};
+    struct dr_qdrant_answer answer = {0};
+    struct dr_json_span next = {0};
+    enum dr_code rc = DR_OK;
+    for (bool goes_on = true; rc == DR_OK && goes_on;) {
+        const uint64_t allowed = qdrant_limits_of(q, w->collection).page_points;
+        struct dr_str body = {0};
+        dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":%s,\"with_vector\":%s",
+                    allowed > 0 && allowed < w->page_points ? allowed : w->page_points,
+                    w->with_payload ? "true" : "false", w->with_vector ? "true" : "false");
+        dr_qdrant_add_member(&body, "filter", w->filter);
+        dr_qdrant_add_member(&body, "shard_key", w->key);
+        dr_qdrant_add_member(&body, "offset", next);
+        dr_str_addc(&body, '}');
+        dr_qdrant_answer_fini(&answer);
+        rc = dr_qdrant_send_built(q, call, &body, &answer, err);
+        struct dr_json_span rest = dr_json_scan_member(answer.result, "points"), point;
+        while (goes_on && dr_json_scan_next(&rest, NULL, &point)) {
+            goes_on = w->visit(w->arg, point);
+        }
+        next = dr_json_scan_member(answer.result, "next_page_offset");
+        goes_on = goes_on && next.at != NULL && !dr_json_span_is(next, "null");
+    }
+    dr_qdrant_answer_fini(&answer);
+    return rc;
+}
+
+static bool count_down(void *arg, struct dr_json_span point)
+{
+    (void)point;
+    return --*(uint64_t *)arg > 0;
+}
+
+/* Key by key, because a page shows an id only once. */
+enum dr_code qdrant_count_by_reading(struct dr_qdrant *q, const struct dr_qdrant_collection *c,
+                                     struct dr_qdrant_walk w, uint64_t most, uint64_t *count_out,
+                                     struct dr_err *err)
+{
+    const bool takes_all_keys = c->is_custom && w.key.at == NULL;
+    uint64_t left = most;
+    enum dr_code rc = DR_OK;
+    w.page_points = BATCH_POINTS_MAX;
+    w.visit = count_down;
+    w.arg = &left;
+    for (size_t i = 0;
+         rc == DR_OK && left > 0 && i < (takes_all_keys ? json_array_size(c->keys) : 1); i++) {
+        w.key = takes_all_keys ? qdrant_key_at(c->keys, i) : w.key;
+        rc = dr_qdrant_walk(q, &w, err);
+    }
+    *count_out = most - left;
+    return rc;
+}
+
 enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_json_span filter,
                              struct dr_json_span key, uint64_t *count_out, struct dr_err *err)
 {
@@ -165,6 +216,14 @@ enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_js
     if (rc == DR_OK && !dr_parse_u64(digits, count_out)) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server's answer has no count", name);
     }
+    struct dr_qdrant_collection c = {0};
+    if (rc == DR_INPUT && dr_qdrant_describe(q, name, &c, NULL) == DR_OK &&
+        qdrant_forbids_count(&c)) {
+        const struct dr_qdrant_walk w = {.collection = name, .filter = filter, .key = key};
+        dr_err_clear(err);
+        rc = qdrant_count_by_reading(q, &c, w, UINT64_MAX, count_out, err);
+    }
+    dr_qdrant_collection_fini(&c);
     dr_qdrant_answer_fini(&answer);
     return rc;
 }

@@ -30,7 +30,18 @@ bool dr_qdrant_has_key(const struct dr_qdrant_collection *c, struct dr_json_span
 /* The collection that the alias `name` stands for, or else `name` itself. Free with dr_free. */
 DR_MUST enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out,
                                        struct dr_err *err);
-/* An exact count. The filter and the shard key are JSON texts, and either may be absent. */
+struct dr_qdrant_walk {
+    const char *collection;
+    struct dr_json_span filter, key; /* either may be absent */
+    uint64_t page_points;
+    bool with_payload, with_vector;
+    bool (*visit)(void *arg, struct dr_json_span point); /* false ends the walk */
+    void *arg;
+};
+DR_MUST enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w,
+                                    struct dr_err *err);
+/* An exact count, by reading the ids where strict mode forbids another. The filter and the shard
+ * key are JSON texts, and either may be absent. */
 DR_MUST enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name,
                                      struct dr_json_span filter, struct dr_json_span key,
                                      uint64_t *count_out, struct dr_err *err);

@@ -3,20 +3,25 @@
  * store's thread.
  *
  * Qdrant cannot delete "if unchanged". So a batch is read again just before the delete, which also
- * repeats the filter. */
+ * repeats the filter if strict mode has room for that. */
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/discreet.h"
 #include "store/qdrant/point.h"
 #include "store/qdrant/qdrant_private.h"
 
 enum { FIRST_POINTS = 16 /* until their size is known */, BATCH_BYTES_MAX = 8 * 1024 * 1024 };
+
+enum { LISTED_KEYS_MAX = 256, NAMED_POINTS_MAX = 10 };
 
 struct selection {
     json_t *name, *resolved;
     struct dr_json_span filter;
     struct dr_str narrowed; /* holds the filter, if legal holds have changed it */
     struct qdrant_group group;
+    bool repeats_ids; /* the plan has seen an id under several keys */
+    bool is_archived;
 };
 
 static json_t *read_name(struct dr_json_span spec, const char *key)
@@ -34,6 +39,8 @@ static enum dr_code select_points(struct qdrant_store *s, const struct dr_range 
         dr_json_scan_value(range->spec, range->spec == NULL ? 0 : strlen(range->spec));
     *out = (struct selection){.name = read_name(spec, "collection"),
                               .resolved = read_name(spec, "resolved"),
+                              .repeats_ids =
+                                  dr_json_span_is(dr_json_scan_member(spec, "ids_repeat"), "true"),
                               .filter = dr_json_scan_member(spec, qdrant_filter_key(spec))};
     struct qdrant_group *g = &out->group;
     g->collection = json_string_value(out->resolved);
@@ -85,14 +92,35 @@ enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *co
 
 /* ---- scan ---- */
 
-static enum dr_code describe_batch(const struct selection *chosen,
+/* What a restore needs to tell which keys and which repeated ids are new. */
+static json_t *describe_keys(struct qdrant_store *s, const struct selection *chosen,
+                             const struct dr_qdrant_collection *c, const struct dr_batch *batch)
+{
+    struct dr_str ids = {0};
+    for (uint64_t i = 0; i < batch->count; i++) {
+        dr_str_addc(&ids, i == 0 ? '[' : ',');
+        dr_str_addn(&ids, batch->item[i].key, batch->item[i].key_len);
+    }
+    dr_str_addc(&ids, ']');
+    const bool repeats =
+        chosen->repeats_ids ||
+        (batch->count > 0 && qdrant_repeats_ids(s->client, chosen->group.collection, c,
+                                                chosen->group.key, dr_str_text(&ids)));
+    dr_str_fini(&ids);
+    return json_pack("{s:O, s:O*, s:b}", "collection", chosen->resolved, "keys",
+                     json_array_size(c->keys) <= LISTED_KEYS_MAX ? c->keys : NULL, "ids_repeat",
+                     repeats);
+}
+
+static enum dr_code describe_batch(struct qdrant_store *s, const struct selection *chosen,
                                    const struct dr_qdrant_collection *c, struct dr_batch *batch,
                                    struct dr_err *err)
 {
-    json_t *schema =
-        json_pack("{s:s, s:s, s:[{s:s, s:O, s:[s], s:[], s:O*}]}", "engine", "qdrant", "encoding",
-                  "qdrant-point", "tables", "schema", DR_QDRANT_DATABASE, "table", chosen->name,
-                  "key", "id", "columns", "vectors", json_object_get(c->params, "vectors"));
+    json_t *schema = json_pack("{s:s, s:s, s:[{s:s, s:O, s:[s], s:[], s:O*, s:o}]}", "engine",
+                               "qdrant", "encoding", "qdrant-point", "tables", "schema",
+                               DR_QDRANT_DATABASE, "table", chosen->name, "key", "id", "columns",
+                               "vectors", json_object_get(c->params, "vectors"), "sharding",
+                               describe_keys(s, chosen, c, batch));
     char *text = schema == NULL ? NULL : dr_json_text(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
     dr_free(text);
@@ -100,8 +128,9 @@ static enum dr_code describe_batch(const struct selection *chosen,
     return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code fill_batch(struct dr_json_span page, const struct dr_budget *budget,
-                               struct dr_batch *batch, struct dr_err *err)
+static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
+                               const struct dr_budget *budget, struct dr_batch *batch,
+                               struct dr_err *err)
 {
     struct dr_json_span rest = dr_json_scan_member(page, "points"), point;
     struct dr_json_span next = dr_json_scan_member(page, "next_page_offset");
@@ -115,6 +144,9 @@ static enum dr_code fill_batch(struct dr_json_span page, const struct dr_budget 
             next = id;
             break;
         }
+        if (is_archived && !dr_qdrant_point_is_finite(point)) {
+            continue;
+        }
         rc = id.at == NULL
                  ? dr_fail(err, DR_UNSUPPORTED, "the answer has a point without an id")
                  : dr_batch_add(batch, id.at, id.len, budget->with_values ? point.at : NULL,
@@ -124,7 +156,7 @@ static enum dr_code fill_batch(struct dr_json_span page, const struct dr_budget 
     if (!batch->is_end && next.at != NULL && next.len <= DR_CURSOR_BYTES_MAX) {
         memcpy(batch->after.data, next.at, next.len);
         batch->after.len = (uint32_t)next.len;
-        batch->looked = batch->count == 0; /* all of the page was deleted while it was read */
+        batch->looked = batch->count == 0; /* all of the page was left out, or deleted meanwhile */
     }
     return rc;
 }
@@ -176,7 +208,7 @@ static enum dr_code scroll(struct qdrant_store *s, const struct selection *chose
     dr_str_addc(&body, '}');
     enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, &answer, err);
     if (rc == DR_OK) {
-        rc = fill_batch(answer.result, budget, batch, err);
+        rc = fill_batch(answer.result, chosen->is_archived, budget, batch, err);
     }
     if (rc == DR_OK && budget->with_values && batch->count > 0) {
         s->point_bytes = batch->bytes / batch->count;
@@ -206,11 +238,19 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
                     chosen.group.collection);
     }
     if (rc == DR_OK) {
-        rc = scroll(s, &chosen, choose_limit(s, &c, budget), budget, from, batch, err);
+        const struct qdrant_limits limits = qdrant_limits_of(s->client, chosen.group.collection);
+        struct dr_budget own = *budget;
+        chosen.is_archived = budget->with_values && !budget->is_sample;
+        own.with_values |=
+            qdrant_is_filter_full(chosen.filter, limits); /* they are compared instead */
+        if (limits.paced_points > 0 && limits.paced_points < own.items_max) {
+            own.items_max = limits.paced_points;
+        }
+        rc = scroll(s, &chosen, choose_limit(s, &c, &own), &own, from, batch, err);
         batch->may_read_on = true;
     }
     if (rc == DR_OK && budget->with_values) {
-        rc = describe_batch(&chosen, &c, batch, err);
+        rc = describe_batch(s, &chosen, &c, batch, err);
     }
     dr_qdrant_collection_fini(&c);
     release(&chosen);
@@ -276,11 +316,14 @@ static enum dr_code delete_points(struct qdrant_store *s, const struct selection
                                         .path = "/points/delete?wait=true&ordering=medium",
                                         .is_write = true};
     struct dr_str body = {0};
-    dr_str_add(&body, "{\"filter\":{\"must\":[{\"has_id\":");
+    const bool is_by_ids =
+        chosen->group.item[0]->value != NULL &&
+        qdrant_is_filter_full(chosen->filter, qdrant_limits_of(s->client, call.collection));
+    dr_str_add(&body, is_by_ids ? "{\"points\":" : "{\"filter\":{\"must\":[{\"has_id\":");
     qdrant_add_ids(&chosen->group, &body);
-    dr_str_add(&body, "},");
-    dr_str_addn(&body, chosen->filter.at, chosen->filter.len);
-    dr_str_add(&body, "]}");
+    if (!is_by_ids) {
+        dr_str_addf(&body, "},%.*s]}", (int)chosen->filter.len, chosen->filter.at);
+    }
     dr_qdrant_add_member(&body, "shard_key", chosen->group.key);
     dr_str_addc(&body, '}');
     enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, NULL, err);
@@ -297,6 +340,7 @@ enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct
     struct selection chosen;
     enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
+        qdrant_await_write(((struct qdrant_store *)impl)->client, chosen.group.collection);
         rc = compare(impl, &chosen.group, tally, err);
     }
     tally->same = 0;
@@ -306,6 +350,57 @@ enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct
     if (rc == DR_OK && chosen.group.count > 0) {
         rc = delete_points(impl, &chosen, tally, err);
     }
+    release(&chosen);
+    return rc;
+}
+
+/* ---- points that could not come back ---- */
+
+struct misfits {
+    uint64_t count;
+    struct dr_str ids;
+};
+
+static bool note_misfit(void *arg, struct dr_json_span point)
+{
+    struct misfits *m = arg;
+    const struct dr_json_span id = dr_json_scan_member(point, "id");
+    if (!dr_qdrant_point_is_finite(point) && ++m->count <= NAMED_POINTS_MAX) {
+        dr_str_addf(&m->ids, "%s%.*s", m->count > 1 ? ", " : "", (int)id.len, id.at);
+    }
+    return true;
+}
+
+enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
+                               struct dr_undo_check *check, struct dr_err *err)
+{
+    struct qdrant_store *s = impl;
+    struct selection chosen;
+    struct misfits m = {0};
+    enum dr_code rc = select_points(s, range, NULL, &chosen, err);
+    if (rc == DR_OK && check->is_erased) {
+        const struct dr_qdrant_walk w = {
+            chosen.group.collection,
+            chosen.filter,
+            chosen.group.key,
+            .page_points = s->point_bytes == 0
+                               ? FIRST_POINTS
+                               : BATCH_BYTES_MAX / (s->point_bytes + QDRANT_BLOCK_BYTES) + 1,
+            .with_vector = true,
+            .visit = note_misfit,
+            .arg = &m};
+        rc = dr_qdrant_walk(s->client, &w, err);
+    }
+    if (rc == DR_OK && m.count > 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "%s: %" PRIu64
+                     " points stay, because a rollback could not write their vectors, which hold "
+                     "NaN or infinity. Repair them and retry, or stop this operation and purge "
+                     "them with --irreversible. Ids: %s%s",
+                     chosen.group.collection, m.count, dr_discreet(dr_str_text(&m.ids)),
+                     m.count > NAMED_POINTS_MAX ? ", ..." : "");
+    }
+    dr_str_fini(&m.ids);
     release(&chosen);
     return rc;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "store/qdrant/qdrant_private.h"
 
 static const char example[] =
     "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}";
@@ -78,7 +79,7 @@ static enum dr_code note_field(const struct walk *w, const json_t *holder)
 
 static enum dr_code check_match(const struct walk *w, const json_t *match)
 {
-    static const char *const widening[] = {"except", "text", "text_any", "phrase"};
+    static const char *const widening[] = {"except", "text", "text_any", "phrase", "prefix"};
     for (size_t i = 0; i < sizeof widening / sizeof widening[0]; i++) {
         const json_t *value = member(match, widening[i]);
         if (value != NULL && json_array_size(value) == 0 && json_string_length(value) == 0) {
@@ -86,7 +87,8 @@ static enum dr_code check_match(const struct walk *w, const json_t *match)
                            widening[i]);
         }
     }
-    return check_members(w, match, "\"match\"", "value, any, except, text, text_any, phrase", 1, 1);
+    return check_members(w, match, "\"match\"",
+                         "value, any, except, text, text_any, phrase, prefix", 1, 1);
 }
 
 /* Two tests in one condition mean "or" to Qdrant, which nobody expects. */
@@ -130,11 +132,11 @@ static enum dr_code check_condition(const struct walk *w, const json_t *c)
         return check_field(w, c);
     }
     if (test == NULL && member(c, "nested") == NULL && member(c, "has_id") == NULL &&
-        member(c, "has_vector") == NULL) {
+        member(c, "has_vector") == NULL && member(c, "slice") == NULL) {
         return check_filter(w, c);
     }
     enum dr_code rc = check_members(w, c, "a condition without \"key\"",
-                                    "has_id, has_vector, is_empty, is_null, nested", 1, 1);
+                                    "has_id, has_vector, is_empty, is_null, nested, slice", 1, 1);
     if (rc == DR_OK && test != NULL) {
         rc = note_field(w, test);
     }
@@ -182,4 +184,27 @@ enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, json
                                     struct dr_err *err)
 {
     return check_filter(&(struct walk){path, "", fields, err}, filter);
+}
+
+/* As strict mode counts: every condition that holds no others. */
+static uint64_t count_conditions(struct dr_json_span part)
+{
+    static const char *const holders[] = {"must",       "should", "must_not", "min_should",
+                                          "conditions", "nested", "filter"};
+    uint64_t count = 0;
+    if (part.at == NULL || part.at[0] != '{') {
+        for (struct dr_json_span one; dr_json_scan_next(&part, NULL, &one);) {
+            count += count_conditions(one);
+        }
+        return count;
+    }
+    for (size_t i = 0; i < sizeof holders / sizeof holders[0]; i++) {
+        count += count_conditions(dr_json_scan_member(part, holders[i]));
+    }
+    return count > 0 ? count : 1;
+}
+
+bool qdrant_is_filter_full(struct dr_json_span filter, struct qdrant_limits limits)
+{
+    return limits.conditions > 0 && count_conditions(filter) >= limits.conditions;
 }

@@ -70,3 +70,34 @@ out:
     dr_qdrant_answer_fini(&answer);
     return rc;
 }
+
+struct dr_json_span qdrant_other_keys(const struct dr_qdrant_collection *c, struct dr_json_span key,
+                                      struct dr_str *out)
+{
+    for (size_t i = 0; i < json_array_size(c->keys); i++) {
+        if (!dr_json_span_equals(qdrant_key_at(c->keys, i), key)) {
+            dr_str_addf(out, "%c%s", out->len == 0 ? '[' : ',', qdrant_key_at(c->keys, i).at);
+        }
+    }
+    dr_str_addc(out, ']');
+    return (struct dr_json_span){dr_str_text(out), out->len};
+}
+
+bool qdrant_repeats_ids(struct dr_qdrant *q, const char *name, const struct dr_qdrant_collection *c,
+                        struct dr_json_span key, const char *ids)
+{
+    const struct dr_qdrant_call call = {.method = "POST", .collection = name, .path = "/points"};
+    struct dr_qdrant_answer answer;
+    struct dr_str body = {0}, others = {0};
+    struct dr_json_span point;
+    if (json_array_size(c->keys) < 2) {
+        return false;
+    }
+    dr_str_addf(&body, "{\"with_payload\":false,\"ids\":%s,\"shard_key\":%s}", ids,
+                qdrant_other_keys(c, key, &others).at);
+    const bool is_so = dr_qdrant_send_built(q, call, &body, &answer, NULL) != DR_OK ||
+                       dr_json_scan_next(&answer.result, NULL, &point);
+    dr_qdrant_answer_fini(&answer);
+    dr_str_fini(&others);
+    return is_so;
+}

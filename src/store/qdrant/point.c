@@ -140,3 +140,42 @@ void dr_qdrant_point_add_written(struct dr_json_span point, struct dr_str *out)
     }
     dr_str_addc(out, '}');
 }
+
+static bool has_null(struct dr_json_span text)
+{
+    return memmem(text.at, text.len, "null", strlen("null")) != NULL;
+}
+
+bool dr_qdrant_point_is_finite(struct dr_json_span point)
+{
+    if (!has_null(point)) {
+        return true;
+    }
+    for (struct dr_json_span rest = part_of(point, "vector"), one;
+         dr_json_scan_next(&rest, NULL, &one);) {
+        if (has_null(one)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static const char *lossy_datatype(const json_t *vector)
+{
+    const char *type = json_string_value(json_object_get(vector, "datatype"));
+    return type == NULL || strcmp(type, "float32") == 0 || strcmp(type, "float16") == 0 ||
+                   strcmp(type, "uint8") == 0
+               ? NULL
+               : type;
+}
+
+const char *dr_qdrant_lossy_datatype(const json_t *params)
+{
+    json_t *vectors = json_object_get(params, "vectors"), *vector = NULL;
+    const char *type = lossy_datatype(vectors), *name = NULL;
+    json_object_foreach(vectors, name, vector)
+    {
+        type = type != NULL ? type : lossy_datatype(vector);
+    }
+    return type;
+}

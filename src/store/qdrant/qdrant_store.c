@@ -135,6 +135,7 @@ const struct dr_store_ops *dr_store_qdrant_ops(void)
         .scan = qdrant_scan,
         .erase = qdrant_erase,
         .probe = qdrant_probe,
+        .check_undo = qdrant_check_undo,
         .restore = qdrant_restore,
     };
     return &ops;

@@ -4,7 +4,8 @@
  * A spec is {"collection": NAME, "resolved": NAME, "filter": FILTER}. `collection` may be an alias:
  * points are erased in `resolved`, for which it stood when planning, and put back wherever it leads
  * then. With custom sharding, a range's `from` holds the JSON text of one shard key. The survey's
- * `extra` is {"resolved": NAME, "unindexed": [FIELD]}. */
+ * `extra` is {"resolved": NAME, "unindexed": [FIELD], "full_filter": BOOL, "ids_repeat": BOOL,
+ * "lossy": DATATYPE}. */
 #ifndef DR_STORE_QDRANT_QDRANT_STORE_H
 #define DR_STORE_QDRANT_QDRANT_STORE_H
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Puts archived points back where their ids are free, and reads them back. Runs on the store's
- * thread. All points of a batch have the same shard key. */
+ * thread. All points of a batch had the same shard key. */
 #include <string.h>
 
 #include "base/json_write.h"
 #include "store/qdrant/point.h"
 #include "store/qdrant/qdrant_private.h"
+
+enum { PACED_CALL_MS = 5000 };
 
 struct restore {
     struct qdrant_store *store;
@@ -14,7 +16,12 @@ struct restore {
     struct dr_fit_place place;
     struct dr_qdrant_collection today;
     struct dr_str key; /* holds a shard key that the operator gave */
-    struct qdrant_group group;
+    json_t *schema;
+    const json_t *archived; /* its entry for the collection */
+    struct qdrant_router router;
+    struct dr_json_span former_key; /* absent if there was none */
+    struct qdrant_group group;   /* the open items, and their key unless the router knows better */
+    struct dr_json_span *target; /* the key of each item of the batch */
     struct dr_item **missing;
     size_t missing_count;
     struct dr_tally *tally;
@@ -79,11 +86,11 @@ static void fit_vector(struct restore *r, const char *table, const char *name, c
 
 static void fit_vectors(struct restore *r, const char *table)
 {
-    json_t *schema = NULL, *then = NULL;
+    json_t *then = NULL;
     const char *name = NULL, *text = r->batch->schema == NULL ? "{}" : r->batch->schema;
-    r->rc = dr_json_parse("schema", text, strlen(text), &schema, r->err);
-    json_t *archived =
-        json_object_get(json_array_get(json_object_get(schema, "tables"), 0), "vectors");
+    r->rc = dr_json_parse("schema", text, strlen(text), &r->schema, r->err);
+    r->archived = json_array_get(json_object_get(r->schema, "tables"), 0);
+    json_t *archived = json_object_get(r->archived, "vectors");
     const json_t *now = json_object_get(r->today.params, "vectors");
     if (json_is_integer(json_object_get(archived, "size"))) {
         fit_vector(r, table, "vector", archived, now);
@@ -93,33 +100,89 @@ static void fit_vectors(struct restore *r, const char *table)
             fit_vector(r, table, name, then, json_object_get(now, name));
         }
     }
-    json_decref(schema);
 }
 
-/* A key that the operator gave, else the archived one, else the only one after a promotion. */
-static void fit_key(struct restore *r, const char *table)
+static const json_t *sharding_then(const struct restore *r, const char *name)
+{
+    return json_object_get(json_object_get(r->archived, "sharding"), name);
+}
+
+/* A key that is missing from the same collection was dropped, and no other has taken its points. */
+static bool is_copy_of_collection(struct restore *r)
+{
+    const char *then = json_string_value(sharding_then(r, "collection"));
+    char *now = NULL;
+    r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err);
+    const bool is_so = then != NULL && now != NULL && strcmp(then, now) != 0;
+    dr_free(now);
+    return is_so;
+}
+
+/* A key that the operator gave, else the archived one, else the only or the default one. */
+static struct dr_json_span choose_key(struct restore *r, const char *given)
+{
+    static const char usual[] = "\"default\"";
+    if (given != NULL) {
+        const struct dr_json_span key = {given, strlen(given)};
+        dr_json_write_string(&r->key, key.at, key.len);
+        return dr_qdrant_has_key(&r->today, key) ? key
+                                                 : (struct dr_json_span){r->key.data, r->key.len};
+    }
+    if (r->former_key.at != NULL &&
+        (dr_qdrant_has_key(&r->today, r->former_key) || !is_copy_of_collection(r))) {
+        return r->former_key;
+    }
+    return json_array_size(r->today.keys) == 1 ? qdrant_key_at(r->today.keys, 0)
+                                               : (struct dr_json_span){usual, sizeof usual - 1};
+}
+
+/* A point that was not under a key at its purge does not belong there now. */
+static void list_new_keys(struct restore *r)
+{
+    const json_t *then =
+        dr_qdrant_has_key(&r->today, r->former_key) ? sharding_then(r, "keys") : NULL;
+    r->router =
+        (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object()};
+    for (size_t i = 0; i < json_array_size(r->today.keys); i++) {
+        const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
+        if (!dr_json_span_equals(key, r->group.key) &&
+            json_object_set_new(r->router.keys, key.at, json_true()) != 0) {
+            r->rc = dr_fail_nomem(r->err);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(then); i++) {
+        (void)json_object_del(r->router.keys, qdrant_key_at(then, i).at);
+    }
+    r->router.are_new = then != NULL || !dr_qdrant_has_key(&r->today, r->former_key);
+}
+
+static void fit_keys(struct restore *r, const char *table)
 {
     const char *given = dr_fit_fill(&r->place, "shard_key");
-    struct dr_json_span key = dr_json_scan_member(qdrant_point_of(r->batch->item), "shard_key");
-    if (given != NULL) {
-        key = (struct dr_json_span){given, strlen(given)};
-        if (!dr_qdrant_has_key(&r->today, key)) {
-            dr_json_write_string(&r->key, key.at, key.len);
-            key = (struct dr_json_span){r->key.data, r->key.len};
-        }
-    } else if ((key.at == NULL || dr_json_span_is(key, "null")) &&
-               json_array_size(r->today.keys) == 1) {
-        const json_t *only = json_array_get(r->today.keys, 0);
-        key = (struct dr_json_span){json_string_value(only), json_string_length(only)};
+    const struct dr_json_span former =
+        dr_json_scan_member(qdrant_point_of(r->batch->item), "shard_key");
+    size_t kept = 0;
+    r->former_key = dr_json_span_is(former, "null") ? r->former_key : former;
+    r->group.key = choose_key(r, given);
+    if (given == NULL) {
+        list_new_keys(r);
     }
-    r->group.key = key;
-    if (!dr_qdrant_has_key(&r->today, key)) {
+    for (size_t i = 0; r->rc == DR_OK && i < r->group.count; i++) {
+        struct dr_item *item = r->group.item[i];
+        struct dr_json_span *key = &r->target[item - r->batch->item];
+        *key = r->group.key;
+        r->rc = qdrant_route(&r->router, qdrant_point_of(item), key, r->err);
+        if (dr_qdrant_has_key(&r->today, *key)) {
+            r->group.item[kept++] = item;
+            continue;
+        }
         note_difference(
             r, &(struct dr_difference){DR_COLUMN_ADDED, table, "shard_key", .is_settled = false});
-        reject_all(r, DR_REJECT_COLUMNS_CHANGED,
-                   "the collection has no shard key for it; create its key again, or name one with "
-                   "--fill-column shard_key=KEY");
+        reject(r, item, DR_REJECT_COLUMNS_CHANGED,
+               "its shard key is missing or unclear; create its key again, or name one with "
+               "--fill-column shard_key=KEY");
     }
+    r->group.count = kept;
 }
 
 static enum dr_code fit(struct restore *r, const char *table)
@@ -141,8 +204,8 @@ static enum dr_code fit(struct restore *r, const char *table)
         note_difference(
             r, &(struct dr_difference){DR_TABLE_RENAMED, table, .to = renamed, .is_settled = true});
     }
-    if (r->today.is_custom) {
-        fit_key(r, table);
+    if (r->today.is_custom && r->rc == DR_OK) {
+        fit_keys(r, table);
     }
     return r->rc;
 }
@@ -222,11 +285,47 @@ static enum dr_code write_points(struct restore *r, struct qdrant_group g)
                                                                g.count - half});
 }
 
+static void see_elsewhere(void *arg, struct dr_item *item, struct dr_json_span today)
+{
+    struct restore *r = arg;
+    if (today.at == NULL ||
+        dr_qdrant_point_is_copy(qdrant_point_of(item), today, r->today.params)) {
+        see_before(r, item, today);
+    } else {
+        reject(r, item, DR_REJECT_KEY_TAKEN,
+               "a point under another shard key has this id now; --convert-column id allows both");
+    }
+}
+
+/* An id must be free under all keys, unless the application has used ids under several before. */
+static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
+{
+    struct dr_str others = {0};
+    const bool is_unique =
+        r->former_key.at == NULL || json_is_false(sharding_then(r, "ids_repeat"));
+    if (json_array_size(r->today.keys) < 2 || dr_fit_converts(&r->place, "id") ||
+        (!is_unique && (dr_json_span_equals(g.key, r->former_key) ||
+                        !dr_qdrant_has_key(&r->today, r->former_key)))) {
+        return DR_OK;
+    }
+    g.key = is_unique ? qdrant_other_keys(&r->today, g.key, &others) : r->former_key;
+    g.count = r->missing_count;
+    r->missing_count = 0;
+    const enum dr_code rc = others.is_short
+                                ? dr_fail_nomem(r->err)
+                                : qdrant_look_up(r->store, &g, false, see_elsewhere, r, r->err);
+    dr_str_fini(&others);
+    return rc;
+}
+
 static enum dr_code restore_slice(struct restore *r, struct qdrant_group g)
 {
     r->missing = g.item;
     r->missing_count = 0;
     enum dr_code rc = qdrant_look_up(r->store, &g, false, see_before, r, r->err);
+    if (rc == DR_OK) {
+        rc = look_elsewhere(r, g);
+    }
     if (rc != DR_OK || r->rc != DR_OK || r->missing_count == 0) {
         return rc != DR_OK ? rc : r->rc;
     }
@@ -236,6 +335,46 @@ static enum dr_code restore_slice(struct restore *r, struct qdrant_group g)
     }
     g.count = r->missing_count;
     return write_points(r, g);
+}
+
+/* Takes the next open items that go to one key. */
+static struct qdrant_group take_slice(struct restore *r, struct qdrant_group *open, uint64_t most)
+{
+    struct qdrant_group g = {open->collection, r->target[open->item[0] - r->batch->item],
+                             open->item, 0};
+    for (size_t i = 0; i < open->count && g.count < most; i++) {
+        struct dr_item *item = open->item[i];
+        if (r->target[item - r->batch->item].at == g.key.at) {
+            open->item[i] = g.item[g.count];
+            g.item[g.count++] = item;
+        }
+    }
+    open->item += g.count;
+    open->count -= g.count;
+    return g;
+}
+
+/* Under a write rate a frame can take minutes, so the step is given back in between, and then finds
+ * its earlier points in place. Under a read rate that would cost too much. */
+static enum dr_code restore_open(struct restore *r)
+{
+    const struct qdrant_limits l = qdrant_limits_of(r->store->client, r->group.collection);
+    const bool is_paced = l.per_minute[1] > 0 && r->how->mode == DR_RESTORE_WRITE;
+    const dr_mono_ms yield_at = dr_mono_now() + PACED_CALL_MS;
+    struct qdrant_group open = r->group;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && open.count > 0) {
+        if (is_paced && l.per_minute[0] == 0 && r->tally->restored > 0 &&
+            dr_mono_now() > yield_at) {
+            return dr_fail(r->err, DR_BRAKED, "%s has a write rate limit", open.collection);
+        }
+        if (is_paced) {
+            qdrant_await_write(r->store->client, open.collection);
+        }
+        rc = restore_slice(r,
+                           take_slice(r, &open, is_paced ? l.paced_points : r->today.batch_points));
+    }
+    return rc;
 }
 
 /* An archive is input: its text must not reach beyond its place in a request. */
@@ -255,7 +394,8 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
     r.place = (struct dr_fit_place){r.how->fit, DR_QDRANT_DATABASE,
                                     strchr(range->collection, '.') + 1, NULL};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
-    enum dr_code rc = r.group.item == NULL ? dr_fail_nomem(err) : DR_OK;
+    r.target = dr_calloc(batch->count, sizeof *r.target);
+    enum dr_code rc = r.group.item == NULL || r.target == NULL ? dr_fail_nomem(err) : DR_OK;
     for (; rc == DR_OK && r.group.count < batch->count; r.group.count++) {
         r.group.item[r.group.count] = &batch->item[r.group.count];
         if (!is_whole(&batch->item[r.group.count])) {
@@ -265,14 +405,12 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
     if (rc == DR_OK) {
         rc = fit(&r, range->collection);
     }
-    for (size_t from = 0; rc == DR_OK && r.how->mode != DR_RESTORE_COMPARE && from < r.group.count;
-         from += r.today.batch_points) {
-        struct qdrant_group slice = r.group;
-        slice.item += from;
-        slice.count -= from;
-        slice.count = slice.count < r.today.batch_points ? slice.count : r.today.batch_points;
-        rc = restore_slice(&r, slice);
+    if (rc == DR_OK && r.how->mode != DR_RESTORE_COMPARE && r.group.count > 0) {
+        rc = restore_open(&r);
     }
+    json_decref(r.schema);
+    json_decref(r.router.keys);
+    dr_free(r.target);
     dr_free(r.group.item);
     dr_str_fini(&r.key);
     dr_qdrant_collection_fini(&r.today);

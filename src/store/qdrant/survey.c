@@ -4,7 +4,10 @@
 
 #include "base/json_build.h"
 #include "store/qdrant/filter.h"
+#include "store/qdrant/point.h"
 #include "store/qdrant/qdrant_private.h"
+
+enum { SAMPLE_POINTS = 100 };
 
 struct survey {
     struct dr_qdrant *client;
@@ -72,10 +75,62 @@ static const char *find_refusal(const struct survey *s, const json_t *unindexed)
                : NULL;
 }
 
+/* The guards need to know only whether any point is left, so a big collection is not read. */
+static enum dr_code count_all(const struct survey *s, struct dr_collection *c, struct dr_err *err)
+{
+    const struct dr_qdrant_walk all = {.collection = s->name};
+    const uint64_t about =
+        (uint64_t)json_integer_value(json_object_get(s->today.info, "points_count"));
+    const uint64_t enough = c->rows_matched + c->rows_held + DR_SMALL_ITEMS_MAX;
+    c->rows_total = about;
+    if (c->rows_matched == 0) {
+        return DR_OK;
+    }
+    if (!qdrant_forbids_count(&s->today)) {
+        return dr_qdrant_count(s->client, s->name, all.filter, all.key, &c->rows_total, err);
+    }
+    const enum dr_code rc =
+        qdrant_count_by_reading(s->client, &s->today, all, enough, &c->rows_total, err);
+    c->rows_total = c->rows_total == enough && about > enough ? about : c->rows_total;
+    return rc;
+}
+
+struct sample {
+    struct dr_str ids;
+    uint64_t left;
+};
+
+static bool add_id(void *arg, struct dr_json_span point)
+{
+    struct sample *s = arg;
+    const struct dr_json_span id = dr_json_scan_member(point, "id");
+    dr_str_addf(&s->ids, "%c%.*s", s->ids.len == 0 ? '[' : ',', (int)id.len, id.at);
+    return --s->left > 0;
+}
+
+/* Each batch asks this too, but cannot see the points that earlier steps have deleted. */
+static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
+{
+    bool is_so = false;
+    for (uint64_t i = 1; !is_so && i < c->chunk_count; i++) {
+        const struct dr_value *key = &c->chunk[i].from.part[0];
+        struct sample sample = {
+            .left = s->today.batch_points < SAMPLE_POINTS ? s->today.batch_points : SAMPLE_POINTS};
+        const struct dr_qdrant_walk w = {s->name,     s->filter,       {key->data, key->len},
+                                         sample.left, .visit = add_id, .arg = &sample};
+        if (dr_qdrant_walk(s->client, &w, NULL) == DR_OK && sample.ids.len > 0) {
+            dr_str_addc(&sample.ids, ']');
+            is_so =
+                qdrant_repeats_ids(s->client, s->name, &s->today, w.key, dr_str_text(&sample.ids));
+        }
+        dr_str_fini(&sample.ids);
+    }
+    return is_so;
+}
+
 static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey *survey,
                          struct dr_err *err)
 {
-    const struct dr_json_span all = {0};
     json_t *unindexed = NULL;
     struct dr_collection *c = dr_arena_alloc(s->arena, sizeof *c);
     if (c == NULL) {
@@ -94,13 +149,13 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     if (rc == DR_OK) {
         rc = count_chunks(s, c, err);
     }
-    if (rc == DR_OK && c->rows_matched > 0) {
-        rc = dr_qdrant_count(s->client, s->name, all, all, &c->rows_total, err);
-    } else {
-        c->rows_total =
-            (uint64_t)json_integer_value(json_object_get(s->today.info, "points_count"));
+    if (rc == DR_OK) {
+        rc = count_all(s, c, err);
     }
-    json_t *extra = json_pack("{s:s, s:o}", "resolved", s->name, "unindexed", unindexed);
+    json_t *extra = json_pack(
+        "{s:s, s:o, s:b, s:b, s:s*}", "resolved", s->name, "unindexed", unindexed, "full_filter",
+        qdrant_is_filter_full(s->filter, qdrant_limits_of(s->client, s->name)), "ids_repeat",
+        rc == DR_OK && repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
     char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
     dr_free(text);

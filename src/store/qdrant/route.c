@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the shard key that an archived point's tenant has got since. Qdrant does not record which
+ * field decides. So a key is a tenant's if a sample of its points have the key's name in one field.
+ * Runs on the store's thread. */
+#include "store/qdrant/qdrant_private.h"
+
+enum { SAMPLE_POINTS = 32, DEPTH_MAX = 16 };
+
+/* Sets found[path] to each value below `value` that is one of `keys`. A list of one is its value.
+ */
+static bool find_names(struct dr_json_span value, const char *path, int depth, const json_t *keys,
+                       json_t *found)
+{
+    struct dr_json_span name, inner, second;
+    bool is_whole = true;
+    if (value.at == NULL || depth > DEPTH_MAX) {
+        return true;
+    }
+    if (value.at[0] == '[') {
+        return !dr_json_scan_next(&value, NULL, &inner) ||
+               dr_json_scan_next(&value, NULL, &second) ||
+               find_names(inner, path, depth + 1, keys, found);
+    }
+    if (value.at[0] != '{') {
+        return json_object_getn(keys, value.at, value.len) == NULL ||
+               json_object_set_new_nocheck(found, path, json_stringn(value.at, value.len)) == 0;
+    }
+    while (is_whole && dr_json_scan_next(&value, &name, &inner)) {
+        char *longer = dr_asprintf("%s.%.*s", path, (int)name.len, name.at);
+        is_whole = longer != NULL && find_names(inner, longer, depth + 1, keys, found);
+        dr_free(longer);
+    }
+    return is_whole;
+}
+
+struct sample {
+    const json_t *keys;
+    json_t *shared; /* what find_names gives for all points so far; NULL before the first */
+    unsigned count;
+    bool is_short;
+};
+
+static bool see_point(void *arg, struct dr_json_span point)
+{
+    struct sample *s = arg;
+    json_t *own = json_object(), *name = NULL;
+    const char *path = NULL;
+    void *next = NULL;
+    s->is_short |=
+        own == NULL || !find_names(dr_json_scan_member(point, "payload"), "", 0, s->keys, own);
+    json_object_foreach_safe(own, next, path, name)
+    {
+        if (s->shared != NULL && !json_equal(name, json_object_get(s->shared, path))) {
+            (void)json_object_del(own, path);
+        }
+    }
+    json_decref(s->shared);
+    s->shared = own;
+    return ++s->count < SAMPLE_POINTS;
+}
+
+/* Keeps the result in r->keys; null for a key without points. */
+static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_span key,
+                               struct dr_err *err)
+{
+    struct sample s = {.keys = r->keys};
+    const struct dr_qdrant_walk w = {.collection = r->collection,
+                                     .key = key,
+                                     .page_points = SAMPLE_POINTS,
+                                     .with_payload = true,
+                                     .visit = see_point,
+                                     .arg = &s};
+    const enum dr_code rc = dr_qdrant_walk(r->client, &w, err);
+    return json_object_set_new(r->keys, key.at, s.shared != NULL ? s.shared : json_null()) != 0 ||
+                   s.is_short
+               ? dr_fail_nomem(err)
+               : rc;
+}
+
+enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,
+                          struct dr_json_span *key, struct dr_err *err)
+{
+    const char *path = NULL, *chosen = NULL;
+    json_t *found = json_object(), *name = NULL;
+    bool is_unclear = false;
+    enum dr_code rc =
+        json_object_size(r->keys) == 0 ||
+                find_names(dr_json_scan_member(point, "payload"), "", 0, r->keys, found)
+            ? DR_OK
+            : dr_fail_nomem(err);
+    json_object_foreach(found, path, name)
+    {
+        void *entry = json_object_iter_at(r->keys, json_string_value(name));
+        const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
+        if (rc == DR_OK && json_is_true(json_object_iter_value(entry))) {
+            rc = sample_key(r, named, err);
+        }
+        const json_t *shared = json_object_get(r->keys, named.at);
+        if ((json_is_null(shared) && r->are_new) ||
+            json_equal(json_object_get(shared, path), name)) {
+            /* Any field may happen to hold the number of an empty key. */
+            is_unclear |= (chosen != NULL && chosen != named.at) ||
+                          (json_is_null(shared) && named.at[0] != '"');
+            chosen = named.at;
+            *key = is_unclear ? (struct dr_json_span){0} : named;
+        }
+    }
+    json_decref(found);
+    return rc;
+}
