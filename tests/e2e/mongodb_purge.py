@@ -239,6 +239,14 @@ def one_tenant_goes_from_every_collection(site):
     same(site.contents(*names), before)
 
 
+def a_collation_that_selects_other_spellings_is_warned_of(site):
+    for strength in 2, 3:
+        site.run(create=f"c{strength}", collation={"locale": "en", "strength": strength})
+        site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
+    plan = site.drover.run(*site.words("--tenant-field", "t=aB3x", "--dry-run")).stdout
+    assert "collation of app.c2" in plan and "collation of app.c3" not in plan, plan
+
+
 def fill_files(site):
     site.fill("fs.files", [{"_id": i, "uploadDate": date(i * 4 + 1), "length": 3, "chunkSize": 1} for i in range(20)],
               "uploadDate")
@@ -489,6 +497,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
+         a_collation_that_selects_other_spellings_is_warned_of,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,

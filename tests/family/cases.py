@@ -271,6 +271,23 @@ def test_a_tenant_goes_and_others_stay(site):
     roll_back(site, before)
 
 
+@case("sqlite", "mariadb", "postgres", long=ALL)
+def test_a_collation_that_selects_other_spellings_is_warned_of(site):
+    loose, exact = {"sqlite": ("NOCASE", "BINARY"), "postgres": ("loose", '"C"')}.get(
+        site.kind, ("latin1_swedish_ci", "utf8mb4_bin"))
+    if site.kind == "postgres":
+        site.sql("CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);"
+                 "CREATE TYPE listed AS ENUM ('aB')")
+    site.sql(f"CREATE TABLE t (id int PRIMARY KEY, a varchar(9) COLLATE {loose}, b varchar(9) COLLATE {exact}, "
+             f"c {'listed' if site.kind == 'postgres' else 'varbinary(9)'}, at date);"
+             "INSERT INTO t VALUES (1, 'aB', 'aB', 'aB', '2020-01-01')")
+    for column in "abc":
+        plans = (site.drover("tenant", "drop", "--url", site.url, "--dry-run", "--tenant-column", f"{column}=aB"),
+                 site.purge("--table", "t", "--older-than", "1y", "--field", "at", "--age-per", column,
+                            "--age-for", "aB=1d", "--allow-scan", "--dry-run"))
+        same(["spellings" in plan for plan in plans], [column == "a"] * 2)
+
+
 @case("sqlite")
 def test_identical_rows_of_a_tenant_come_back_from_many_batches(site):
     site.sql("CREATE TABLE audit (account int)")

@@ -85,6 +85,9 @@ static void add_selection(struct dr_plan *p)
 
 static void add_warnings(struct dr_plan *p)
 {
+    if (family_string(p->extra, "spellings") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", family_string(p->extra, "spellings"));
+    }
     if (family_flag(p->extra, "may_miss_links")) {
         dr_plan_add_scope(
             p, "warning",

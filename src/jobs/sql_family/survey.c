@@ -107,6 +107,23 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
     }
 }
 
+/* Names the first such table. A number has no other spelling. */
+static const char *warn_of_spellings(const struct family_model *m, const json_t *tenant)
+{
+    struct family_db *db = m->db;
+    const char *warning = NULL, *value = family_string(tenant, "value");
+    const bool has_letters = value != NULL && value[strspn(value, "0123456789-")] != '\0';
+    for (size_t i = 0; has_letters && warning == NULL && family_ok(db) && i < m->order_count; i++) {
+        const struct family_column *c =
+            family_column_find(m->order[i], family_string(tenant, "column"));
+        if (c != NULL) {
+            db->rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
+                                              &warning, &db->err);
+        }
+    }
+    return warning;
+}
+
 /* Takes the reference of `promise`. */
 static json_t *describe(const struct family_model *m, const json_t *job, json_t *promise)
 {
@@ -133,13 +150,14 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}",
+    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*}",
                      "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept",
                      kept, "tree", tree.lines, "rehearsed_rows",
                      (json_int_t)family_count_of(promise, "rehearsed"), "promise", promise,
                      "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
                      "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
-                     json_object_get(job, "moment"));
+                     json_object_get(job, "moment"), "spellings",
+                     warn_of_spellings(m, json_object_get(job, "tenant")));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */

@@ -357,7 +357,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
 {
     const struct dr_sql_purge *p = r->details;
     const char *warnings[] = {text_of(json_object_get(r->json, "moment"), "warning"),
-                              p->fixed.warning, p->age.warning,
+                              p->fixed.warning, p->age.warning, p->age.tenant_warning,
                               p->fixed.why != NULL && p->key_count > 0
                                   ? "fixed keys are deleted in the order of the table's own key"
                                   : NULL};

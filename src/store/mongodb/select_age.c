@@ -186,7 +186,7 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
     struct mongodb_scope part = {0};
     bool can_match = false;
     enum dr_code rc = mongodb_sample_field(c->s, age->tenant, c->now_s, &sample, err);
-    if (rc != DR_OK) {
+    if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
         return rc;
     }
     json_t *all = json_array();

@@ -89,6 +89,10 @@ void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t 
 DR_MUST enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err);
 DR_MUST enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err);
 
+/* Warns if a tenant's value in the sampled field also selects other spellings. */
+DR_MUST enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c,
+                                               const struct mongodb_sample *sample,
+                                               struct dr_err *err);
 /* Every value that is written as this text. Also counts the sampled values of their types. */
 json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sample,
                               uint32_t *fitting_out);

@@ -63,6 +63,29 @@ static enum dr_code leave_out(struct mongodb_scope *c, const char *field,
                                     err);
 }
 
+/* A sharded collection is always compared exactly. */
+enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mongodb_sample *sample,
+                                       struct dr_err *err)
+{
+    bson_t *listed = NULL, collation;
+    double strength = 0;
+    if (sample->count[MONGODB_IS_TEXT] == 0 || c->s->coll.kind == MONGODB_SHARDED) {
+        return DR_OK;
+    }
+    enum dr_code rc = mongodb_read_definition(c->s, &listed, NULL, err);
+    if (rc == DR_OK && mongodb_document(listed, "options.collation", &collation) &&
+        ((mongodb_number(&collation, "strength", &strength) && strength <= 2) ||
+         mongodb_is_true(&collation, "numericOrdering") ||
+         strcmp(mongodb_text(&collation, "alternate"), "shifted") == 0)) {
+        json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
+                                    "tenant's value also selects other spellings",
+                                    c->s->coll.ns);
+        rc = json_object_set_new(c->facts, "warning", text) == 0 ? DR_OK : dr_fail_nomem(err);
+    }
+    bson_destroy(listed);
+    return rc;
+}
+
 enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
 {
     char seen[256];
@@ -74,7 +97,7 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "allow_scan"))) {
         rc = mongodb_search_field(c->s, field, c->now_s, &sample, err);
     }
-    if (rc != DR_OK) {
+    if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
         return rc;
     }
     if (sample.total == 0 && !c->is_named) {

@@ -384,6 +384,39 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
     return rc;
 }
 
+static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t count,
+                              struct dr_err *err)
+{
+    (void)value;
+    (void)count;
+    (void)err;
+    ++*(int *)arg;
+    return DR_OK;
+}
+
+/* A UNION compares as its column does, whether a type or a collation decides that. */
+enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                      const struct dr_sql_column *c, struct dr_arena *a,
+                                      const char **warning_out, struct dr_err *err)
+{
+    int rows = 0;
+    if (c->logical != DR_LOGICAL_TEXT && !c->ignores_case &&
+        dr_sqldb_info(db)->dialect != DR_SQL_SQLITE) {
+        return DR_OK;
+    }
+    const char *sql = dr_arena_printf(
+        a, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'", c->quoted, t->quoted);
+    const enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err);
+    if (rc == DR_OK && rows == 1) {
+        *warning_out = dr_arena_printf(
+            a,
+            "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
+            t->name, c->name);
+    }
+    return rc;
+}
+
 enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
                                struct dr_err *err)
 {
@@ -398,6 +431,12 @@ enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wal
     if (rc == DR_OK) {
         x->age->reading = describe(&w);
         rc = add_condition(&w, err);
+    }
+    const struct dr_sql_column *tenant = NULL;
+    if (rc == DR_OK && x->age->group_count > 0 &&
+        (rc = selection_find_column(w.table, "older_than.tenant", x->age->tenant, &tenant, err)) ==
+            DR_OK) {
+        rc = dr_sql_warn_of_spellings(db, w.table, tenant, x->arena, &x->tenant_warning, err);
     }
     if (rc == DR_OK && w.sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
         rc = dr_fail(err, DR_INPUT,
