@@ -271,8 +271,11 @@ def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
     renewed = site.values("fs.files")[10]
     site.run(update="fs.files", updates=[{"q": {"_id": renewed}, "u": {"$set": {"uploadDate": date(0)}}},
                                          {"q": {"_id": 0}, "u": {"$set": {"uploadDate": date(99)}}}])
+    gone = min(set(range(20)) - set(site.values("fs.files")))
+    site.fill("fs.chunks", [{"files_id": gone, "n": n} for n in range(3)])  # an upload writes its entry last
     site.drover.run("run", "1", "--yes")
-    left = [*range(8), renewed]
+    site.fill("fs.files", [{"_id": gone}])
+    left = sorted([*range(8), renewed, gone])
     same((site.values("fs.files"), site.values("fs.chunks", "files_id")), (left, sorted(left * 3)))
 
 

@@ -35,7 +35,10 @@ struct dr_walk {
     uint64_t share;               /* the estimate of a step whose rows are unknown */
     struct dr_temporary temporary[DR_WALK_TEMPORARIES_MAX];
     uint32_t temporary_count;
-    bool is_routed;                                   /* one command reaches all nodes */
+    bool is_routed; /* one command reaches all nodes */
+    /* The steps of another walk erase its items, and add them to their estimates as `attached`. */
+    bool is_attached;
+    uint64_t attached;
     bool is_dropped;                                  /* see dr_walk_drop */
     int64_t first_prepare, first_erase, first_verify; /* step numbers, set by dr_walk_add_steps */
 };

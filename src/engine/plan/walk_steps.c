@@ -60,7 +60,8 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
     fill_range(w, k, &range);
     step->node = range.node;
     if (step->kind == DR_STEP_ERASE) {
-        step->estimated = chunk->rows + (chunk->is_rows_known ? 0 : w->share);
+        step->estimated = w->is_attached ? 0 : chunk->rows + (chunk->is_rows_known ? 0 : w->share);
+        step->estimated += w->attached / w->count + (k < w->attached % w->count);
         step->is_estimate_known = chunk->is_rows_known;
     }
     dr_walk_print_query(step, &range, &texts->query);
@@ -181,8 +182,11 @@ static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
                                                     w->is_dropped ? 0 : w->part.estimated,
                                                     c->rows_total});
         note_first_range(p, w);
-        w->first_erase =
-            add_ranges(p, w, DR_STEP_ERASE, stage, w->is_routed ? 0 : w->first_prepare);
+        /* Without an archive, only a sweep finds the attached items that a crash has left. */
+        if (!w->is_attached || p->request->irreversible) {
+            w->first_erase =
+                add_ranges(p, w, DR_STEP_ERASE, stage, w->is_routed ? 0 : w->first_prepare);
+        }
     } else if (stage == DR_STAGE_VERIFY) {
         /* Behind a router a verify step waits only for its own erase step, so that one stuck
          * collection does not hold up the others. */

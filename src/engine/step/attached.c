@@ -160,6 +160,9 @@ static enum dr_code erase(struct group *g, struct dr_step_report *report, struct
     if (rc == DR_OK && (rc = dr_fault_pass("erase.owners", err)) == DR_OK) {
         rc = erase_orphans(run, g->keys, &attached, err);
     }
+    if (rc == DR_OK && attached.changed > 0 && owners.changed == 0 && run->spec.with_archive) {
+        rc = dr_fail(err, DR_BUSY, "%s: a delete has missed some items", g->range.collection);
+    }
     if (rc != DR_OK) { /* frames are probed when the step begins again */
         run->lease->mark.done += run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
         return rc;

@@ -439,6 +439,22 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
         p, &(struct dr_step_source){.count = 1, .step = step, .part = &last->part});
 }
 
+/* GridFS chunks go in the batches of their files. */
+static void attach_chunks(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
+{
+    const json_t *facts = json_object_get(json_object_get(p->extra, "selection"), "facts");
+    for (struct dr_walk *w = walks; w < walks + count; w++) {
+        const char *files =
+            text_of(json_object_get(facts, dr_plan_short_name(p, w->part.surveyed)), "chunks_of");
+        for (uint32_t i = 0; files != NULL && i < count; i++) {
+            if (strcmp(dr_plan_short_name(p, walks[i].part.surveyed), files) == 0) {
+                walks[i].attached = w->part.estimated;
+                w->is_attached = true;
+            }
+        }
+    }
+}
+
 static void describe(struct dr_plan *p)
 {
     p->print_details = dr_chunk_table_print;
@@ -482,6 +498,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
                        p->request->database);
     }
+    attach_chunks(p, walks, count);
     dr_walk_add_steps(p, walks, count);
     dr_mongodb_plan_remains(p, walks, count);
     if (wants(p)->drop_when_empty && p->request->collections.count == 0) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps GridFS files and their chunks together. The plan lists the files' ids. Each batch of files
- * takes its chunks along (engine/step/attached.c), and the step on the chunks only sweeps up. Runs
+ * takes its chunks along (engine/step/attached.c). Runs
  * on the handle's thread. */
 #include <stdio.h>
 #include <string.h>
