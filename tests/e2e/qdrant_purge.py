@@ -352,7 +352,7 @@ def strict_mode_limits_the_batches_and_the_plan(s):
 @case
 def an_age_needs_only_its_own_index_and_spares_today_s_date(s):
     today = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 300))
-    payloads = [{"at": "2020-01-01T10:00:00Z"}, {"at": "2020-01-02"}, {"at": today}, {"s": 1600000000}, {"s": 4 * 10**9}]
+    payloads = [{"at": "2020-01-01T10:00:00Z"}, {"at": "2020-01-02"}, {"at": today}, {"s": 10**9}, {"s": 4 * 10**9}]
     s.create(points=[{**point, "payload": payload} for point, payload in zip(make_points(5), payloads)])
     s.strict(unindexed_filtering_retrieve=False, unindexed_filtering_update=False)
     for field, schema in ("at", "datetime"), ("s", "integer"):
@@ -375,7 +375,7 @@ def most_of_a_write_rate_is_left_to_the_application(s):
 @case
 def requests_above_the_server_s_size_are_split(s):
     before = s.create()
-    s.server.before = lambda method, _, body: 413 if body and len(body.get("points") or body.get("ids", [])) > 3 else None
+    s.server.before = lambda _, __, body: 413 if body and len(body.get("points") or body.get("ids", [])) > 3 else None
     s.purge()
     assert s.erased() == 30
     s.roll_back()

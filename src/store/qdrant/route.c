@@ -80,6 +80,7 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
 enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,
                           struct dr_json_span *key, struct dr_err *err)
 {
+    const struct dr_json_span absent = {0};
     const char *path = NULL, *chosen = NULL;
     json_t *found = json_object(), *name = NULL;
     bool is_unclear = false;
@@ -102,7 +103,7 @@ enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span poi
             is_unclear |= (chosen != NULL && chosen != named.at) ||
                           (json_is_null(shared) && named.at[0] != '"');
             chosen = named.at;
-            *key = is_unclear ? (struct dr_json_span){0} : named;
+            *key = is_unclear ? absent : named;
         }
     }
     json_decref(found);
