@@ -626,8 +626,8 @@ static void a_spec_gives_its_filter_in_the_order_it_was_written(void **state)
     assert_int_equal(mongodb_filter_use(&s, &r, &query, &err), DR_REFUSED);
     r.spec = "{\"filter\": {\"d\": {\"$oid\": \"short\"}}}";
     assert_int_equal(mongodb_filter_use(&s, &r, &query, &err), DR_INPUT);
-    dr_free(s.filter.text);
-    bson_destroy(s.filter.query);
+    dr_free(s.filter[0].text);
+    bson_destroy(s.filter[0].query);
 }
 
 static void memory_that_runs_short_is_reported_everywhere(void **state)
