@@ -89,6 +89,10 @@ void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t 
 DR_MUST enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err);
 DR_MUST enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err);
 
+/* Warns if a tenant's value in the sampled field also selects other spellings. */
+DR_MUST enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c,
+                                               const struct mongodb_sample *sample,
+                                               struct dr_err *err);
 /* Every value that is written as this text. Also counts the sampled values of their types. */
 json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sample,
                               uint32_t *fitting_out);
@@ -133,6 +137,10 @@ DR_MUST enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chu
 /* Turns a query for files into one for their chunks; into an empty one if they are too many. */
 DR_MUST enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns,
                                               bson_t *query, struct dr_err *err);
+/* See dr_store_attached. */
+DR_MUST enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
+                                             const struct dr_batch *batch, bool only_orphans,
+                                             struct dr_range *out, struct dr_err *err);
 /* Narrows the query for chunks to those whose file is gone from `files_ns`. */
 DR_MUST enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
                                           bson_t *query, struct dr_err *err);
