@@ -92,7 +92,8 @@ struct dr_kind {
                            struct dr_err *err);
     /* Refuses a rollback before its wish is stored, for a kind whose undo must not be retried at
      * some later time. `facts` are those of the plan. Only reads; blocks. */
-    enum dr_code (*guard_rollback)(const struct json_t *facts, struct dr_err *err);
+    enum dr_code (*guard_rollback)(const struct json_t *facts, const char *op_uid,
+                                   struct dr_err *err);
     /* Frees what `details` owns outside the arena, when the request is destroyed. */
     void (*release)(void *details);
     const char *rollback_warning; /* shown before every rollback; may be NULL */

@@ -190,7 +190,7 @@ static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
     }
     enum dr_code rc = dr_job_read_summary(r->queue, r->op.id, &summary, err);
     if (rc == DR_OK) {
-        rc = kind->guard_rollback(json_object_get(summary, "layout"), err);
+        rc = kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
     }
     json_decref(summary);
     return rc;

@@ -38,7 +38,7 @@ DR_MUST enum dr_code promote_check_name(const char *name, struct dr_err *err);
 DR_MUST enum dr_code promote_check_key(const json_t *key, struct dr_err *err);
 DR_MUST enum dr_code promote_check_storage(const char *path, struct dr_err *err);
 enum dr_code promote_plan(struct dr_plan *p, struct dr_err *err);
-enum dr_code promote_guard_rollback(const json_t *facts, struct dr_err *err);
+enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, struct dr_err *err);
 
 /* ---- files.c ---- */
 

@@ -354,8 +354,9 @@ static enum dr_code revert_all(const struct folder_set *s, struct dr_err *err)
                : rc;
 }
 
-enum dr_code promote_guard_rollback(const json_t *facts, struct dr_err *err)
+enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, struct dr_err *err)
 {
+    (void)op_uid;
     struct folder_set s;
     enum dr_code rc = open_set(facts, &s, err);
     if (rc == DR_OK) {
