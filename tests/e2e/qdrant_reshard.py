@@ -18,6 +18,7 @@ import qdrant_cases  # noqa: E402
 import qdrant_server  # noqa: E402
 from qdrant_cases import (BLOCKED, DROVER, INPUT, KEY, KILLED, NO_ACCESS, NOT_FOUND, PAUSED, PLAIN,  # noqa: E402
                           REFUSED, case, make_points, real_case)
+from qdrant_collections import answering, described  # noqa: E402
 from qdrant_server import wait_until  # noqa: E402
 from qdrant_standin import LOSE_REPLY  # noqa: E402
 
@@ -120,6 +121,36 @@ class Site(qdrant_cases.Site):
 
     def shard_count(self, name):
         return self.server.call("GET", f"/collections/{name}/cluster")["shard_count"]
+
+    def change(self, name, method, route, body=None):
+        self.server.call(method, f"/collections/{name}{route}", body)
+        if self.server.cluster:
+            self.server.cluster.settle()
+            self.server.cluster.wait_for_shards(name)
+
+    def index(self, name, field, schema):
+        self.change(name, "PUT", "/index?wait=true", {"field_name": field, "field_schema": schema})
+
+    def settings(self, name):
+        info = self.info(name)
+        info["config"]["params"].update(shard_number=None, sharding_method=None)
+        return info["config"], {field: {**index, "points": 0} for field, index in info["payload_schema"].items()}
+
+    def replicas(self, name):
+        """{key: {shard: peers}}"""
+        view, keys = self.info(name + "/cluster"), {}
+        for one in view["local_shards"] + view["remote_shards"]:
+            shards = keys.setdefault(one.get("shard_key"), {})
+            shards.setdefault(one["shard_id"], set()).add(one.get("peer_id", view["peer_id"]))
+        return keys
+
+    def placement(self, name):
+        return {key: list(shards.values()) for key, shards in self.replicas(name).items()}
+
+    def transfer(self, name, verb, key, source, target):
+        for shard in self.replicas(name)[key]:
+            self.change(name, "POST", "/cluster",
+                        {verb: {"shard_id": shard, "from_peer_id": source, "to_peer_id": target}})
 
     def expect_finished(self, wanted, name):
         assert (self.target(), self.collections(), self.ledgers()) == (name, {name}, [])
@@ -440,6 +471,136 @@ def mistakes_are_refused_before_anything_is_created(s):
     assert s.collections() == {s.name} and not os.path.exists(s.data + "/queue.db")
 
 
+@case
+def keys_keep_their_replicas_and_peers_in_both_directions(s):
+    with described(s.server) as (a, b, c):
+        s.prepare(points=[], keys=("gone",))
+        for n, (key, peers) in enumerate((("paying", [a, b, c]), ("eu", [b]), (7, [c]))):
+            s.change(s.name, "PUT", "/shards", {"shard_key": key, "placement": peers, "replication_factor": len(peers)})
+            s.put([point(n)], key=key)
+        before = s.points()
+        s.put([point(9)], key="gone")
+        s.reshard("--shard-number", "2", code=PAUSED)
+        s.change(s.name, "POST", "/shards/delete", {"shard_key": "gone"})
+        s.transfer(s.name, "replicate_shard", 7, c, a)
+        s.until_held()
+        assert s.placement(s.new) == {"paying": [{a, b, c}] * 2, "eu": [{b}] * 2, 7: [{a, c}] * 2}
+        s.transfer(s.new, "move_shard", "eu", b, c)
+        s.change(s.new, "PUT", "/shards", {"shard_key": "empty", "placement": [b]})
+        s.roll_back()
+        assert s.placement(s.name) == {"paying": [{a, b, c}], "eu": [{c}], 7: [{a, c}], "empty": [{b}]}
+        assert s.points() == before
+
+
+@case
+def replicas_beyond_the_factor_are_kept(s):
+    with described(s.server) as peers:
+        s.change(s.name, "PUT", "", {**PLAIN, "shard_number": 1, "replication_factor": 1})
+        s.put([point(1)])
+        (holder,), = s.placement(s.name)[None]
+        s.transfer(s.name, "replicate_shard", None, holder, min(set(peers) - {holder}))
+        s.reshard("--shard-number", "2", *AT_ONCE, "--into", s.new, name=s.name)
+        assert [len(one) for one in s.placement(s.new)[None]] == [2, 2]
+
+
+@case
+def settings_and_indexes_follow_the_collection_in_use(s):
+    with described(s.server):
+        s.prepare({**PLAIN, "quantization_config": {"scalar": {"type": "int8", "quantile": 0.99}},
+                   "metadata": {"old": 1, "index": {"on_disk": True}}}, make_points(9))
+        s.index(s.name, "a.b[].c", "integer")
+        s.reshard(code=PAUSED)
+        s.change(s.name, "PATCH", "", {
+            "hnsw_config": {"m": 20}, "vectors": {"": {"on_disk": True}}, "quantization_config": {"binary": {}},
+            "optimizers_config": {"max_optimization_threads": 1, "deleted_threshold": 0.3},
+            "strict_mode_config": {"enabled": True, "max_points_count": 5}})
+        s.index(s.name, "tenant", "keyword")
+        s.until_held()
+        assert s.settings(s.new) == s.settings(s.name)
+        s.change(s.new, "PATCH", "", {
+            "quantization_config": "Disabled", "metadata": {"old": None, "index": {"new": 2}},
+            "optimizers_config": {"max_optimization_threads": "auto"}, "params": {"read_fan_out_factor": 1}})
+        s.change(s.new, "DELETE", "/index/a.b%5B%5D.c?wait=true")
+        s.change(s.new, "POST", "/points/payload/delete?wait=true", {"keys": ["n"], "points": [1], "shard_key": "default"})
+        s.index(s.new, "tenant", {"type": "keyword", "is_tenant": True})
+        s.index(s.new, "n", "integer")
+        wanted = s.settings(s.new), contents(s.points(s.new))
+        s.roll_back()
+        assert (s.settings(s.name), contents(s.points())) == wanted
+
+
+@case
+def newer_defaults_of_the_server_are_not_taken(s):
+    defaults, cluster = {}, s.server.cluster
+    former = cluster and cluster.settings
+
+    def restart(settings):
+        if cluster:
+            cluster.stop()
+            cluster.settings = {**former, **{"storage.collection." + name: one for name, one in settings.items()}}
+            cluster.start()
+
+    with described(s.server, defaults), contextlib.ExitStack() as stack:
+        s.prepare(points=make_points(9))
+        defaults.update(quantization_config={"scalar": {"type": "int8"}},
+                        strict_mode_config={"enabled": True, "max_query_limit": 3})
+        stack.callback(restart, {})
+        restart({"quantization.scalar.type": "int8", "strict_mode.enabled": True, "strict_mode.max_query_limit": 3,
+                 "vectors.on_disk": True})
+        s.reshard(*AT_ONCE)
+        config = s.info(s.new)["config"]
+        assert not (config["quantization_config"] or config["strict_mode_config"]["enabled"]
+                    or config["params"]["vectors"].get("on_disk"))
+
+
+@case
+def an_unknown_setting_that_differs_stops_either_switch(s):
+    def add(info):
+        return {**info, "config": {**info["config"], "future": {"mode": 1}}}
+
+    s.prepare(points=make_points(9))
+    s.reshard(code=PAUSED)
+    with answering(s.server, f"/collections/{s.new}", add):
+        s.resume(code=BLOCKED)
+    assert s.target() == s.name and "config.future" in s.failure()
+    s.drover("quarantine", "retry", "1")
+    s.until_held()
+    with answering(s.server, f"/collections/{s.new}", add):
+        s.roll_back(code=BLOCKED)
+    assert s.target() == s.new
+
+
+@case
+def lossy_vectors_are_refused_and_idf_is_announced(s):
+    def having(**params):
+        return answering(s.server, f"/collections/{s.name}",
+                         lambda info: {**info, "config": {"params": {**info["config"]["params"], **params}}})
+
+    s.prepare(points=[])
+    lossy = {**PLAIN["vectors"], "datatype": "turbo4"}
+    for vectors in (lossy, {"a": PLAIN["vectors"], "b": lossy}):
+        with having(vectors=vectors):
+            s.reshard(code=REFUSED)
+    with having(sparse_vectors={"words": {"modifier": "idf"}}):
+        assert "IDF" in s.reshard("--dry-run").stdout
+
+
+@real_case
+def vectors_that_are_added_or_removed_follow_too(s):
+    dense = PLAIN["vectors"]
+    s.prepare({"vectors": {"a": dense, "b": dense}}, [{**point(n), "vector": {"a": [1] * 4, "b": [2] * 4}} for n in (1, 2)])
+    s.reshard(code=PAUSED)
+    s.change(s.name, "PUT", "/vectors/c?wait=true", {"dense": dense})
+    s.put([{**point(3), "vector": {"c": [3] * 4}}])
+    s.until_held()
+    s.change(s.new, "PUT", "/vectors/words?wait=true", {"sparse": {"modifier": "idf", "datatype": "float16"}})
+    s.change(s.new, "DELETE", "/vectors/b?wait=true")
+    s.put([{**point(1), "vector": {"words": {"indices": [1], "values": [2]}}}], s.new, "default")
+    wanted = s.settings(s.new), contents(s.points(s.new))
+    s.roll_back()
+    assert (s.settings(s.name), contents(s.points())) == wanted
+
+
 @real_case
 def settings_indexes_and_search_results_stay_the_same(s):
     chance = random.Random(1)
@@ -478,6 +639,7 @@ def settings_indexes_and_search_results_stay_the_same(s):
         assert math.isclose(payload["score"], before[id][0]["score"], rel_tol=1e-15)
         for name, tolerance in (("full", 1e-6), ("half", 1e-3)):
             assert math.dist(vector[name], before[id][1][name]) < tolerance
+    s.server.call("PATCH", f"/collections/{s.new}", {"strict_mode_config": {"enabled": True}})
     s.roll_back()
     assert s.target() == s.name and look() == seen
 

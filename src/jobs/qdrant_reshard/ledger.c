@@ -59,6 +59,7 @@ static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, s
         {"stage", &stage, 0},
         {"switched_at", &l->switched_at, 0},
         {"checked_at", &l->checked_at, 0},
+        {"placement", &l->placement, 0},
         {"step", p->step, sizeof p->step - 1},
         {"pass", &p->number, 0},
         {"part", &p->part, 0},

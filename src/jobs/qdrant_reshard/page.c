@@ -258,7 +258,7 @@ static enum dr_code send_changes(struct reshard_run *run, struct change *change,
     for (size_t i = 0; rc == DR_OK && !is_deletion && i < count; i++) {
         if (change[i].key.at != NULL &&
             (i == 0 || compare_keys(change[i].key, change[i - 1].key) != 0)) {
-            rc = reshard_add_key(run, run->to, change[i].key, err);
+            rc = reshard_add_key(run, change[i].key, err);
         }
     }
     for (size_t at = 0; rc == DR_OK && at < count;) {

@@ -40,6 +40,32 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
     }
 }
 
+static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
+{
+    const bool had_keys = json_is_true(json_object_get(p->extra, "is_custom"));
+    if (had_keys && t->default_key != NULL) {
+        dr_plan_add_scope(p, "warning",
+                          "points that change their key can move to any peer that holds a part of "
+                          "%s now; a new key gets as many replicas as any shard has",
+                          t->name[RESHARD_OLD]);
+    } else {
+        dr_plan_add_scope(p, "replicas", "as many as now, %s",
+                          had_keys ? "and each key stays on the peers that hold it"
+                                   : "on peers that Qdrant chooses");
+    }
+    if (json_is_true(json_object_get(p->extra, "has_idf"))) {
+        dr_plan_add_scope(p, "warning",
+                          "Qdrant computes IDF for each shard, so the scores and the order of "
+                          "sparse searches will change");
+    }
+    if (had_keys || t->default_key != NULL) {
+        dr_plan_add_scope(p, "snapshots",
+                          "those of %s do not fit %s, whose own have no points if they are "
+                          "recovered under a new name",
+                          t->name[RESHARD_OLD], t->name[RESHARD_NEW]);
+    }
+}
+
 static void describe(struct dr_plan *p, const struct reshard_task *t)
 {
     const char *old = t->name[RESHARD_OLD], *new = t->name[RESHARD_NEW];
@@ -138,6 +164,7 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
         return DR_OK;
     }
     describe(p, &t);
+    describe_effects(p, &t);
     add_steps(p, &t);
     p->facts =
         json_pack("{s:s, s:s, s:I, s:O}", "old", t.name[RESHARD_OLD], "new", t.name[RESHARD_NEW],

@@ -12,6 +12,7 @@
 #include "store/qdrant/collection.h"
 
 #define RESHARD_RUNNER "qdrant_reshard"
+#define RESHARD_CONSENSUS_WAIT "?timeout=60" /* the default is only 10 seconds */
 
 enum {
     RESHARD_KEYS_MAX = 1000, /* each key costs at least one shard on every replica */
@@ -124,6 +125,7 @@ struct reshard_ledger {
     enum reshard_stage stage;
     dr_wall_ms switched_at;
     dr_wall_ms checked_at; /* when a pass last found nothing new in the collection out of use */
+    int64_t placement;     /* digest of the new collection's replicas at the switch; 0: unknown */
     struct reshard_pass pass;
 };
 
@@ -191,12 +193,31 @@ DR_MUST enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err
 DR_MUST enum dr_code reshard_describe(struct reshard_run *run, struct dr_err *err);
 /* The most points in one request that strict mode allows in both collections. */
 uint64_t reshard_points_max(const struct reshard_run *run);
-/* Creates the key unless the collection has it. */
-DR_MUST enum dr_code reshard_add_key(struct reshard_run *run, enum reshard_side side,
-                                     struct dr_json_span key, struct dr_err *err);
+/* Sends a change to the target, and releases `body`. DR_NOMEM if that is NULL. */
+DR_MUST enum dr_code reshard_change(struct reshard_run *run, const char *method, const char *path,
+                                    json_t *body, struct dr_err *err);
 DR_MUST enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err);
-/* Gives the new collection the keys, indexes and settings that it still lacks. */
-DR_MUST enum dr_code reshard_complete(struct reshard_run *run, struct dr_err *err);
+
+/* --- a target that equals the source (match.c, settings.c, placement.c) ---------------------- */
+
+/* Only for a target that is out of use. `is_final`: the points are equal, and the switch follows.
+ * DR_CONFLICT for a difference that cannot be mended. Waits for transfers. */
+DR_MUST enum dr_code reshard_match(struct reshard_run *run, bool is_final, struct dr_err *err);
+/* The description without measurements, and without what a reshard changes. NULL: no memory. */
+json_t *reshard_settings_of(const struct dr_qdrant_collection *c);
+/* Appends the path of the first difference. */
+bool reshard_settings_differ(json_t *wanted, json_t *found, struct dr_str *path_out);
+/* The body of a PATCH, which may be empty. Compare again afterwards. NULL: no memory. */
+json_t *reshard_settings_update(json_t *wanted, json_t *found);
+/* Creates the key unless the target has it. */
+DR_MUST enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key,
+                                     struct dr_err *err);
+/* Creates the planned keys, or the source's if the keys are kept. */
+DR_MUST enum dr_code reshard_add_keys(struct reshard_run *run, struct dr_err *err);
+/* If the keys are kept, drops those that the source no longer has. */
+DR_MUST enum dr_code reshard_drop_keys(struct reshard_run *run, struct dr_err *err);
+DR_MUST enum dr_code reshard_match_replicas(struct reshard_run *run, struct dr_err *err);
+int64_t reshard_placement_digest(const struct dr_qdrant_collection *c); /* never 0 */
 
 /* --- pages of points (page.c, merge.c, repeats.c, pass.c) ------------------------------------ */
 

@@ -86,6 +86,9 @@ static enum dr_code pass_once(struct reshard_run *run, enum reshard_mode mode, s
 {
     enum reshard_outcome outcome = RESHARD_EQUAL;
     enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
+    if (rc == DR_OK && is_before_switch(run) && run->described_at == 0) {
+        rc = reshard_match(run, false, err); /* the points may have got another vector */
+    }
     if (rc == DR_OK && is_before_switch(run)) {
         rc = reshard_pass_batch(run, mode, &outcome, err);
     }
@@ -112,7 +115,10 @@ static bool is_optimizing(const struct dr_qdrant_collection *c)
 /* Searches would be slow in a collection whose vectors are not indexed yet. */
 static enum dr_code step_index(struct reshard_run *run, struct dr_err *err)
 {
-    enum dr_code rc = reshard_complete(run, err);
+    enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
+    if (rc == DR_OK && is_before_switch(run)) {
+        rc = reshard_match(run, false, err);
+    }
     while (rc == DR_OK && is_optimizing(&run->collection[RESHARD_NEW])) {
         rc = run->env->wait(run->env->arg, "Qdrant is indexing the new collection")
                  ? reshard_describe(run, err)
@@ -146,6 +152,32 @@ static enum dr_code reach_stage(struct reshard_run *run, enum reshard_stage stag
     return reshard_ledger_save(&run->ledger, err);
 }
 
+/* One batch of the comparison before a switch. Settings are mended before the points, which may
+ * need them, and again after them. A target that has aliases keeps its own. */
+static enum dr_code equalize(struct reshard_run *run, enum reshard_mode mode, bool may_mend,
+                             bool *is_equal_out, struct dr_err *err)
+{
+    enum dr_code rc = may_mend && mode != RESHARD_LATE && run->described_at == 0
+                          ? reshard_match(run, false, err)
+                          : DR_OK;
+    if (rc == DR_OK) {
+        rc = converge(run, mode, is_equal_out, err);
+    }
+    if (rc == DR_OK && *is_equal_out && may_mend) {
+        rc = reshard_match(run, true, err);
+        if (rc == DR_OK && run->to == RESHARD_NEW) {
+            run->ledger.placement = reshard_placement_digest(&run->collection[RESHARD_NEW]);
+        }
+    } else if (rc == DR_OK && *is_equal_out && run->ledger.stage == RESHARD_SWITCHED &&
+               run->ledger.placement != 0 && run->collection[run->from].strict != NULL &&
+               run->collection[run->to].strict == NULL) {
+        /* Somebody moved the aliases back while the rollback had strict mode off. */
+        rc = reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT,
+                            json_pack("{s:{s:b}}", "strict_mode_config", "enabled", true), err);
+    }
+    return rc;
+}
+
 /* One batch on the way to `moving` and the stage after it. From `moving` on, the target may be in
  * use even if this peer does not know it yet. */
 static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
@@ -159,8 +191,9 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
         const bool is_in_use = may_have_moved || (mode == RESHARD_BACK &&
                                                   (aliases[run->to] > 0 || !run->task.has_aliases));
         bool is_equal = false;
-        rc = converge(run, is_in_use ? RESHARD_LATE : mode, &is_equal, err);
-        if (!is_equal) {
+        const bool may_mend = !is_in_use || (run->task.has_aliases && aliases[run->to] == 0);
+        rc = equalize(run, is_in_use ? RESHARD_LATE : mode, may_mend, &is_equal, err);
+        if (rc != DR_OK || !is_equal) {
             return rc;
         }
         rc = run->env->still_mine(run->env->arg, err);
@@ -185,9 +218,6 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
 static enum dr_code step_switch(struct reshard_run *run, struct dr_err *err)
 {
     enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
-    if (rc == DR_OK && is_before_switch(run) && run->described_at == 0) {
-        rc = reshard_complete(run, err); /* the pause may have been long */
-    }
     if (rc == DR_OK && run->ledger.stage != RESHARD_SWITCHED) {
         rc = cross(run, RESHARD_MIRROR, RESHARD_SWITCHING, err);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates the new collection with its keys and indexes, and changes aliases. Whatever is already so
+/* Creates the new collection, and changes aliases. Whatever is already so
  * counts as done. Worker threads. */
 #include "jobs/qdrant_reshard/reshard_private.h"
 
@@ -7,9 +7,6 @@
 
 #include "base/fault.h"
 #include "base/json_build.h"
-
-/* Changes of the cluster wait only 10 seconds by default. */
-#define CONSENSUS_WAIT "?timeout=60"
 
 enum { RATE_SHARE = 4 /* a page takes several requests, and the application needs its share */ };
 
@@ -86,7 +83,7 @@ static json_t *alias_action(const char *alias, const char *collection)
 static enum dr_code send_actions(struct reshard_run *run, json_t *actions, struct dr_err *err)
 {
     const struct dr_qdrant_call call = {.method = "POST",
-                                        .path = "/collections/aliases" CONSENSUS_WAIT};
+                                        .path = "/collections/aliases" RESHARD_CONSENSUS_WAIT};
     return send_json(run, call, json_pack("{s:o}", "actions", actions), err);
 }
 
@@ -160,40 +157,12 @@ uint64_t reshard_points_max(const struct reshard_run *run)
     return max;
 }
 
-enum dr_code reshard_add_key(struct reshard_run *run, enum reshard_side side,
-                             struct dr_json_span key, struct dr_err *err)
+enum dr_code reshard_change(struct reshard_run *run, const char *method, const char *path,
+                            json_t *body, struct dr_err *err)
 {
-    struct dr_qdrant_collection *c = &run->collection[side];
-    const struct dr_qdrant_call call = {.method = "PUT",
-                                        .collection = run->task.name[side],
-                                        .path = "/shards" CONSENSUS_WAIT,
-                                        .is_write = true};
-    struct dr_str body = {0};
-    if (dr_qdrant_has_key(c, key)) {
-        return DR_OK;
-    }
-    if (run->task.field != NULL && json_array_size(c->keys) >= RESHARD_KEYS_MAX) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s needs more than %d shard keys; roll back, and name the large tenants "
-                       "with --dedicated",
-                       call.collection, RESHARD_KEYS_MAX);
-    }
-    dr_str_addf(&body, "{\"shard_key\":%.*s}", (int)key.len, key.at);
-    enum dr_code rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
-    dr_fault_mark("reshard.key_created");
-    if (rc == DR_OK) {
-        return json_array_append_new(c->keys, json_stringn(key.at, key.len)) == 0
-                   ? DR_OK
-                   : dr_fail_nomem(err);
-    }
-    /* The application, or a request whose reply was lost, may have been quicker. */
-    struct dr_qdrant_collection now = {0};
-    if (rc == DR_INPUT && dr_qdrant_describe(run->client, call.collection, &now, NULL) == DR_OK &&
-        dr_qdrant_has_key(&now, key)) {
-        rc = dr_fail(err, DR_STALE, "%s has got a new shard key", call.collection);
-    }
-    dr_qdrant_collection_fini(&now);
-    return rc;
+    const struct dr_qdrant_call call = {
+        .method = method, .collection = run->task.name[run->to], .path = path};
+    return send_json(run, call, body, err);
 }
 
 static void add_setting(struct dr_json_span name, struct dr_json_span value, struct dr_str *body)
@@ -233,7 +202,7 @@ static enum dr_code create_collection(struct reshard_run *run, struct dr_err *er
     dr_str_addc(&body, '}');
     call = (struct dr_qdrant_call){.method = "PUT",
                                    .collection = run->task.name[RESHARD_NEW],
-                                   .path = CONSENSUS_WAIT,
+                                   .path = RESHARD_CONSENSUS_WAIT,
                                    .is_write = true};
     if (rc == DR_OK) {
         rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
@@ -272,102 +241,14 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
     return rc == DR_EXISTS ? DR_STALE : rc; /* the earlier try was only slow */
 }
 
-static enum dr_code add_planned_keys(struct reshard_run *run, struct dr_err *err)
-{
-    const json_t *keys = run->task.default_key == NULL ? run->collection[RESHARD_OLD].keys
-                                                       : json_object_get(run->command, "keys");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
-        const char *key = json_string_value(json_array_get(keys, i));
-        rc = reshard_add_key(run, RESHARD_NEW, reshard_span(key), err);
-    }
-    return rc;
-}
-
-static json_t *schema_of(const json_t *index)
-{
-    json_t *params = json_object_get(index, "params");
-    return json_is_object(params) ? params : json_object_get(index, "data_type");
-}
-
-static enum dr_code add_indexes(struct reshard_run *run, struct dr_err *err)
-{
-    const struct dr_qdrant_call call = {
-        .method = "PUT", .collection = run->task.name[RESHARD_NEW], .path = "/index?wait=true"};
-    json_t *wanted = json_object_get(run->collection[RESHARD_OLD].info, "payload_schema");
-    const json_t *there = json_object_get(run->collection[RESHARD_NEW].info, "payload_schema");
-    enum dr_code rc = DR_OK;
-    const char *field;
-    const json_t *index;
-    json_object_foreach(wanted, field, index)
-    {
-        if (rc == DR_OK &&
-            !json_equal(schema_of(index), schema_of(json_object_get(there, field)))) {
-            rc = send_json(
-                run, call,
-                json_pack("{s:s, s:O}", "field_name", field, "field_schema", schema_of(index)),
-                err);
-        }
-    }
-    return rc;
-}
-
 /* Indexes come before the points, because Qdrant builds its graphs with them. */
-static enum dr_code add_keys_and_indexes(struct reshard_run *run, struct dr_err *err)
-{
-    enum dr_code rc = reshard_describe(run, err);
-    if (rc == DR_OK) {
-        rc = add_planned_keys(run, err);
-    }
-    return rc == DR_OK ? add_indexes(run, err) : rc;
-}
-
 enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
 {
     enum dr_code rc = claim_collection(run, err);
     if (rc == DR_OK) {
-        rc = add_keys_and_indexes(run, err);
+        rc = reshard_match(run, false, err);
     }
     return rc == DR_OK && run->task.alias != NULL
                ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
                : rc;
-}
-
-/* Puts the setting into `change` if the collections differ in it. */
-static void add_difference(const json_t *old, const json_t *new, const char *name, json_t **change)
-{
-    json_t *wanted = json_object_get(old, name);
-    if (wanted != NULL && !json_is_null(wanted) &&
-        !json_equal(wanted, json_object_get(new, name))) {
-        dr_json_put(change, name, json_incref(wanted));
-    }
-}
-
-enum dr_code reshard_complete(struct reshard_run *run, struct dr_err *err)
-{
-    static const char *const only_by_update[] = {"read_fan_out_factor", "read_fan_out_delay_ms"};
-    const struct dr_qdrant_collection *old = &run->collection[RESHARD_OLD];
-    const struct dr_qdrant_collection *new = &run->collection[RESHARD_NEW];
-    const struct dr_qdrant_call call = {
-        .method = "PATCH", .collection = run->task.name[RESHARD_NEW], .path = CONSENSUS_WAIT};
-    enum dr_code rc = add_keys_and_indexes(run, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *change = json_object();
-    json_t *params = json_object();
-    for (size_t i = 0; i < sizeof only_by_update / sizeof only_by_update[0]; i++) {
-        add_difference(old->params, new->params, only_by_update[i], &params);
-    }
-    if (params == NULL || json_object_size(params) > 0) {
-        dr_json_put(&change, "params", json_incref(params));
-    }
-    add_difference(json_object_get(old->info, "config"), json_object_get(new->info, "config"),
-                   "strict_mode_config", &change);
-    if (change == NULL || json_object_size(change) > 0) {
-        rc = send_json(run, call, json_incref(change), err);
-    }
-    json_decref(params);
-    json_decref(change);
-    return rc;
 }

@@ -99,6 +99,22 @@ static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
     return rc;
 }
 
+/* Whether one of the vectors, or the unnamed one, has that setting. */
+static bool has_vector_with(const struct surveyor *v, const char *list, const char *setting,
+                            const char *text)
+{
+    json_t *vectors = json_object_get(v->old.params, list), *value;
+    const char *name;
+    json_object_foreach(vectors, name, value)
+    {
+        const json_t *found = json_object_get(json_is_object(value) ? value : vectors, setting);
+        if (dr_json_span_is(reshard_span(json_string_value(found)), text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void note_tenants(struct surveyor *v, struct dr_json_span points)
 {
     for (struct dr_json_span point;
@@ -245,6 +261,9 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
                   json_integer_value(json_object_get(v->old.params, "shard_number")), "tenants",
                   (json_int_t)json_object_size(v->tenants), "sampled", (json_int_t)v->sampled,
                   "untagged", (json_int_t)v->untagged, "is_sample_whole", v->is_sample_whole);
+    if (has_vector_with(v, "sparse_vectors", "modifier", "idf")) {
+        dr_json_put(&extra, "has_idf", json_true());
+    }
     char *text = extra == NULL ? NULL : dr_json_text(extra);
     s->database = DR_QDRANT_DATABASE;
     s->node_count = 2;
@@ -274,6 +293,13 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
 static enum dr_code look(struct surveyor *v, struct dr_err *err)
 {
     enum dr_code rc = find_collection(v, err);
+    if (rc == DR_OK && has_vector_with(v, "vectors", "datatype", "turbo4")) {
+        rc =
+            dr_fail(err, DR_REFUSED,
+                    "%s has turbo4 vectors, which change when they are read and written again; "
+                    "load a new collection from the original vectors, or use drover qdrant promote",
+                    v->name[RESHARD_OLD]);
+    }
     if (rc == DR_OK) {
         rc = check_alias(v, err);
     }
