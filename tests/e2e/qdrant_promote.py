@@ -99,9 +99,10 @@ class Site(Operator):
 
 
 @cases.add
-def only_the_method_the_mapping_and_the_first_log_entry_change(s):
+def only_the_method_the_mapping_and_the_start_of_the_log_change(s):
     before, logs = s.tree(), [read_log(peer) for peer in s.peers]
-    plan = s.promote(s.peers, "--dry-run", naming=['shard_key'])
+    raft = load(s.peers[0] / RAFT)
+    plan = s.promote(s.peers, "--dry-run", naming=["shard_key", "LangChain", "snapshot"])
     assert s.tree() == before and plan["layout"]["others"] == {}
     done = s.promote(s.peers)
     assert (done["status"], done["items"]["done"]) == ("done", 3)
@@ -113,7 +114,8 @@ def only_the_method_the_mapping_and_the_first_log_entry_change(s):
         assert log[0] == entry(1) and read_log(peer) == log[1:]
     after = s.tree()
     assert {path.name for path in before if path.is_file() and before[path] != after[path]} \
-        == {"config.json", "shard_key_mapping.json", "open-1"}
+        == {"config.json", "shard_key_mapping.json", "open-1", RAFT}
+    assert load(s.peers[0] / RAFT) == {**raft, "cluster_metadata": {"drover-log-cut": True}}
     assert s.promote(s.peers)["operation"] is None and s.tree() == after
     assert s.run("rollback", 1)["status"] == "rolled back" and s.files() == s.former
     s.promote(s.peers, "--confirm-rollback")
@@ -179,6 +181,72 @@ def a_killed_rollback_is_finished_by_the_next(s):
         s.run("rollback", 1)
         assert s.files() == s.former
         s.command("--confirm-rollback", *s.receipts())
+
+
+@cases.add
+def a_later_operation_supersedes_a_killed_promotion(s):
+    other = Operator(DROVER, s.folder / "other")
+    for passing, operator in ((1, s), (9, other)):
+        s.reset()
+        s.promote(s.peers, code=KILLED, environment={"DROVER_FAULT": f"promote.written@{passing}=kill"})
+        operation = operator.promote(s.peers)["id"]
+        s.refuses("rollback", 1)
+        operator.run("rollback", operation)
+        s.refuses("run", 1, code=ROLLED_BACK)
+
+
+@cases.add
+def a_later_promotion_supersedes_a_killed_rollback(s):
+    s.promote(s.peers)
+    s.run("rollback", 1, code=KILLED, environment={"DROVER_FAULT": "promote.replaced@2=kill"})
+    s.promote(s.peers)
+    s.refuses("work", code=None)
+    assert s.run("status", 1)["status"] == "rolled back"
+    s.run("rollback", 2)
+    assert s.files() == s.former
+
+
+@cases.add
+def a_receipt_that_is_older_than_the_files_confirms_nothing(s):
+    def copy_receipt(**change):
+        put(s.folder / "copy.json", {**load(s.peers[2] / SAVED / "receipt.json"), **change})
+        return "--confirm", "--receipt", s.folder / "copy.json"
+
+    def undo_by_hand(peers):
+        for peer in peers:
+            for name in (CONFIG, MAPPING):
+                shutil.copy(peer / SAVED / os.path.basename(name), peer / name)
+
+    elsewhere = {"storage": str(s.peers[0])}  # the same path on another machine
+    s.promote(s.peers)
+    s.promote(s.peers[:2], *copy_receipt(**elsewhere))
+    for peer in s.peers:
+        with editing(peer / RAFT) as raft:
+            raft["apply_progress_queue"][0] += 1
+    s.promote(s.peers[:2], *copy_receipt(**elsewhere), code=REFUSED, naming=[s.id(2)])
+    s.promote(s.peers[2:], "--confirm", code=REFUSED)
+    s.promote(s.peers[:2], *copy_receipt(**elsewhere))
+    undo_by_hand(s.peers[2:])
+    s.promote(s.peers[:2], *copy_receipt(), code=REFUSED, naming=[s.id(2)])
+    undo_by_hand(s.peers[:2])
+    s.promote(s.peers[:2])
+    s.promote(s.peers[:2], *copy_receipt(**elsewhere), code=REFUSED, naming=[s.id(2)])
+
+
+@cases.add
+def a_restored_peer_gets_its_log_cut_and_keeps_its_keys(s):
+    peer = s.peers[0]
+    log, raft = read_log(peer), load(peer / RAFT)
+    s.promote(s.peers)
+    shutil.rmtree(peer / SAVED)
+    write_log(peer, log)
+    put(peer / RAFT, {**raft, "cluster_metadata": {"own": 1}})
+    put(peer / MAPPING, PROMOTED + [{"key": 7, "shard_ids": [3]}])
+    files = s.files()
+    s.promote(s.peers, "--confirm", code=REFUSED)
+    s.promote(s.peers)
+    assert (s.files(), read_log(peer)) == (files, log[1:])
+    assert load(peer / RAFT)["cluster_metadata"] == {"own": 1, "drover-log-cut": True}
 
 
 @cases.add

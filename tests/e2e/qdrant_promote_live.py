@@ -5,11 +5,13 @@ import functools
 import json
 import os
 import pathlib
+import shutil
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 from ports import reserve_port  # noqa: E402
+from qdrant_collections import answering  # noqa: E402
 from qdrant_folders import entry, read_log, write_log  # noqa: E402
 from qdrant_promotion import (INPUT, NAME, NO_ACCESS, NOT_FOUND, PATH, REFUSED, Cases, Operator, fill,  # noqa: E402
                               make_points)
@@ -128,6 +130,13 @@ def the_check_records_a_baseline_and_the_verification_compares_with_it(s):
     before = server.points(NAME)
     assert s.ask([url], "--verify", "--baseline", baseline)["result"] == s.ask([url])["result"] == "verified"
     assert server.points(NAME) == before
+    with answering(server, "/cluster", lambda view: {**view, "peers": {**view["peers"], "9": {}}}), \
+            answering(server, "/cluster/telemetry?timeout=20", lambda _: {}):
+        s.ask([url, url], "--verify", code=REFUSED)
+        assert s.ask([url])["result"] == "incomplete"
+    for note in (True, None):
+        with answering(server, "/cluster/metadata/keys/drover-log-cut", lambda _, note=note: note):
+            assert s.ask([url], "--verify")["log_is_cut"] == bool(note)
     s.ask([url], "--default-shard-key", "other", code=REFUSED)
     server.before = lambda method, path, body: 404 if "/points/payload" in path else None
     s.ask([url], code=REFUSED)
@@ -166,6 +175,7 @@ def a_promoted_cluster_answers_the_same_and_takes_keys_peers_and_moves(s):
     s.move_a_shard_to(cluster.add_peer())
     assert method_of(cluster.peers[3]) == "custom"
     assert s.ask(s.urls, "--verify", "--baseline", baseline)["peers_asked"] == 4
+    s.ask(s.urls[:3], "--verify", code=REFUSED)
     cluster.kill()
     s.restart()
     assert (s.answers("default"), s.answers("acme")) == (before, tenant)
@@ -220,6 +230,34 @@ def snapshots_from_before_and_after_are_recovered(s):
             cluster.wait_for_shards(NAME)
         s.restart()
         assert s.ask(s.urls, "--verify")["points"] == 200 and s.answers("default") == before
+
+
+@cases.add_real
+def a_peer_from_a_storage_snapshot_is_noticed_and_takes_peers_once_promoted_again(s):
+    cluster = s.start(peers=1)
+    peer = cluster.peers[0]
+    fill(cluster, replicas=1)
+    s.promote_cluster()
+    cluster.call("PUT", PATH + "/shards", {"shard_key": "acme", "shards_number": 1})
+    cluster.wait_for_shards(NAME)
+    assert s.ask(s.urls, "--verify")["log_is_cut"]
+    before, snapshot = s.answers(), cluster.call("POST", "/snapshots?wait=true")["name"]
+    cluster.stop()
+    shutil.rmtree(peer.storage)
+    peer.launch("--storage-snapshot", f"snapshots/{snapshot}")
+    peer.wait()
+    wait_until(lambda: sum(NAME.encode() in one for one in read_log(peer.storage)) >= 7, "the move into consensus")
+    s.restart()
+    assert not s.ask(s.urls, "--verify")["log_is_cut"]
+
+    early = cluster.add_peer()
+    s.ask(s.urls, "--verify", code=REFUSED, naming=["--storage"])
+    cluster.call("DELETE", f"/cluster/peer/{early.id}")
+    cluster.peers.pop().kill()
+    shutil.rmtree(early.folder)
+    s.promote_cluster()
+    cluster.add_peer()
+    assert s.ask(s.urls, "--verify")["log_is_cut"] and s.answers() == before
 
 
 @cases.add_real

@@ -96,14 +96,14 @@ class Peer:
     def id(self):
         return json.loads((self.storage / "raft_state.json").read_text())["this_peer_id"]
 
-    def launch(self):
+    def launch(self, *words):
         settings = {**self.cluster.settings, "service.http_port": self.port, "service.grpc_port": self.grpc_port,
                     "cluster.p2p.port": self.p2p_port}
         environment = {name: value for name, value in os.environ.items() if not name.startswith("QDRANT")}
         for name, value in settings.items():
             text = value if isinstance(value, str) else json.dumps(value)
             environment["QDRANT__" + name.upper().replace(".", "__")] = text
-        command = ["qdrant", "--disable-telemetry"]
+        command = ["qdrant", "--disable-telemetry", *words]
         if settings["cluster.enabled"]:
             command += ["--uri", self.uri] + (["--bootstrap", self.bootstrap] if self.bootstrap else [])
         prctl = ctypes.CDLL(None).prctl

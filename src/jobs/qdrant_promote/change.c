@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes the files of one locked and checked folder. Blocks.
  *
- *   promote:  no receipt > save > cut the log > mapping > configuration > receipt
- *   revert:   no receipt > configuration > mapping > receipt
+ *   promote:  no receipt > claim > save > cut the log > note the cut > mapping > configuration >
+ * receipt revert:   no receipt > claim > configuration > mapping > receipt
  *
  * The configuration decides. Custom sharding without its mapping would be a collection without
  * shards, so that state never exists. */
@@ -109,24 +109,68 @@ static enum dr_code write_mapping(const struct promote_folder *f, const json_t *
     return rc;
 }
 
-static enum dr_code write_receipt(const struct promote_folder *f, const json_t *key,
-                                  struct dr_err *err)
+static enum dr_code save_json(const struct promote_folder *f, const char *name, const json_t *value,
+                              struct dr_err *err)
 {
-    char now[TIME_BYTES];
     struct dr_str line = {0};
-    json_t *receipt = promote_folder_receipt(f, key);
-    dr_json_put(&receipt, "written_at", json_string(dr_wall_text(dr_wall_now(), now, sizeof now)));
-    char *text = receipt != NULL ? dr_json_text(receipt) : NULL;
+    char *text = value != NULL ? dr_json_text(value) : NULL;
     dr_str_addf(&line, "%s\n", text != NULL ? text : "");
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : put_text(f, f->saved, PROMOTE_RECEIPT, &line, err);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : put_text(f, f->saved, name, &line, err);
     dr_str_fini(&line);
     dr_free(text);
+    return rc;
+}
+
+json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key)
+{
+    char text[TIME_BYTES];
+    const dr_wall_ms now = dr_wall_now();
+    json_t *receipt = promote_folder_receipt(f, key);
+    dr_json_put(&receipt, "written_at", json_string(dr_wall_text(now, text, sizeof text)));
+    dr_json_put(&receipt, "applied", json_integer((json_int_t)f->applied));
+    dr_json_put(&receipt, "ran_ms", json_integer(f->ran_ms));
+    dr_json_put(&receipt, "edited_ms", json_integer(f->edited_ms));
+    return receipt;
+}
+
+enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t *key,
+                                   struct dr_err *err)
+{
+    json_t *receipt = promote_dated_receipt(f, key);
+    enum dr_code rc = save_json(f, PROMOTE_RECEIPT, receipt, err);
     json_decref(receipt);
     return rc;
 }
 
-static enum dr_code begin(const struct promote_folder *f, struct dr_err *err)
+/* Qdrant's API does not show where the log begins, but it shows the cluster's metadata. A new peer
+ * inherits that. A peer that is restored from a storage snapshot loses it together with the cut. */
+static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
+{
+    const json_t *metadata = json_object_get(f->raft, "cluster_metadata");
+    struct dr_str state = {0};
+    struct dr_str changed = {0};
+    if (json_object_get(metadata, PROMOTE_CUT_KEY) != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = get_text(f->storage, PROMOTE_RAFT, &state, err);
+    const struct dr_json_span whole = dr_json_scan_value(dr_str_text(&state), state.len);
+    const char *brace =
+        metadata == NULL ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
+    if (rc == DR_OK && brace != NULL && *brace == '{') {
+        dr_str_addn(&changed, whole.at, (size_t)(brace + 1 - whole.at));
+        dr_str_addf(&changed,
+                    metadata == NULL ? "\"cluster_metadata\":{\"%s\":true}," : "\"%s\":true",
+                    PROMOTE_CUT_KEY);
+        dr_str_add(&changed, json_object_size(metadata) > 0 ? "," : "");
+        dr_str_add(&changed, brace + 1);
+        rc = put_text(f, f->storage, PROMOTE_RAFT, &changed, err);
+    }
+    dr_str_fini(&state);
+    dr_str_fini(&changed);
+    return rc;
+}
+
+static enum dr_code begin(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
 {
     char parent[PATH_MAX];
     enum dr_code rc = promote_make_folder(f->storage, PROMOTE_SAVED, f->path, err);
@@ -134,7 +178,10 @@ static enum dr_code begin(const struct promote_folder *f, struct dr_err *err)
         rc = promote_make_folder(promote_path(f->storage, PROMOTE_SAVED, parent), f->name, f->path,
                                  err);
     }
-    return rc == DR_OK ? promote_remove(f->saved, PROMOTE_RECEIPT, err) : rc;
+    if (rc == DR_OK) {
+        rc = promote_remove(f->saved, PROMOTE_RECEIPT, err);
+    }
+    return rc == DR_OK ? save_json(f, PROMOTE_CLAIM, claim, err) : rc;
 }
 
 static enum dr_code save(const struct promote_folder *f, const char *name, struct dr_err *err)
@@ -148,10 +195,11 @@ static enum dr_code save(const struct promote_folder *f, const char *name, struc
     return rc;
 }
 
-enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, struct dr_err *err)
+enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, const json_t *claim,
+                           struct dr_err *err)
 {
     const bool has_mapping = promote_folder_has_key(f, key);
-    enum dr_code rc = begin(f, err);
+    enum dr_code rc = begin(f, claim, err);
     if (rc == DR_OK && !f->is_custom) {
         rc = save(f, PROMOTE_CONFIG, err);
     }
@@ -161,13 +209,16 @@ enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, st
     if (rc == DR_OK) {
         rc = promote_log_cut(f->storage, &f->log, err);
     }
+    if (rc == DR_OK) {
+        rc = note_cut(f, err);
+    }
     if (rc == DR_OK && !has_mapping) {
         rc = write_mapping(f, key, err);
     }
     if (rc == DR_OK && !f->is_custom) {
         rc = write_method(f, "custom", err);
     }
-    return rc == DR_OK ? write_receipt(f, key, err) : rc;
+    return rc == DR_OK ? promote_write_receipt(f, key, err) : rc;
 }
 
 /* The saved file comes back only if nothing else has changed. Settings made since must stay, or the
@@ -194,14 +245,14 @@ static enum dr_code restore_config(const struct promote_folder *f, struct dr_err
     return rc;
 }
 
-enum dr_code promote_revert(const struct promote_folder *f, struct dr_err *err)
+enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
 {
-    enum dr_code rc = begin(f, err);
+    enum dr_code rc = begin(f, claim, err);
     if (rc == DR_OK && f->is_custom) {
         rc = restore_config(f, err);
     }
     if (rc == DR_OK) {
         rc = write_mapping(f, NULL, err);
     }
-    return rc == DR_OK ? write_receipt(f, NULL, err) : rc;
+    return rc == DR_OK ? promote_write_receipt(f, NULL, err) : rc;
 }

@@ -12,6 +12,7 @@
 #include "store/qdrant/collection.h"
 
 enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
+enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
 
 static enum dr_code get(struct dr_qdrant *client, const char *path, json_t **out,
                         struct dr_err *err)
@@ -211,6 +212,14 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
                        promote_text(a, "peer"), promote_text(a, "method"), promote_text(b, "peer"),
                        promote_text(b, "method"));
     }
+    if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
+        (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
+        return dr_fail(err, DR_STALE,
+                       "the peers %s and %s number the shards differently, as when one has joined "
+                       "a restored peer; remove the one that joined, stop the others, promote "
+                       "their folders again with --storage, and let it join with an empty folder",
+                       promote_text(a, "peer"), promote_text(b, "peer"));
+    }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (!json_equal(json_object_get(a, keys[i]), json_object_get(b, keys[i]))) {
             return dr_fail(err, DR_STALE, "the peers %s and %s disagree on \"%s\"",
@@ -220,7 +229,19 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
     return DR_OK;
 }
 
+static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
+{
+    json_t *note = NULL;
+    const bool is_cut =
+        promote_number(view, "commit") > COMPACTED_ENTRIES ||
+        (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
+         json_is_true(note));
+    json_decref(note);
+    return is_cut;
+}
+
 struct round {
+    bool has_whole_log;      /* some peer may */
     json_t *first;           /* the view of the first URL */
     json_t *asked, *reached; /* ids of peers, as keys */
 };
@@ -238,6 +259,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
     }
     if (rc == DR_OK) {
         r->first = r->first != NULL ? r->first : json_incref(view);
+        r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
         rc = compare(r->first, view, err);
     }
     if (rc == DR_OK && (json_object_set(r->asked, promote_text(view, "peer"), view) != 0 ||
@@ -271,6 +293,7 @@ static enum dr_code ask_all(const struct promote_question *q, json_t **out, stru
             (json_int_t)json_object_size(r.reached), "method", promote_text(r.first, "method"),
             "shard_number", promote_number(r.first, "shard_number"), "shards",
             json_object_get(r.first, "shards"));
+        dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     json_decref(r.first);

@@ -46,7 +46,8 @@ static void forget(struct promote_folder *f)
     json_decref(f->config);
     json_decref(f->mapping);
     json_decref(f->receipt);
-    f->raft = f->config = f->mapping = f->receipt = NULL;
+    json_decref(f->claim);
+    f->raft = f->config = f->mapping = f->receipt = f->claim = NULL;
 }
 
 void promote_folder_fini(struct promote_folder *f)
@@ -138,7 +139,7 @@ static uint64_t committed(const struct promote_folder *f)
 
 static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
 {
-    if (!promote_exists(f->storage, "raft_state.json")) {
+    if (!promote_exists(f->storage, PROMOTE_RAFT)) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s is not the storage folder of a Qdrant peer: it has no raft_state.json",
                        f->storage);
@@ -148,7 +149,7 @@ static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
                        "%s has no collection \"%s\"; give the collection's own name, not an alias",
                        f->storage, f->name);
     }
-    enum dr_code rc = promote_load(f->storage, "raft_state.json", true, &f->raft, err);
+    enum dr_code rc = promote_load(f->storage, PROMOTE_RAFT, true, &f->raft, err);
     if (rc == DR_OK) {
         rc = promote_load(f->path, PROMOTE_CONFIG, true, &f->config, err);
     }
@@ -157,8 +158,37 @@ static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
     }
     if (rc == DR_OK) {
         rc = promote_load(f->saved, PROMOTE_RECEIPT, false, &f->receipt, err);
+        char path[PATH_MAX]; /* a receipt is for people, whose editors may change its encoding */
+        if (rc == DR_CORRUPT && dr_json_load(promote_path(f->saved, PROMOTE_RECEIPT, path),
+                                             &f->receipt, NULL) == DR_OK) {
+            rc = DR_OK;
+        }
+    }
+    if (rc == DR_OK) {
+        rc = promote_load(f->saved, PROMOTE_CLAIM, false, &f->claim, err);
     }
     return rc == DR_OK ? promote_log_read(f->storage, &f->log, err) : rc;
+}
+
+/* The change time, which a copy or a restore cannot set back. */
+static dr_wall_ms changed_at(const char *folder, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat s;
+    return stat(promote_path(folder, name, path), &s) != 0
+               ? dr_wall_now()
+               : s.st_ctim.tv_sec * DR_SECOND_MS + s.st_ctim.tv_nsec / 1000000;
+}
+
+static void read_times(struct promote_folder *f)
+{
+    const bool was_custom = strcmp(promote_text(f->receipt, "method"), "custom") == 0;
+    const bool has_run = promote_number(f->receipt, "applied") != (json_int_t)f->applied;
+    f->ran_ms =
+        has_run ? changed_at(f->storage, PROMOTE_RAFT) : promote_number(f->receipt, "ran_ms");
+    f->edited_ms = f->receipt != NULL && was_custom != f->is_custom
+                       ? changed_at(f->path, PROMOTE_CONFIG)
+                       : promote_number(f->receipt, "edited_ms");
 }
 
 enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
@@ -177,6 +207,7 @@ enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
     f->is_custom = strcmp(method, "custom") == 0;
     f->shards = (uint32_t)shards;
     f->applied = next > 0 ? (uint64_t)next - 1 : 0;
+    read_times(f);
     if (shards < 1 || shards > PROMOTE_SHARDS_MAX ||
         (!f->is_custom && method[0] != '\0' && strcmp(method, "auto") != 0)) {
         return dr_fail(err, DR_CORRUPT, "%s/%s: expected a sharding method and 1 to %d shards",
@@ -382,6 +413,9 @@ static enum dr_code check_rights(const struct promote_folder *f, struct dr_err *
     if (rc == DR_OK) {
         rc = promote_check_writable(f->path, PROMOTE_MAPPING, err);
     }
+    if (rc == DR_OK) {
+        rc = promote_check_writable(f->storage, PROMOTE_RAFT, err);
+    }
     return rc == DR_OK ? promote_check_writable(f->storage, PROMOTE_SAVED, err) : rc;
 }
 
@@ -410,7 +444,8 @@ enum dr_code promote_folder_check(const struct promote_folder *f, const json_t *
     static check_fn *const checks[] = {check_membership, check_versions,  check_log,
                                        check_resharding, check_transfers, check_shards,
                                        check_cut,        check_rights,    NULL};
-    if (!has_only_key(f, key)) {
+    /* A peer that was restored from a snapshot may have more keys. Only its log needs the cut. */
+    if (!has_only_key(f, key) && !(f->is_custom && promote_folder_has_key(f, key))) {
         return dr_fail(err, DR_REFUSED, "%s",
                        f->is_custom
                            ? "the collection has custom sharding already, with other keys or shards"

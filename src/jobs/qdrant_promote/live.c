@@ -104,9 +104,21 @@ static enum dr_code check(const struct promote_question *q, const json_t *cluste
                : rc;
 }
 
+/* One peer does not know the sharding method of another. */
+static bool has_seen_all(const json_t *cluster)
+{
+    return promote_number(cluster, "peers_asked") >= promote_number(cluster, "peers");
+}
+
 static enum dr_code verify(const struct promote_question *q, const json_t *cluster,
                            json_t **points_out, struct dr_err *err)
 {
+    if (q->is_verify && !has_seen_all(cluster)) {
+        return dr_fail(err, DR_REFUSED,
+                       "the URLs lead to only %lld of the cluster's %lld peers, and a forgotten "
+                       "peer can destroy the collection; give a --url for each",
+                       promote_number(cluster, "peers_asked"), promote_number(cluster, "peers"));
+    }
     if (!has_first_shards(cluster, q->key)) {
         return dr_fail(err, DR_REFUSED,
                        "\"%s\" has custom sharding already, but this key does not have the shards "
@@ -210,8 +222,19 @@ static void print(const struct promote_question *q, const json_t *result, bool i
         dr_str_addf(out, "warning: only %lld of them could be checked; give a --url for each\n",
                     seen);
     }
+    if (!is_custom) {
+        dr_str_add(out, "clients: " PROMOTE_CLIENTS "\nsnapshots: " PROMOTE_SNAPSHOTS "\n");
+    } else if (!json_is_true(json_object_get(result, "log_is_cut"))) {
+        dr_str_add(out, "warning: the Raft state has no trace of the promotion, as after a restore "
+                        "from a storage snapshot. A new peer would then get other shard numbers. "
+                        "Before you add one, stop all peers, and run:\n  ");
+        add_command(q, out);
+        dr_str_add(out, " --storage DIR ...\n");
+    }
     dr_str_addc(out, '\n');
-    if (is_custom) {
+    if (is_custom && !has_seen_all(result)) {
+        dr_str_add(out, "These peers are promoted. Nothing is known about the others.\n");
+    } else if (is_custom) {
         dr_str_addf(out,
                     "The promotion is verified%s. %lld sampled points were found under the key%s.\n"
                     "Every write must now send \"shard_key\": %s.\n",
@@ -237,8 +260,11 @@ enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
     if (rc == DR_OK &&
         json_object_update_new(
             result, json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
-                              is_custom ? "verified" : "ready", "collection", q->name, "shard_key",
-                              q->key, "points", promote_number(points, "points"), "sampled",
+                              !is_custom             ? "ready"
+                              : has_seen_all(result) ? "verified"
+                                                     : "incomplete",
+                              "collection", q->name, "shard_key", q->key, "points",
+                              promote_number(points, "points"), "sampled",
                               (json_int_t)json_array_size(json_object_get(points, "sample")))) !=
             0) {
         rc = dr_fail_nomem(err);

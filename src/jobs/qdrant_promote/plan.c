@@ -45,6 +45,8 @@ enum dr_code promote_plan(struct dr_plan *p, struct dr_err *err)
                       "after the promotion, Qdrant refuses every write that does not send "
                       "\"shard_key\": %s",
                       key);
+    dr_plan_add_scope(p, "clients", PROMOTE_CLIENTS);
+    dr_plan_add_scope(p, "snapshots", PROMOTE_SNAPSHOTS);
     if (due == 0) {
         return DR_OK;
     }

@@ -54,12 +54,17 @@ static enum dr_code post(struct dr_qdrant *client, const char *name, const char 
 static enum dr_code count(struct dr_qdrant *client, const char *name, const json_t *key,
                           json_int_t *out, struct dr_err *err)
 {
-    struct dr_str body = {0};
-    json_t *result = NULL;
-    dr_str_add(&body, "{\"exact\":true");
-    enum dr_code rc = post(client, name, "/points/count", key, &body, &result, err);
-    *out = promote_number(result, "count");
-    json_decref(result);
+    struct dr_str text = {0};
+    uint64_t points = 0;
+    if (key != NULL) {
+        add_json(&text, key);
+    }
+    enum dr_code rc =
+        text.is_short ? dr_fail_nomem(err)
+                      : dr_qdrant_count(client, name, (struct dr_json_span){0},
+                                        (struct dr_json_span){text.data, text.len}, &points, err);
+    *out = (json_int_t)points;
+    dr_str_fini(&text);
     return rc;
 }
 
@@ -130,13 +135,30 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
     return rc;
 }
 
-enum dr_code promote_verify_points(struct dr_qdrant *client, const struct promote_question *q,
-                                   const json_t *expected, struct dr_err *err)
+/* Under a rate limit, the whole sample through each peer would keep the writers waiting for long.
+ */
+static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_question *q,
+                               json_t *ids, struct dr_err *err)
 {
-    const json_t *ids = json_object_get(expected, "sample");
+    struct dr_qdrant_collection c = {0};
+    enum dr_code rc = dr_qdrant_describe(client, q->name, &c, err);
+    const bool has_rate = promote_number(c.strict, "write_rate_limit") > 0 ||
+                          promote_number(c.strict, "read_rate_limit") > 0;
+    while (has_rate && json_array_size(ids) > 1 &&
+           json_array_size(ids) * json_array_size(q->urls) > c.batch_points) {
+        (void)json_array_remove(ids, json_array_size(ids) - 1);
+    }
+    dr_qdrant_collection_fini(&c);
+    return rc;
+}
+
+enum dr_code promote_verify_points(struct dr_qdrant *client, const struct promote_question *q,
+                                   json_t *expected, struct dr_err *err)
+{
+    json_t *ids = json_object_get(expected, "sample");
     json_int_t points = 0;
-    enum dr_code rc = DR_OK;
-    if (json_array_size(ids) > 0) {
+    enum dr_code rc = fit_sample(client, q, ids, err);
+    if (rc == DR_OK && json_array_size(ids) > 0) {
         rc = read_sample(client, q, ids, err);
     }
     if (rc == DR_OK && json_array_size(ids) > 0 && !q->is_dry_run) {

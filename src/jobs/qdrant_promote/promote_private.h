@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "engine/option.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"
@@ -14,8 +15,22 @@
 #define PROMOTE_CONFIG "config.json"
 #define PROMOTE_MAPPING "shard_key_mapping.json"
 #define PROMOTE_RECEIPT "receipt.json"
+#define PROMOTE_CLAIM "operation.json"
+#define PROMOTE_RAFT "raft_state.json"
+#define PROMOTE_CUT_KEY "drover-log-cut" /* in the cluster's metadata */
 #define PROMOTE_SAVED "drover-promote"
 #define PROMOTE_LOG "collections_meta_wal"
+
+/* What users notice afterwards. The check and the plan both say it. */
+#define PROMOTE_CLIENTS                                                                            \
+    "some calls cannot send a shard key and will fail, such as delete() of LangChain's "           \
+    "QdrantVectorStore and migrate() of the Python client; replicate_points refuses a key with "   \
+    "several shards"
+#define PROMOTE_SNAPSHOTS                                                                          \
+    "older ones recover into this collection only until it gets a second key; newer ones "         \
+    "recover into it, but have no points under a new name; a peer that is restored from a "        \
+    "storage snapshot "                                                                            \
+    "must be promoted again before another joins"
 
 enum {
     PROMOTE_PEERS_MAX = 1000,
@@ -107,12 +122,14 @@ struct promote_folder {
     char saved[PATH_MAX]; /* of the former files and the receipt */
     int lock;             /* -1: not held */
     json_t *raft, *config;
-    json_t *mapping, *receipt; /* NULL where the file is missing */
+    json_t *mapping, *receipt, *claim; /* NULL where the file is missing */
     char peer[PROMOTE_ID_BYTES];
     bool is_custom;
     uint32_t shards;
     uint64_t applied; /* the last Raft entry that the peer has applied */
     struct promote_log log;
+    dr_wall_ms ran_ms;    /* when its Raft state last changed */
+    dr_wall_ms edited_ms; /* when somebody else last changed the method; 0: not known */
 };
 
 void promote_folder_init(struct promote_folder *f, const char *storage, const char *name);
@@ -136,11 +153,17 @@ DR_MUST enum dr_code promote_folder_replicas(const struct promote_folder *f, jso
 json_t *promote_folder_receipt(const struct promote_folder *f, const json_t *key);
 DR_MUST enum dr_code promote_check_version(const char *version, struct dr_err *err);
 
-/* ---- change.c: both may be repeated after a crash at any point ---- */
+/* ---- change.c: all may be repeated after a crash at any point ---- */
 
+/* `claim` names the operation: {id, uid, turn}. Each of its directions has a turn of its own. */
 DR_MUST enum dr_code promote_apply(const struct promote_folder *f, const json_t *key,
-                                   struct dr_err *err);
-DR_MUST enum dr_code promote_revert(const struct promote_folder *f, struct dr_err *err);
+                                   const json_t *claim, struct dr_err *err);
+DR_MUST enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim,
+                                    struct dr_err *err);
+/* The folder's receipt, with what tells its age. NULL: no memory. */
+json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key);
+DR_MUST enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t *key,
+                                           struct dr_err *err);
 
 /* ---- peers.c: several peers, each described by its receipt ---- */
 
@@ -173,16 +196,17 @@ DR_MUST enum dr_code promote_ask_cluster(const struct promote_question *q, json_
 struct dr_qdrant;
 
 /* Asks the peer at each URL. Refuses unless the cluster is stable and these peers agree. The result
- * has version, peers, peers_asked, peers_reached, method, shard_number and shards ({id: key}). */
+ * has version, peers, peers_asked, peers_reached, method, shard_number, shards ({id: key})
+ * and log_is_cut (false: a new peer may replay the whole Raft log). */
 DR_MUST enum dr_code promote_survey_cluster(const struct promote_question *q, json_t **out,
                                             struct dr_err *err);
 /* {"points": the exact count, "sample": ids}, of the key, or with NULL of the whole collection. */
 DR_MUST enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name,
                                            const json_t *key, json_t **out, struct dr_err *err);
 /* Refuses unless the key has exactly that many points and those ids, and, except in a dry run, a
- * write for each id reaches the shard that holds it. */
+ * write for each id reaches the shard that holds it. Shortens the sample under a rate limit. */
 DR_MUST enum dr_code promote_verify_points(struct dr_qdrant *client,
-                                           const struct promote_question *q, const json_t *expected,
+                                           const struct promote_question *q, json_t *expected,
                                            struct dr_err *err);
 
 #endif

@@ -3,7 +3,8 @@
  * first is changed, so a refusal never leaves mixed peers. Any thread; blocks.
  *
  * The survey's result is also the plan's facts and, under the runner's name, its step's command:
- * {collection, shard_key, peer_check, due, others: {id: address}, folders: [receipt + applied]}. */
+ * {collection, shard_key, peer_check, due, others: {id: address}, folders: [receipt + applied +
+ * follows]}. `follows` is the turn of the last operation that had claimed the folder. */
 #include "jobs/qdrant_promote/promote_private.h"
 
 #include <string.h>
@@ -18,6 +19,7 @@ struct folder_set {
     const json_t *facts;
     const json_t *planned; /* their list of folders */
     const json_t *key;
+    const char *op_uid; /* NULL in a survey */
     size_t count;
     struct promote_folder *folder; /* `config` is NULL in one that is gone */
 };
@@ -111,6 +113,47 @@ static enum dr_code in_folder(const struct promote_folder *f, enum dr_code rc, s
     return rc;
 }
 
+/* ---- claims: the operation that changed a folder last supersedes all that were planned before
+ * ---- */
+
+static bool is_superseded(const struct folder_set *s, size_t i)
+{
+    const json_t *claim = s->folder[i].claim;
+    return claim != NULL && strcmp(promote_text(claim, "uid"), s->op_uid) != 0 &&
+           strcmp(promote_text(claim, "turn"),
+                  promote_text(json_array_get(s->planned, i), "follows")) != 0;
+}
+
+static enum dr_code check_claims(const struct folder_set *s, const json_t *key, struct dr_err *err)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        const struct promote_folder *f = &s->folder[i];
+        if (is_due(f, key) && is_superseded(s, i)) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: operation %lld, of this or another data folder, has changed the "
+                           "collection since and supersedes this one; %s",
+                           f->storage, promote_number(f->claim, "id"),
+                           key != NULL ? "plan again" : "roll back that one");
+        }
+    }
+    return DR_OK;
+}
+
+/* Whether all that an undo would revert is the work of later operations. */
+static bool is_undo_superseded(const struct folder_set *s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        count += is_due(&s->folder[i], NULL) && is_superseded(s, i);
+    }
+    return count > 0 && count == count_due(s, NULL);
+}
+
+static bool has_finished(const struct promote_folder *f, const json_t *claim)
+{
+    return f->receipt != NULL && json_equal(f->claim, claim);
+}
+
 /* ---- survey ---- */
 
 static enum dr_code describe(const struct promote_folder *f, const json_t *key, json_t **receipts,
@@ -124,6 +167,9 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
     }
     dr_json_put(&receipt, "replicas", replicas);
     dr_json_put(&receipt, "applied", json_integer((json_int_t)f->applied));
+    if (f->claim != NULL) {
+        dr_json_put(&receipt, "follows", json_string(promote_text(f->claim, "turn")));
+    }
     dr_json_push(receipts, receipt);
     return rc == DR_OK && *receipts == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -227,7 +273,8 @@ static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out,
 
 /* ---- promotion ---- */
 
-static enum dr_code check_unchanged(const struct folder_set *s, size_t i, struct dr_err *err)
+static enum dr_code check_unchanged(const struct folder_set *s, size_t i, const json_t *claim,
+                                    struct dr_err *err)
 {
     const struct promote_folder *f = &s->folder[i];
     const json_t *planned = json_array_get(s->planned, i);
@@ -236,13 +283,15 @@ static enum dr_code check_unchanged(const struct folder_set *s, size_t i, struct
         rc = dr_fail(err, DR_REFUSED, "the peer has run since the plan was made; plan again");
     }
     if (rc == DR_OK && is_due(f, s->key)) {
-        rc = promote_folder_check(f, s->key, err);
+        rc = has_finished(f, claim)
+                 ? dr_fail(err, DR_REFUSED, "somebody has put the former files back; plan again")
+                 : promote_folder_check(f, s->key, err);
     }
     return in_folder(f, rc, err);
 }
 
 /* Finished work is recognised without the locks, since the peers may be running again. */
-static enum dr_code promote_all(const struct folder_set *s, struct dr_err *err)
+static enum dr_code promote_all(const struct folder_set *s, const json_t *claim, struct dr_err *err)
 {
     enum dr_code rc = read_all(s, err);
     if (rc != DR_OK || count_due(s, s->key) == 0) {
@@ -255,11 +304,16 @@ static enum dr_code promote_all(const struct folder_set *s, struct dr_err *err)
     if (rc == DR_OK) {
         rc = read_all(s, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = check_unchanged(s, i, err);
+    if (rc == DR_OK) {
+        rc = check_claims(s, s->key, err);
     }
     for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = is_due(&s->folder[i], s->key) ? promote_apply(&s->folder[i], s->key, err) : DR_OK;
+        rc = check_unchanged(s, i, claim, err);
+    }
+    /* A folder that is promoted already is claimed too, or an older rollback could revert it. */
+    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
+        rc = has_finished(&s->folder[i], claim) ? DR_OK
+                                                : promote_apply(&s->folder[i], s->key, claim, err);
     }
     if (rc == DR_OK) {
         rc = read_all(s, err);
@@ -334,17 +388,25 @@ static enum dr_code prepare_revert(const struct folder_set *s, struct dr_err *er
     if (rc == DR_OK) {
         rc = read_remaining(s, err);
     }
+    if (rc == DR_OK) {
+        rc = check_claims(s, NULL, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
         rc = is_due(&s->folder[i], NULL) ? check_revert(s, i, err) : DR_OK;
     }
     return rc == DR_OK ? check_others(s->facts, err) : rc;
 }
 
-static enum dr_code revert_all(const struct folder_set *s, struct dr_err *err)
+static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
+                               const char **note_out, struct dr_err *err)
 {
+    if (read_remaining(s, err) == DR_OK && is_undo_superseded(s)) {
+        *note_out = "nothing was put back, because a later promotion supersedes this operation";
+        return DR_OK;
+    }
     enum dr_code rc = prepare_revert(s, err);
     for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = is_due(&s->folder[i], NULL) ? promote_revert(&s->folder[i], err) : DR_OK;
+        rc = is_due(&s->folder[i], NULL) ? promote_revert(&s->folder[i], claim, err) : DR_OK;
     }
     if (rc == DR_OK) {
         rc = read_remaining(s, err);
@@ -356,10 +418,10 @@ static enum dr_code revert_all(const struct folder_set *s, struct dr_err *err)
 
 enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, struct dr_err *err)
 {
-    (void)op_uid;
     struct folder_set s;
     enum dr_code rc = open_set(facts, &s, err);
     if (rc == DR_OK) {
+        s.op_uid = op_uid;
         rc = prepare_revert(&s, err);
     }
     close_set(&s);
@@ -374,22 +436,31 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 {
     struct folder_set s = {0};
     json_t *command = NULL;
+    json_t *claim =
+        json_pack("{s:I, s:s, s:o}", "id", (json_int_t)lease->op_id, "uid", lease->op_uid, "turn",
+                  json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
+                               lease->undo_round));
     (void)impl;
     (void)env;
     (void)budget;
     (void)cursor;
-    enum dr_code rc = dr_json_parse("command", lease->query, strlen(lease->query), &command, err);
+    enum dr_code rc =
+        claim == NULL ? dr_fail_nomem(err)
+                      : dr_json_parse("command", lease->query, strlen(lease->query), &command, err);
     if (rc == DR_OK) {
         rc = open_set(json_object_get(command, PROMOTE_RUNNER), &s, err);
     }
     if (rc == DR_OK) {
         const uint64_t shards = (uint64_t)promote_number(json_array_get(s.planned, 0), "shards");
         const struct dr_progress_mark *m = &lease->mark;
-        rc = lease->is_undo ? revert_all(&s, err) : promote_all(&s, err);
+        s.op_uid = lease->op_uid;
+        rc = lease->is_undo ? revert_all(&s, claim, &report->note, err)
+                            : promote_all(&s, claim, err);
         report->items = lease->is_undo ? m->done - m->undone : shards - m->done;
         report->is_done = true;
     }
     close_set(&s);
+    json_decref(claim);
     json_decref(command);
     return rc;
 }
