@@ -392,6 +392,7 @@ def elections_compacted_logs_and_odd_settings_are_accepted(s):
 def a_plan_is_not_run_after_the_peers_have_run(s):
     job = s.folder / "job.json"
     put(job, {"kind": "qdrant.promote", "collection": NAME, "storage": list(map(str, s.peers))})
+    Operator(DROVER, s.folder / "other").promote(s.peers[:1])  # the failure must not undo this
     s.run("plan", job, "--save")
     log = read_log(s.peers[1])
     write_log(s.peers[1], log + [entry(len(log) + 1, b"a change")])

@@ -521,7 +521,8 @@ def settings_and_indexes_follow_the_collection_in_use(s):
             "quantization_config": "Disabled", "metadata": {"old": None, "index": {"new": 2}},
             "optimizers_config": {"max_optimization_threads": "auto"}, "params": {"read_fan_out_factor": 1}})
         s.change(s.new, "DELETE", "/index/a.b%5B%5D.c?wait=true")
-        s.change(s.new, "POST", "/points/payload/delete?wait=true", {"keys": ["n"], "points": [1], "shard_key": "default"})
+        s.change(s.new, "POST", "/points/payload/delete?wait=true",
+                 {"keys": ["n"], "points": [1], "shard_key": "default"})
         s.index(s.new, "tenant", {"type": "keyword", "is_tenant": True})
         s.index(s.new, "n", "integer")
         wanted = s.settings(s.new), contents(s.points(s.new))
@@ -588,7 +589,8 @@ def lossy_vectors_are_refused_and_idf_is_announced(s):
 @real_case
 def vectors_that_are_added_or_removed_follow_too(s):
     dense = PLAIN["vectors"]
-    s.prepare({"vectors": {"a": dense, "b": dense}}, [{**point(n), "vector": {"a": [1] * 4, "b": [2] * 4}} for n in (1, 2)])
+    s.prepare({"vectors": {"a": dense, "b": dense}},
+              [{**point(n), "vector": {"a": [1] * 4, "b": [2] * 4}} for n in (1, 2)])
     s.reshard(code=PAUSED)
     s.change(s.name, "PUT", "/vectors/c?wait=true", {"dense": dense})
     s.put([{**point(3), "vector": {"c": [3] * 4}}])

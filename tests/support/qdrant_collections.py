@@ -30,18 +30,20 @@ def merge(settings, update):
 
 class Collection:
     def __init__(self, body):
-        self.config, self.indexes, self.replicas = {"params": {}, "hnsw_config": {"m": 16}, "optimizer_config": {}}, {}, {}
+        self.config = {"params": {}, "hnsw_config": {"m": 16}, "optimizer_config": {}}
+        self.indexes, self.replicas = {}, {}
         self.update(body)
 
     def update(self, body):
         for name, value in body.items():
             if name == "vectors" and "" in value:
                 value = value[""]
-            merge(self.config["params"] if name in PARAMS else self.config, {name.replace("optimizers", "optimizer"): value})
+            merge(self.config["params"] if name in PARAMS else self.config,
+                  {name.replace("optimizers", "optimizer"): value})
 
     def place(self, shards, body):
-        pool = body.get("placement", PEERS)
-        count, peers = body.get("replication_factor", self.config["params"]["replication_factor"]), itertools.cycle(pool)
+        peers = itertools.cycle(body.get("placement", PEERS))
+        count = body.get("replication_factor", self.config["params"]["replication_factor"])
         self.replicas = {shard["shard_id"]: self.replicas.get(shard["shard_id"]) or set(itertools.islice(peers, count))
                          for shard in shards}
 
@@ -97,7 +99,8 @@ def described(server, defaults=None):
         if one and (method, route) == ("GET", "/cluster"):
             view = read(route)
             return success({**view, "local_shards": [], "remote_shards": [
-                {**shard, "peer_id": peer} for shard in view["local_shards"] for peer in one.replicas[shard["shard_id"]]]})
+                {**shard, "peer_id": peer}
+                for shard in view["local_shards"] for peer in one.replicas[shard["shard_id"]]]})
         return success(True) if one and one.change(method, route, body) else inner(method, path, text, key)
 
     server.exchange = inner if server.cluster else exchange

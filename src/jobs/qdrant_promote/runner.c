@@ -4,7 +4,8 @@
  *
  * The survey's result is also the plan's facts and, under the runner's name, its step's command:
  * {collection, shard_key, peer_check, due, others: {id: address}, folders: [receipt + applied +
- * follows]}. `follows` is the turn of the last operation that had claimed the folder. */
+ * was_custom + follows]}. `follows` is the turn of the last operation that had claimed the folder.
+ */
 #include "jobs/qdrant_promote/promote_private.h"
 
 #include <string.h>
@@ -139,12 +140,16 @@ static enum dr_code check_claims(const struct folder_set *s, const json_t *key, 
     return DR_OK;
 }
 
-/* Whether all that an undo would revert is the work of later operations. */
-static bool is_undo_superseded(const struct folder_set *s)
+/* Whether all that an undo would revert is the work of other operations. */
+static bool has_nothing_to_undo(const struct folder_set *s)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
-        count += is_due(&s->folder[i], NULL) && is_superseded(s, i);
+        const struct promote_folder *f = &s->folder[i];
+        const bool is_earlier =
+            json_is_true(json_object_get(json_array_get(s->planned, i), "was_custom")) &&
+            strcmp(promote_text(f->claim, "uid"), s->op_uid) != 0;
+        count += is_due(f, NULL) && (is_earlier || is_superseded(s, i));
     }
     return count > 0 && count == count_due(s, NULL);
 }
@@ -167,6 +172,9 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
     }
     dr_json_put(&receipt, "replicas", replicas);
     dr_json_put(&receipt, "applied", json_integer((json_int_t)f->applied));
+    if (f->is_custom) {
+        dr_json_put(&receipt, "was_custom", json_true());
+    }
     if (f->claim != NULL) {
         dr_json_put(&receipt, "follows", json_string(promote_text(f->claim, "turn")));
     }
@@ -400,8 +408,8 @@ static enum dr_code prepare_revert(const struct folder_set *s, struct dr_err *er
 static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
                                const char **note_out, struct dr_err *err)
 {
-    if (read_remaining(s, err) == DR_OK && is_undo_superseded(s)) {
-        *note_out = "nothing was put back, because a later promotion supersedes this operation";
+    if (read_remaining(s, err) == DR_OK && has_nothing_to_undo(s)) {
+        *note_out = "nothing was put back, because another operation promoted these folders";
         return DR_OK;
     }
     enum dr_code rc = prepare_revert(s, err);
