@@ -14,6 +14,11 @@
 enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
 enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
 
+#define AFTER_RESTORE                                                                              \
+    ", as when a peer has joined one that was restored from a snapshot; remove the peer that "     \
+    "joined, stop the others, promote their folders again with --storage, and let it join with "   \
+    "an empty folder"
+
 static enum dr_code get(struct dr_qdrant *client, const char *path, json_t **out,
                         struct dr_err *err)
 {
@@ -122,6 +127,18 @@ static enum dr_code check_own_name(struct dr_qdrant *client, const char *name, s
     return rc;
 }
 
+/* A description asks every shard, and the list of shards does not. */
+static enum dr_code describe(struct dr_qdrant *client, const char *name,
+                             struct dr_qdrant_collection *out, struct dr_err *err)
+{
+    const struct dr_qdrant_call list = {.method = "GET", .collection = name, .path = "/cluster"};
+    const enum dr_code rc = dr_qdrant_describe(client, name, out, err);
+    return rc == DR_NOT_FOUND && dr_qdrant_send(client, &list, NULL, NULL) == DR_OK
+               ? dr_fail(err, DR_STALE,
+                         "this peer lists a shard that the others lack" AFTER_RESTORE)
+               : rc;
+}
+
 static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t **out,
                               struct dr_err *err)
 {
@@ -143,7 +160,7 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
         rc = check_own_name(client, name, err);
     }
     if (rc == DR_OK) {
-        rc = dr_qdrant_describe(client, name, &collection, err);
+        rc = describe(client, name, &collection, err);
     }
     if (rc == DR_OK) {
         *out = json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
@@ -215,9 +232,7 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
     if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
         (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
         return dr_fail(err, DR_STALE,
-                       "the peers %s and %s number the shards differently, as when one has joined "
-                       "a restored peer; remove the one that joined, stop the others, promote "
-                       "their folders again with --storage, and let it join with an empty folder",
+                       "the peers %s and %s number the shards differently" AFTER_RESTORE,
                        promote_text(a, "peer"), promote_text(b, "peer"));
     }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
