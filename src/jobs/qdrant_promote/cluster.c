@@ -12,6 +12,12 @@
 #include "store/qdrant/collection.h"
 
 enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
+enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
+
+#define AFTER_RESTORE                                                                              \
+    ", as when a peer has joined one that was restored from a snapshot; remove the peer that "     \
+    "joined, stop the others, promote their folders again with --storage, and let it join with "   \
+    "an empty folder"
 
 static enum dr_code get(struct dr_qdrant *client, const char *path, json_t **out,
                         struct dr_err *err)
@@ -121,6 +127,18 @@ static enum dr_code check_own_name(struct dr_qdrant *client, const char *name, s
     return rc;
 }
 
+/* A description asks every shard, and the list of shards does not. */
+static enum dr_code describe(struct dr_qdrant *client, const char *name,
+                             struct dr_qdrant_collection *out, struct dr_err *err)
+{
+    const struct dr_qdrant_call list = {.method = "GET", .collection = name, .path = "/cluster"};
+    const enum dr_code rc = dr_qdrant_describe(client, name, out, err);
+    return rc == DR_NOT_FOUND && dr_qdrant_send(client, &list, NULL, NULL) == DR_OK
+               ? dr_fail(err, DR_STALE,
+                         "this peer lists a shard that the others lack" AFTER_RESTORE)
+               : rc;
+}
+
 static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t **out,
                               struct dr_err *err)
 {
@@ -142,7 +160,7 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
         rc = check_own_name(client, name, err);
     }
     if (rc == DR_OK) {
-        rc = dr_qdrant_describe(client, name, &collection, err);
+        rc = describe(client, name, &collection, err);
     }
     if (rc == DR_OK) {
         *out = json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
@@ -211,6 +229,12 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
                        promote_text(a, "peer"), promote_text(a, "method"), promote_text(b, "peer"),
                        promote_text(b, "method"));
     }
+    if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
+        (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
+        return dr_fail(err, DR_STALE,
+                       "the peers %s and %s number the shards differently" AFTER_RESTORE,
+                       promote_text(a, "peer"), promote_text(b, "peer"));
+    }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (!json_equal(json_object_get(a, keys[i]), json_object_get(b, keys[i]))) {
             return dr_fail(err, DR_STALE, "the peers %s and %s disagree on \"%s\"",
@@ -220,7 +244,19 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
     return DR_OK;
 }
 
+static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
+{
+    json_t *note = NULL;
+    const bool is_cut =
+        promote_number(view, "commit") > COMPACTED_ENTRIES ||
+        (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
+         json_is_true(note));
+    json_decref(note);
+    return is_cut;
+}
+
 struct round {
+    bool has_whole_log;      /* some peer may */
     json_t *first;           /* the view of the first URL */
     json_t *asked, *reached; /* ids of peers, as keys */
 };
@@ -238,6 +274,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
     }
     if (rc == DR_OK) {
         r->first = r->first != NULL ? r->first : json_incref(view);
+        r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
         rc = compare(r->first, view, err);
     }
     if (rc == DR_OK && (json_object_set(r->asked, promote_text(view, "peer"), view) != 0 ||
@@ -271,6 +308,7 @@ static enum dr_code ask_all(const struct promote_question *q, json_t **out, stru
             (json_int_t)json_object_size(r.reached), "method", promote_text(r.first, "method"),
             "shard_number", promote_number(r.first, "shard_number"), "shards",
             json_object_get(r.first, "shards"));
+        dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     json_decref(r.first);
