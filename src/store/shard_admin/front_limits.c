@@ -37,16 +37,17 @@ static const struct {
      "SELECT ... FROM ONLY t finds nothing, TABLESAMPLE finds everything, a ctid is not unique, "
      "xmin has no meaning, and errors and triggers name a shard; writes with ONLY or ctid fail"},
     {ADMIN_MARIADB, "filters",
-     "a WHERE can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, CHAR, "
-     "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, or TRUE in JSON; "
-     "NULLIF fails there"},
+     "a WHERE or ORDER BY can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, CHAR, "
+     "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, TRUE in JSON, or "
+     "(... AND ...) IS NOT TRUE; NULLIF fails there"},
     {ADMIN_MARIADB, "ranges",
      "with ORDER BY, GROUP BY or a hint on an index, several ranges of it return rows twice: "
      "WHERE id = 3 OR id > 9 ORDER BY id, or a <> 8 ORDER BY a. A hint that names two indexes can "
      "crash the server, unless it has optimizer_switch = index_merge=off"},
     {ADMIN_MARIADB, "order-limit",
-     "ORDER BY ... LIMIT can miss rows in a DELETE, an UPDATE, a correlated subquery and WITH "
-     "TIES; SET STATEMENT spider_direct_order_limit = 0 cures most of these, but reads all rows"},
+     "LIMIT can miss rows beside EXTRACT or a stored function, WITH TIES, and after ORDER BY in a "
+     "DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 cures nearly all "
+     "of these, but a query with LIMIT then fetches every matching row"},
     {ADMIN_MARIADB, "join-writes",
      "a DELETE or UPDATE with a join, or a subquery of its own table, can miss or miscount rows: "
      "DELETE a FROM t a JOIN t b ON ..."},
