@@ -13,6 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support
 from ports import reserve_port  # noqa: E402
 from qdrant_collections import answering  # noqa: E402
 from qdrant_folders import entry, read_log, write_log  # noqa: E402
+from qdrant_limits import Limits  # noqa: E402
 from qdrant_promotion import (INPUT, NAME, NO_ACCESS, NOT_FOUND, PATH, REFUSED, Cases, Operator, fill,  # noqa: E402
                               make_points)
 from qdrant_server import Cluster, wait_until  # noqa: E402
@@ -105,6 +106,8 @@ def the_check_records_a_baseline_and_the_verification_compares_with_it(s):
     server.call("PUT", PATH, {"vectors": {"size": 4, "distance": "Dot"}, "shard_number": 3})
     if server.cluster:
         server.cluster.wait_for_shards(NAME)
+    else:
+        server.exchange = Limits(server.exchange)
     assert s.ask([url])["points"] == 0
     server.call("PUT", PATH + "/points?wait=true", {"points": make_points(60)})
     server.before = lambda method, path, body: requests.append((method, path))
@@ -142,6 +145,10 @@ def the_check_records_a_baseline_and_the_verification_compares_with_it(s):
     s.ask([url], code=REFUSED)
     s.ask([url], "--dry-run")
     server.before = lambda *_: None
+    server.call("PATCH", PATH, {"strict_mode_config": {
+        "enabled": True, "search_allow_exact": False, "max_query_limit": 25, "write_rate_limit": 15}})
+    assert s.ask([url], "--verify", "--baseline", baseline)["points"] == 60
+    server.call("PATCH", PATH, {"strict_mode_config": {"enabled": False}})
     server.call("PUT", PATH + "/points?wait=true", {"points": [{"id": 999, "vector": [1] * 4}], "shard_key": "default"})
     s.ask([url], "--baseline", baseline, code=REFUSED, naming=[60, 61])
     server.call("POST", PATH + "/points/delete?wait=true", {"points": [2**64 - 1], "shard_key": "default"})

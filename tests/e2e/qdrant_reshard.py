@@ -19,6 +19,7 @@ import qdrant_server  # noqa: E402
 from qdrant_cases import (BLOCKED, DROVER, INPUT, KEY, KILLED, NO_ACCESS, NOT_FOUND, PAUSED, PLAIN,  # noqa: E402
                           REFUSED, case, make_points, real_case)
 from qdrant_collections import answering, described  # noqa: E402
+from qdrant_limits import Limits  # noqa: E402
 from qdrant_server import wait_until  # noqa: E402
 from qdrant_standin import LOSE_REPLY  # noqa: E402
 
@@ -46,6 +47,8 @@ class Site(qdrant_cases.Site):
 
     def __init__(self, *given):
         super().__init__(*given)
+        if not self.server.cluster and not isinstance(self.server.exchange, Limits):
+            self.server.exchange = Limits(self.server.exchange)
         self.live, self.new = f"{self.name}_live", f"{self.name}_live_2"
 
     def prepare(self, *given, **more):
@@ -385,6 +388,24 @@ def a_copy_that_is_in_use_is_neither_overwritten_nor_dropped(s):
     s.resume(code=BLOCKED)
     s.roll_back(code=BLOCKED)
     assert 500 in contents(s.points(s.new))
+
+
+@case
+def strict_mode_and_a_small_request_size_do_not_block_the_copy(s):
+    before = s.prepare(points=make_points(30))
+    s.change(s.name, "PATCH", "", {"strict_mode_config": {
+        "enabled": True, "search_allow_exact": False, "upsert_max_batchsize": 8, "write_rate_limit": 100}})
+    s.server.before = lambda _, path, body: 413 if "/points" in path and len(json.dumps(body)) > 400 else None
+    s.reshard(*AT_ONCE)
+    s.expect_finished(contents(before), s.new)
+    assert s.info(s.new)["config"]["strict_mode_config"]["enabled"]
+
+
+@case
+def a_vector_that_is_not_finite_blocks_and_is_named(s):
+    s.prepare({"vectors": {**PLAIN["vectors"], "datatype": "float16"}}, [point(1), point(47, version=70000)])
+    s.reshard(*AT_ONCE, code=BLOCKED)
+    assert "point 47 " in s.failure()
 
 
 @case

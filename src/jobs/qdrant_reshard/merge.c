@@ -155,6 +155,7 @@ static enum dr_code read_page(struct reshard_run *run, enum reshard_mode mode,
 {
     const struct dr_json_span all_keys = {0};
     const uint64_t limit = choose_limit(run);
+    dr_qdrant_await_write(run->client, run->task.name[run->to]);
     enum dr_code rc = reshard_list_ids(run, run->from, all_keys, limit, page, err);
     if (rc == DR_OK) {
         rc = reshard_list_ids(run, run->to, all_keys, limit, page, err);
@@ -251,6 +252,21 @@ static enum dr_code record(struct reshard_run *run, struct reshard_page *page, s
     return rc;
 }
 
+static enum dr_code check_writable(const struct reshard_run *run, const struct reshard_row *row,
+                                   struct dr_err *err)
+{
+    const struct reshard_point *point = &row->point[run->from];
+    char id[RESHARD_ID_TEXT_BYTES];
+    if (row->action != RESHARD_WRITE || point->state == 0 ||
+        dr_qdrant_point_is_finite(point->text)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_CONFLICT,
+                   "point %s of %s has NaN or infinity in a vector and cannot be copied; correct "
+                   "or delete it, then retry the step",
+                   reshard_id_text(&row->id, id), run->task.name[run->from]);
+}
+
 enum dr_code reshard_merge(struct reshard_run *run, enum reshard_mode mode, bool *is_last_out,
                            struct dr_err *err)
 {
@@ -261,6 +277,7 @@ enum dr_code reshard_merge(struct reshard_run *run, enum reshard_mode mode, bool
         page.row[i].key = choose_key(run, &page.row[i]);
         page.row[i].action = judge(run, &page.row[i], mode);
         writes += page.row[i].action == RESHARD_WRITE;
+        rc = check_writable(run, &page.row[i], err);
     }
     if (rc == DR_OK && writes > 0) {
         rc = carry(run, mode, &page, err);

@@ -8,7 +8,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 
-enum { RATE_SHARE = 4 /* a page takes several requests, and the application needs its share */ };
+enum { PAGE_POINTS = 256 };
 
 static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call call, json_t *body,
                               struct dr_err *err)
@@ -141,20 +141,23 @@ enum dr_code reshard_describe(struct reshard_run *run, struct dr_err *err)
     return rc;
 }
 
+/* A page is mostly read, and the client splits its writes. So limits on writes do not shorten it.
+ */
+static uint64_t page_points_max(const struct dr_qdrant_collection *c)
+{
+    const json_int_t limit = json_integer_value(json_object_get(c->strict, "max_query_limit"));
+    if (c->batch_points >= PAGE_POINTS ||
+        json_is_integer(json_object_get(c->strict, "read_rate_limit"))) {
+        return c->batch_points;
+    }
+    return limit > 0 && limit < PAGE_POINTS ? (uint64_t)limit : PAGE_POINTS;
+}
+
 uint64_t reshard_points_max(const struct reshard_run *run)
 {
-    static const char *const rates[] = {"read_rate_limit", "write_rate_limit"};
-    uint64_t max = UINT64_MAX;
-    for (size_t side = 0; side < 2; side++) {
-        const struct dr_qdrant_collection *c = &run->collection[side];
-        max = c->batch_points < max ? c->batch_points : max;
-        for (size_t i = 0; i < sizeof rates / sizeof rates[0]; i++) {
-            const uint64_t rate =
-                (uint64_t)json_integer_value(json_object_get(c->strict, rates[i]));
-            max = rate > 0 && rate / RATE_SHARE < max ? rate / RATE_SHARE + 1 : max;
-        }
-    }
-    return max;
+    const uint64_t old = page_points_max(&run->collection[RESHARD_OLD]);
+    const uint64_t new = page_points_max(&run->collection[RESHARD_NEW]);
+    return old < new ? old : new;
 }
 
 enum dr_code reshard_change(struct reshard_run *run, const char *method, const char *path,

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "engine/request/parse.h"
+#include "store/qdrant/point.h"
 
 enum { BLOCK_BYTES = 4096, SAMPLE_POINTS = 100000, SUFFIX_MAX = 1000 };
 
@@ -99,16 +100,14 @@ static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
     return rc;
 }
 
-/* Whether one of the vectors, or the unnamed one, has that setting. */
-static bool has_vector_with(const struct surveyor *v, const char *list, const char *setting,
-                            const char *text)
+static bool has_idf(const struct surveyor *v)
 {
-    json_t *vectors = json_object_get(v->old.params, list), *value;
+    json_t *vectors = json_object_get(v->old.params, "sparse_vectors"), *value;
     const char *name;
     json_object_foreach(vectors, name, value)
     {
-        const json_t *found = json_object_get(json_is_object(value) ? value : vectors, setting);
-        if (dr_json_span_is(reshard_span(json_string_value(found)), text)) {
+        const json_t *found = json_object_get(value, "modifier");
+        if (dr_json_span_is(reshard_span(json_string_value(found)), "idf")) {
             return true;
         }
     }
@@ -261,7 +260,7 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
                   json_integer_value(json_object_get(v->old.params, "shard_number")), "tenants",
                   (json_int_t)json_object_size(v->tenants), "sampled", (json_int_t)v->sampled,
                   "untagged", (json_int_t)v->untagged, "is_sample_whole", v->is_sample_whole);
-    if (has_vector_with(v, "sparse_vectors", "modifier", "idf")) {
+    if (has_idf(v)) {
         dr_json_put(&extra, "has_idf", json_true());
     }
     char *text = extra == NULL ? NULL : dr_json_text(extra);
@@ -293,12 +292,13 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
 static enum dr_code look(struct surveyor *v, struct dr_err *err)
 {
     enum dr_code rc = find_collection(v, err);
-    if (rc == DR_OK && has_vector_with(v, "vectors", "datatype", "turbo4")) {
+    const char *lossy = dr_qdrant_lossy_datatype(v->old.params);
+    if (rc == DR_OK && lossy != NULL) {
         rc =
             dr_fail(err, DR_REFUSED,
-                    "%s has turbo4 vectors, which change when they are read and written again; "
+                    "%s has %s vectors, which may change when they are read and written again; "
                     "load a new collection from the original vectors, or use drover qdrant promote",
-                    v->name[RESHARD_OLD]);
+                    v->name[RESHARD_OLD], lossy);
     }
     if (rc == DR_OK) {
         rc = check_alias(v, err);

@@ -340,7 +340,7 @@ enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct
     struct selection chosen;
     enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
-        qdrant_await_write(((struct qdrant_store *)impl)->client, chosen.group.collection);
+        dr_qdrant_await_write(((struct qdrant_store *)impl)->client, chosen.group.collection);
         rc = compare(impl, &chosen.group, tally, err);
     }
     tally->same = 0;

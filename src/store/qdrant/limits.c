@@ -108,7 +108,7 @@ static void await_turn(struct dr_qdrant *q, const char *name, bool is_write, uin
     }
 }
 
-void qdrant_await_write(struct dr_qdrant *q, const char *name)
+void dr_qdrant_await_write(struct dr_qdrant *q, const char *name)
 {
     await_turn(q, name, true, 0);
 }

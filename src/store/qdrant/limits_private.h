@@ -23,7 +23,5 @@ struct qdrant_limits qdrant_note_limits(const struct dr_qdrant *q, const char *n
                                         const json_t *info);
 /* Asks the server unless they are recent. */
 struct qdrant_limits qdrant_limits_of(struct dr_qdrant *q, const char *name);
-/* Waits now, so that the next write need not. */
-void qdrant_await_write(struct dr_qdrant *q, const char *name);
 
 #endif

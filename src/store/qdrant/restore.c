@@ -369,7 +369,7 @@ static enum dr_code restore_open(struct restore *r)
             return dr_fail(r->err, DR_BRAKED, "%s has a write rate limit", open.collection);
         }
         if (is_paced) {
-            qdrant_await_write(r->store->client, open.collection);
+            dr_qdrant_await_write(r->store->client, open.collection);
         }
         rc = restore_slice(r,
                            take_slice(r, &open, is_paced ? l.paced_points : r->today.batch_points));
