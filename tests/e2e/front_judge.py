@@ -19,7 +19,8 @@ VERDICTS = ("equal", "refused", "listed", "different")
 TABLES = ("t", "r")
 SHARDS = 4
 LONG_ROUNDS = 5
-TUNED = ("--spider-direct-order-limit=0", "--spider-direct-aggregate=OFF", "--spider-disable-group-by-handler=ON")
+MANUAL = (pathlib.Path(__file__).parents[2] / "docs/table-fronts.md").read_text()
+TUNED = ["--spider-direct-order-limit=0", *("--%s=%s" % line for line in re.findall(r"(?m)^(\w+) = (\S+)$", MANUAL))]
 
 
 def read_rules(engine):

@@ -413,8 +413,8 @@ def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
     def point(id, tenant, **more):
         return {"id": id, "vector": [1.0] * 4, "payload": {"owner": {"id": tenant}, **more}}
     s.create(keys=["default", "old"], points=[])
-    s.put([point(n, tenant, friend="acme") for n, tenant in enumerate(("acme", "acme", "x", "x", "empty", "old", 7))],
-          key="default")
+    s.put([point(n, tenant, friend="acme", supplier="empty" * (n == 2))
+           for n, tenant in enumerate(("acme", "acme", "x", "x", "empty", "old", 7))], key="default")
     s.purge("--whole-collection", chosen={"must": [{"has_id": [*range(7)]}]})
     for key in "acme", "empty", 7:
         s.server.call("PUT", f"/collections/{s.name}/shards", {"shard_key": key})

@@ -431,8 +431,9 @@ static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, b
     struct dr_str key = {0};
     read_group(item, is_attached, &key);
     const bool is_noted =
-        !key.is_short && json_object_setn_new_nocheck(run->spoiled, dr_str_text(&key), key.len,
-                                                      json_integer(fate)) == 0;
+        !key.is_short &&
+        (key.len == 0 ||
+         json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0);
     dr_str_fini(&key);
     return is_noted ? DR_OK : dr_fail_nomem(err);
 }
@@ -485,10 +486,11 @@ static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_at
 static enum dr_code find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err)
 {
     const struct dr_undo *undo = run->env->undo;
-    if ((run->spoiled != NULL && n >= run->spoiled_from) ||
+    const char *schema_end = strchr(run->spec.range.collection, '.');
+    if (schema_end == NULL || (run->spoiled != NULL && n >= run->spoiled_from) ||
         undo->restore.mode == DR_RESTORE_COMPARE ||
         (is_partial(run) && dr_choice_frame(undo->choice, run->lease->step_id, n) == NULL) ||
-        dr_document_attached_name(run->spec.range.collection, run->env->batch->arena) == NULL) {
+        dr_document_attached_name(schema_end + 1, run->env->batch->arena) == NULL) {
         return DR_OK;
     }
     json_decref(run->spoiled);

@@ -75,7 +75,9 @@ struct qdrant_router {
     struct dr_qdrant *client;
     const char *collection;
     json_t *keys; /* by their text, those that may have taken over a tenant; true until sampled */
-    bool are_new; /* for certain; only then does the name of an empty key count */
+    const json_t *indexes; /* the payload_schema */
+    bool has_former_key;   /* then a point leaves it only for a known tenant field */
+    bool are_new;          /* for certain; only then does the name of an empty key count */
 };
 /* Replaces *key if the point's tenant has one of those keys, and makes it absent if that is
  * unclear. */

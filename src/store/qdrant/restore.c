@@ -153,7 +153,9 @@ static void list_new_keys(struct restore *r)
     for (size_t i = 0; i < json_array_size(then); i++) {
         (void)json_object_del(r->router.keys, qdrant_key_at(then, i).at);
     }
-    r->router.are_new = then != NULL || !dr_qdrant_has_key(&r->today, r->former_key);
+    r->router.indexes = json_object_get(r->today.info, "payload_schema");
+    r->router.has_former_key = dr_qdrant_has_key(&r->today, r->former_key);
+    r->router.are_new = then != NULL || !r->router.has_former_key;
 }
 
 static void fit_keys(struct restore *r, const char *table)

@@ -4,7 +4,7 @@
  * Runs on the store's thread. */
 #include "store/qdrant/qdrant_private.h"
 
-enum { SAMPLE_POINTS = 32, DEPTH_MAX = 16 };
+enum { SAMPLE_POINTS = 32, SAMPLE_KEYS = 8, DEPTH_MAX = 16 };
 
 /* Sets found[path] to each value below `value` that is one of `keys`. A list of one is its value.
  */
@@ -26,7 +26,7 @@ static bool find_names(struct dr_json_span value, const char *path, int depth, c
                json_object_set_new_nocheck(found, path, json_stringn(value.at, value.len)) == 0;
     }
     while (is_whole && dr_json_scan_next(&value, &name, &inner)) {
-        char *longer = dr_asprintf("%s.%.*s", path, (int)name.len, name.at);
+        char *longer = dr_asprintf("%s%s%.*s", path, depth > 0 ? "." : "", (int)name.len, name.at);
         is_whole = longer != NULL && find_names(inner, longer, depth + 1, keys, found);
         dr_free(longer);
     }
@@ -77,6 +77,25 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
                : rc;
 }
 
+/* Whether the field's index, or the points of another new key, show that it names the tenant. */
+static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *path, bool *out,
+                                     struct dr_err *err)
+{
+    const json_t *params = json_object_get(json_object_get(r->indexes, path), "params");
+    enum dr_code rc = DR_OK;
+    void *entry = json_object_iter(r->keys);
+    *out = json_is_true(json_object_get(params, "is_tenant"));
+    for (int i = 0; rc == DR_OK && !*out && entry != NULL && i < SAMPLE_KEYS; i++) {
+        const struct dr_json_span key = {json_object_iter_key(entry),
+                                         json_object_iter_key_len(entry)};
+        rc = json_is_true(json_object_iter_value(entry)) ? sample_key(r, key, err) : DR_OK;
+        const char *name = json_string_value(json_object_get(json_object_iter_value(entry), path));
+        *out = name != NULL && dr_json_span_is(key, name);
+        entry = json_object_iter_next(r->keys, entry);
+    }
+    return rc;
+}
+
 enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,
                           struct dr_json_span *key, struct dr_err *err)
 {
@@ -97,11 +116,15 @@ enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span poi
             rc = sample_key(r, named, err);
         }
         const json_t *shared = json_object_get(r->keys, named.at);
-        if ((json_is_null(shared) && r->are_new) ||
-            json_equal(json_object_get(shared, path), name)) {
+        const bool is_empty = json_is_null(shared) && r->are_new;
+        bool is_known = json_equal(json_object_get(shared, path), name);
+        if (rc == DR_OK && is_empty) {
+            rc = ask_tenant_field(r, path, &is_known, err);
+        }
+        if (is_known || (is_empty && !r->has_former_key)) {
             /* Any field may happen to hold the number of an empty key. */
-            is_unclear |= (chosen != NULL && chosen != named.at) ||
-                          (json_is_null(shared) && named.at[0] != '"');
+            is_unclear |=
+                (chosen != NULL && chosen != named.at) || (!is_known && named.at[0] != '"');
             chosen = named.at;
             *key = is_unclear ? absent : named;
         }

@@ -160,7 +160,9 @@ static void exec_if_allowed(struct admin_script *x, const char *statement)
     }
 }
 
-static void add_trigger(struct admin_script *x, const char *event, const char *body)
+typedef void exec_fn(struct admin_script *x, const char *statement);
+
+static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event, const char *body)
 {
     const char *name = admin_format(x, "drover_%ss_%s", event, x->id->owner);
     if (json_array_size(admin_list(
@@ -168,21 +170,21 @@ static void add_trigger(struct admin_script *x, const char *event, const char *b
             "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
             "AND EVENT_OBJECT_TABLE = '%s' AND TRIGGER_NAME = '%s'",
             x->id->name, name)) == 0) {
-        exec_if_allowed(x, admin_format(x,
-                                        "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
-                                        "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
-                                        ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
+        exec(x, admin_format(x,
+                             "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
+                             "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
+                             ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
     }
 }
 
 /* With a trigger, the front works row by row. Sent to the nodes whole, a DELETE would report no
  * rows, and an UPDATE would compute some values differently. A row that moved to another shard
  * would lose the columns that the statement does not name. */
-static void add_triggers(struct admin_script *x)
+static void add_triggers(struct admin_script *x, exec_fn *exec)
 {
     const char *key = quoted_key(x);
-    add_trigger(x, "delete", FIND_BY_KEY);
-    add_trigger(x, "update",
+    add_trigger(x, exec, "delete", FIND_BY_KEY);
+    add_trigger(x, exec, "update",
                 admin_format(x,
                              "IF NOT (NEW.%s <=> OLD.%s) THEN SIGNAL SQLSTATE '0A000' SET "
                              "MESSAGE_TEXT = 'the shard key cannot be updated; delete the row and "
@@ -215,7 +217,7 @@ static void update(struct admin_script *x, struct admin_script *model)
 {
     (void)model;
     admin_plain_spider_columns(x, ADMIN_UPDATE_WAIT_S);
-    add_triggers(x);
+    add_triggers(x, exec_if_allowed); /* a failover must go on without them */
     apply_settings(x);
 }
 
@@ -234,7 +236,8 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
         admin_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
                   front_columns(x, from, upto, key), collation, comment(x),
                   partitioning(x, key, layout));
-        update(x, model);
+        add_triggers(x, admin_exec);
+        apply_settings(x);
     } else if (model->rc == DR_OK) {
         x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }

@@ -60,5 +60,5 @@ UNION ALL SELECT 'outdated joins fetch the whole table, and deadlocks across nod
         WHERE inhparent = t.oid AND srvoptions::text !~ 'use_remote_estimate=')
 UNION ALL SELECT 'outdated it declares no primary key' FROM t
     WHERE relkind = 'p' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
-UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows' FROM t WHERE relkind = 'p'
+UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows, and a guard will refuse them (docs/table-fronts.md)' FROM t WHERE relkind = 'p'
     AND 2 > (SELECT count(*) FROM pg_trigger WHERE tgrelid = t.oid AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A')
