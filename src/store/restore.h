@@ -59,6 +59,11 @@ struct dr_restore {
      * "clears"}}. An SQL row gets NULL in "clears" if dr_values_encode of its "columns" is a key of
      * "values". */
     json_t *mentions;
+    /* The field by which a later operation gave out the collection's shard keys, or "". Optional.
+     */
+    enum dr_code (*find_key_field)(void *arg, const char *collection, const char **out,
+                                   struct dr_err *err);
+    void *arg;
 };
 
 /* For the commands that undo a step, such as those that create a dropped table again. */

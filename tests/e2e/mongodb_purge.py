@@ -300,8 +300,14 @@ def files_are_whole_whenever_a_purge_ends(site):
             read_files(site)
         same(site.drover.json("run", str(n), "--yes")["items"]["done"], 48)
         same(len(read_files(site)), 8)
-        site.roll_back(n)
+        same(site.roll_back(n)["items"]["conflicts"], 0)
         same(site.contents("fs.files", "fs.chunks"), before)
+    site.killed("erase.archived@1=kill", *words)  # the files are archived, and their chunks are not
+    site.purge(*words)
+    assert site.roll_back(6)["items"]["conflicts"] > 0 and len(read_files(site)) == 8
+    site.roll_back(7)
+    site.killed("erase.archived@1=kill", *words)
+    same((site.roll_back(8)["items"]["conflicts"], len(read_files(site))), (0, 20))
     same((site.purge(*words, "--irreversible"), len(read_files(site))), (48, 8))
 
 
@@ -311,7 +317,7 @@ def a_file_is_restored_and_in_conflict_as_a_whole(site):
         fill_files(site)
         site.purge(*words, command=command)
         left = read_files(site)
-        site.drover.run("restore", str(n), "--table", "fs.files", "--key", "9", "--yes")
+        site.drover.run("restore", str(n), "--key", "9", "--yes")
         same(read_files(site), {**left, 9: 3})
         site.drover.run("restore", str(n), "--table", "fs.files", "--into", "old.files", "--yes")
         same(len(read_files(site, "old")), 20 - len(left))

@@ -431,6 +431,18 @@ def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
     assert ("default", 3) in s.points()
 
 
+@case
+def a_rollback_knows_the_field_of_a_later_reshard(s):
+    s.create(keys=["default", "acme"], points=[])
+    s.put([{"id": n, "vector": [1.0] * 4, "payload": {"tenant": tenant, "author": author}}
+           for n, (tenant, author) in enumerate((("acme", "bob"), ("bob", "acme"), ("acme", "acme")))], key="default")
+    s.purge(chosen={"must": [{"has_id": [0, 1]}]})
+    s.drover("qdrant", "reshard", "--url", s.server.url, "--collection", s.name, "--shard-key-field", "tenant",
+             "--dedicated", "acme", "--writes-stopped", "--hold", "0s", "--yes")
+    s.roll_back()
+    assert set(s.points()) == {("acme", 0), ("default", 1), ("acme", 2)}
+
+
 @real_case
 def a_single_server_with_tls_needs_its_authority(s):
     with qdrant_server.Cluster(s.data + ".tls", peers=0, api_key=KEY, tls=True) as alone:

@@ -80,7 +80,7 @@ class Spider(Fronted):
     kind, scheme, admin, client = "mariadb", "mysql", "root", sql_wire.MariaDb
     options = ("--plugin-load-add=ha_spider", "--spider-same-server-link=1")
     tables = "SHOW TABLES"
-    triggers = "SHOW TRIGGERS WHERE `Trigger` NOT LIKE 'drover_deletes_%'"  # that one is part of a front
+    triggers = "SHOW TRIGGERS WHERE `Trigger` NOT RLIKE '^drover_(deletes|updates)_'"  # those are part of a front
 
     def seed(self, folder):
         servers = self.query("drover", "SELECT Server_name FROM mysql.servers")
@@ -114,7 +114,7 @@ class PostgresFdw(Fronted):
     kind, scheme, admin, client = "postgres", "postgres", "postgres", sql_wire.Postgres
     options = ()
     tables = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p', 'f')"
-    triggers = "SELECT tgname FROM pg_trigger WHERE NOT tgisinternal"
+    triggers = "SELECT tgname FROM pg_trigger WHERE NOT tgisinternal AND tgname <> 'drover_writes'"
     EMPTY = "DROP SCHEMA public CASCADE; CREATE SCHEMA public;"
 
     def seed(self, folder):

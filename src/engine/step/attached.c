@@ -123,7 +123,12 @@ static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_s
     struct dr_cursor from = {0};
     budget.items_max = g->counted + 1;
     budget.looked_max = 0;
-    enum dr_code rc = secure_frame(g, g->run->env->batch, err);
+    struct dr_batch owners = *g->run->env->batch;
+    if (owners.schema != NULL && (owners.schema = dr_arena_printf(owners.arena, DR_STEP_OWNERS "%s",
+                                                                  owners.schema + 1)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = secure_frame(g, &owners, err);
     while (rc == DR_OK && !g->read->is_end) {
         rc = dr_store_scan(g->store, &g->range, &budget, &from, g->read, err);
         if (rc == DR_OK && g->read->count > 0) {

@@ -12,7 +12,30 @@
 #include "engine/step/step_private.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
+#include "engine/undo/shard.h"
 #include "store/values/document.h"
+
+static enum dr_code find_key_field(void *arg, const char *collection, const char **out,
+                                   struct dr_err *err)
+{
+    struct dr_step_run *run = arg;
+    const enum dr_code rc = run->key_field != NULL
+                                ? DR_OK
+                                : dr_undo_find_key_field(run->env->queue, run->lease->op_id,
+                                                         collection, &run->key_field, err);
+    *out = run->key_field;
+    return rc;
+}
+
+static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
+{
+    struct dr_range range = dr_step_frame_range(run);
+    struct dr_restore how = *range.restore;
+    how.find_key_field = run->env->queue != NULL ? find_key_field : NULL;
+    how.arg = run;
+    range.restore = &how;
+    return dr_store_restore(run->env->session.store, &range, run->env->batch, tally, err);
+}
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
  * counted before it is put back. A frame that cannot be probed any more counts as erased. */
@@ -94,7 +117,7 @@ static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
     return range->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static bool is_partial(const struct dr_step_run *run)
+bool dr_step_is_partial(const struct dr_step_run *run)
 {
     return run->env->undo->choice != NULL && run->env->undo->choice->is_partial;
 }
@@ -111,7 +134,7 @@ static bool empties_history(const struct dr_step_run *run)
 /* Whether an item of a frame is to come back, but for erasures. */
 static bool is_chosen(const struct dr_step_run *run, uint64_t n, uint64_t item)
 {
-    return !is_partial(run) ||
+    return !dr_step_is_partial(run) ||
            dr_choice_has_item(dr_choice_frame(run->env->undo->choice, run->lease->step_id, n),
                               item);
 }
@@ -127,7 +150,7 @@ static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
         }
     }
     /* An item that was archived twice cannot make them more than were erased. */
-    if (!is_partial(run) && run->left_out_count > run->lease->mark.done) {
+    if (!dr_step_is_partial(run) && run->left_out_count > run->lease->mark.done) {
         run->left_out_count = run->lease->mark.done;
     }
     return rc == DR_OK ? dr_erasure_count_left_out(run->env, run->lease, run->left_out_count, err)
@@ -165,7 +188,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         if (rc == DR_OK) {
             rc = dr_step_judge_range(run, run->reader, err);
         }
-        if (rc == DR_OK && !is_partial(run) && run->spec.range.partition == NULL) {
+        if (rc == DR_OK && !dr_step_is_partial(run) && run->spec.range.partition == NULL) {
             rc = resolve_last_frames(run, err);
         }
     }
@@ -287,8 +310,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         rc = dr_fault_pass("restore.before", err);
     }
     if (rc == DR_OK) {
-        const struct dr_range range = dr_step_frame_range(run);
-        rc = dr_store_restore(run->env->session.store, &range, run->env->batch, &tally, err);
+        rc = put_back(run, &tally, err);
     }
     if (rc == DR_OK && is_writing) {
         dr_fault_mark("restore.after");
@@ -308,7 +330,7 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
 {
     static const struct dr_chosen_frame none;
     const struct dr_undo *undo = run->env->undo;
-    if (!is_partial(run) || undo->restore.mode == DR_RESTORE_COMPARE) {
+    if (!dr_step_is_partial(run) || undo->restore.mode == DR_RESTORE_COMPARE) {
         return dr_step_load_frame(run->reader, n, run->env->batch, err);
     }
     const struct dr_chosen_frame *chosen = dr_choice_frame(undo->choice, run->lease->step_id, n);
@@ -402,116 +424,6 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     return rc;
 }
 
-/* --- groups: an owner and the items attached to it come back together or not at all --- */
-
-/* The key of the item's owner, or its own. Empty if it has none. */
-static void read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
-{
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
-    dr_str_clear(out);
-    if (ops != NULL) {
-        (void)(is_attached ? ops->add_owner_key : ops->add_key)(item->value, item->value_len, out);
-    }
-}
-
-/* Sets each item's reject as a write would. */
-static enum dr_code try_batch(struct dr_step_run *run, struct dr_err *err)
-{
-    const struct dr_undo *undo = run->env->undo;
-    const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
-    struct dr_range range = dr_step_frame_range(run);
-    struct dr_tally ignored;
-    range.restore = &trying;
-    return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
-}
-
-static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
-                          enum dr_fate fate, struct dr_err *err)
-{
-    struct dr_str key = {0};
-    read_group(item, is_attached, &key);
-    const bool is_noted =
-        !key.is_short &&
-        (key.len == 0 ||
-         json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0);
-    dr_str_fini(&key);
-    return is_noted ? DR_OK : dr_fail_nomem(err);
-}
-
-/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. */
-static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
-                              struct dr_err *err)
-{
-    const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
-    const struct dr_batch *b = run->env->batch;
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
-    enum dr_code rc = erased == NULL ? DR_OK : dr_archive_read(run->reader, n, &item, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
-        rc = dr_choice_has_item(erased, i) ? spoil(run, &one, is_attached, DR_FATE_CONFLICT, err)
-                                           : DR_OK;
-    }
-    if (rc == DR_OK) {
-        rc = try_batch(run, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
-        const struct dr_reject *reject = b->item[i].reject;
-        if (reject != NULL &&
-            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables)) {
-            rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
-        }
-    }
-    return rc;
-}
-
-/* A damaged frame counts as an empty one of attached items. It is listed in its turn. */
-static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_attached_out,
-                                struct dr_err *err)
-{
-    static const struct dr_chosen_frame none;
-    const struct dr_chosen_frame *chosen =
-        is_partial(run) ? dr_choice_frame(run->env->undo->choice, run->lease->step_id, n) : NULL;
-    const enum dr_code rc = dr_step_load_items(
-        run->reader, n, is_partial(run) && chosen == NULL ? &none : chosen, run->env->batch, err);
-    *is_attached_out = rc == DR_CORRUPT || dr_document_is_attached(run->env->batch->schema);
-    if (rc == DR_CORRUPT) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
-}
-
-/* Tries the frames that were erased together with frame `n`: one of owners, and those after it. */
-static enum dr_code find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err)
-{
-    const struct dr_undo *undo = run->env->undo;
-    const char *schema_end = strchr(run->spec.range.collection, '.');
-    if (schema_end == NULL || (run->spoiled != NULL && n >= run->spoiled_from) ||
-        undo->restore.mode == DR_RESTORE_COMPARE ||
-        (is_partial(run) && dr_choice_frame(undo->choice, run->lease->step_id, n) == NULL) ||
-        dr_document_attached_name(schema_end + 1, run->env->batch->arena) == NULL) {
-        return DR_OK;
-    }
-    json_decref(run->spoiled);
-    run->spoiled = json_object();
-    bool is_attached = true;
-    uint64_t upto = n + 1;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && is_attached && upto < dr_archive_frame_count(run->reader)) {
-        rc = load_member(run, upto, &is_attached, err);
-        upto += is_attached;
-    }
-    run->spoiled_from = upto;
-    for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
-        rc = load_member(run, --run->spoiled_from, &is_attached, err);
-        if (rc == DR_OK && (is_attached || run->spoiled_from + 1 < upto)) {
-            rc = try_frame(run, run->spoiled_from, is_attached, err);
-        }
-    }
-    return rc;
-}
-
 /* Takes the items of spoiled groups out of the batch, but for those that the store rejects itself.
  */
 static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld group[2],
@@ -524,9 +436,9 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
     const bool is_attached = dr_document_is_attached(b->schema);
     struct dr_str key = {0};
     uint64_t kept = 0;
-    enum dr_code rc = try_batch(run, err);
+    enum dr_code rc = dr_step_try_batch(run, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
-        read_group(&b->item[i], is_attached, &key);
+        dr_step_read_group(&b->item[i], is_attached, &key);
         const json_t *fate = json_object_getn(run->spoiled, dr_str_text(&key), key.len);
         if (fate == NULL || b->item[i].reject != NULL) {
             b->item[kept++] = b->item[i];
@@ -548,7 +460,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         return DR_OK; /* its rows never left the table */
     }
     struct withheld withheld[4] = {0}; /* two for later operations, two for groups */
-    enum dr_code rc = find_spoiled(run, n, err);
+    enum dr_code rc = dr_step_find_spoiled(run, n, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -615,11 +527,12 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
     }
     struct dr_progress_mark next = *m;
-    if (is_partial(run)) { /* what the step has erased says nothing about the chosen items */
+    if (dr_step_is_partial(
+            run)) { /* what the step has erased says nothing about the chosen items */
         next.done = UINT64_MAX;
     }
     add_counts(&next, &c);
-    if (rc == DR_OK && next.undo_position == frames && !is_partial(run)) {
+    if (rc == DR_OK && next.undo_position == frames && !dr_step_is_partial(run)) {
         count_lost(run, &next);
     }
     if (rc == DR_OK) {

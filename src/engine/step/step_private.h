@@ -90,8 +90,9 @@ struct dr_step_run {
     struct ahead *early;     /* NULL unless the archive is in a bucket */
     uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
     /* restore */
-    json_t *spoiled;       /* by an owner's key: why its group cannot come back (restore.c) */
+    json_t *spoiled;       /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from; /* the first of the frames that this was found out for */
+    char *key_field;       /* of dr_undo_find_key_field, once the store has asked */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
@@ -262,5 +263,20 @@ DR_MUST enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64
 DR_MUST enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
                                         const struct dr_chosen_frame *chosen,
                                         struct dr_batch *batch, struct dr_err *err);
+
+/* Whether only chosen items are restored. */
+bool dr_step_is_partial(const struct dr_step_run *run);
+
+/* --- spoiled.c --- */
+
+/* Begins the schema of a frame whose attached items are in the frames after it. */
+#define DR_STEP_OWNERS "{\"owners\":true,"
+
+/* The key of the item's owner, or its own. Empty if it has none. */
+void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out);
+/* Sets each item's reject as a write would. */
+DR_MUST enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err);
+/* Sets run->spoiled for the frames that were erased together with frame `n`. Uses the batch. */
+DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err);
 
 #endif

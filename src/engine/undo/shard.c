@@ -127,3 +127,30 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
     json_decref(summary);
     return rc;
 }
+
+enum dr_code dr_undo_find_key_field(struct dr_queue *q, int64_t op_id, const char *collection,
+                                    char **out, struct dr_err *err)
+{
+    struct dr_op op = {.id = INT64_MAX};
+    json_t *found = NULL;
+    uint32_t count = 1;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
+        json_t *summary = NULL;
+        rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
+        if (rc == DR_OK && count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
+            rc = dr_job_read_summary(q, op.id, &summary, err);
+        }
+        const char *made = fact_of(summary, "new");
+        if (made != NULL && collection != NULL && strcmp(made, collection) == 0) {
+            json_decref(found);
+            found = json_incref(summary);
+            collection = fact_of(found, "old");
+        }
+        json_decref(summary);
+    }
+    const char *field = fact_of(found, "key_field");
+    *out = rc == DR_OK ? dr_strdup(field == NULL ? "" : field) : NULL;
+    json_decref(found);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}

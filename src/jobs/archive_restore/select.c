@@ -314,7 +314,12 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     const struct restore_job *job = r->details;
     enum dr_code rc = list_steps(q, s, err);
     for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
-        s->has_groups |= find_attached(s, dr_rows_table_at(s->rows, i)) != NULL;
+        const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
+        if (find_attached(s, t) != NULL) {
+            const bool is_meant = has_condition(r) && dr_rows_table_count(s->rows) == 2;
+            s->has_groups = true;
+            s->table = s->table == NULL && is_meant ? t : s->table;
+        }
     }
     const bool is_apart =
         job->into != NULL && dr_document_attached_name(job->into, s->arena) == NULL;

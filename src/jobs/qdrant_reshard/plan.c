@@ -166,8 +166,8 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
     describe(p, &t);
     describe_effects(p, &t);
     add_steps(p, &t);
-    p->facts =
-        json_pack("{s:s, s:s, s:I, s:O}", "old", t.name[RESHARD_OLD], "new", t.name[RESHARD_NEW],
-                  "shard_number", t.shards, "aliases", json_object_get(p->extra, "aliases"));
+    p->facts = json_pack("{s:s, s:s, s:I, s:O, s:s*}", "old", t.name[RESHARD_OLD], "new",
+                         t.name[RESHARD_NEW], "shard_number", t.shards, "aliases",
+                         json_object_get(p->extra, "aliases"), "key_field", t.field);
     return p->facts == NULL ? dr_fail_nomem(err) : DR_OK;
 }

@@ -327,6 +327,7 @@ const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
         .add_json = mongodb_document_add_json,
         .add_id_json = mongodb_document_add_id_json,
         .add_key = mongodb_document_add_key,
+        .count_attached = mongodb_document_count_attached,
         .add_owner_key = mongodb_document_add_owner_key,
         .parse_key = mongodb_document_parse_key,
         .filter_create = filter_create,

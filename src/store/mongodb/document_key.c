@@ -7,6 +7,7 @@
 #include "base/instant.h"
 #include "base/json_write.h"
 #include "store/mongodb/document_private.h"
+#include "store/mongodb/survey_private.h"
 
 enum { UUID_BYTES = 16, UUID_TEXT_BYTES = 36, CALL_BYTES = 128 };
 
@@ -70,6 +71,17 @@ bool mongodb_document_add_key(const void *document, size_t bytes, struct dr_str 
 bool mongodb_document_add_owner_key(const void *document, size_t bytes, struct dr_str *out)
 {
     return add_field(document, bytes, "files_id", out);
+}
+
+double mongodb_document_count_attached(const void *document, size_t bytes)
+{
+    bson_t file;
+    double length = 0, size = 0;
+    return document != NULL && bson_init_static(&file, document, bytes) &&
+                   mongodb_number(&file, "length", &length) &&
+                   mongodb_number(&file, "chunkSize", &size) && size > 0
+               ? length / size
+               : 0;
 }
 
 enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,

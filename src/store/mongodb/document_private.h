@@ -27,6 +27,7 @@ DR_MUST enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, st
 /* Gives the canonical key of each value in `list`. */
 DR_MUST enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,
                                        struct dr_err *err);
+double mongodb_document_count_attached(const void *document, size_t bytes);
 bool mongodb_document_add_owner_key(const void *document, size_t bytes, struct dr_str *out);
 bool mongodb_document_add_key(const void *document, size_t bytes, struct dr_str *out);
 DR_MUST enum dr_code mongodb_document_parse_key(const char *text,

@@ -75,6 +75,7 @@ struct qdrant_router {
     struct dr_qdrant *client;
     const char *collection;
     json_t *keys; /* by their text, those that may have taken over a tenant; true until sampled */
+    const char *field;     /* that names the tenant, or "" if it must be found out */
     const json_t *indexes; /* the payload_schema */
     bool has_former_key;   /* then a point leaves it only for a known tenant field */
     bool are_new;          /* for certain; only then does the name of an empty key count */

@@ -136,13 +136,27 @@ static struct dr_json_span choose_key(struct restore *r, const char *given)
                                                : (struct dr_json_span){usual, sizeof usual - 1};
 }
 
-/* A point that was not under a key at its purge does not belong there now. */
+static const char *find_key_field(struct restore *r)
+{
+    const char *field = "";
+    char *now = NULL;
+    if (r->rc == DR_OK && r->how->find_key_field != NULL &&
+        (r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err)) == DR_OK) {
+        r->rc = r->how->find_key_field(r->how->arg, now, &field, r->err);
+    }
+    dr_free(now);
+    return r->rc == DR_OK ? field : "";
+}
+
+/* Without a reshard, a point that was not under a key at its purge does not belong there now. */
 static void list_new_keys(struct restore *r)
 {
-    const json_t *then =
-        dr_qdrant_has_key(&r->today, r->former_key) ? sharding_then(r, "keys") : NULL;
-    r->router =
-        (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object()};
+    const char *field = find_key_field(r);
+    const json_t *then = field[0] == '\0' && dr_qdrant_has_key(&r->today, r->former_key)
+                             ? sharding_then(r, "keys")
+                             : NULL;
+    r->router = (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object(),
+                                       .field = field};
     for (size_t i = 0; i < json_array_size(r->today.keys); i++) {
         const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
         if (!dr_json_span_equals(key, r->group.key) &&

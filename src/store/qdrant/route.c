@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the shard key that an archived point's tenant has got since. Qdrant does not record which
- * field decides. So a key is a tenant's if a sample of its points have the key's name in one field.
- * Runs on the store's thread. */
+ * field decides. Unless drover's reshard tells, a key is a tenant's if a sample of its points have
+ * the key's name in one field. Runs on the store's thread. */
+#include <string.h>
+
 #include "store/qdrant/qdrant_private.h"
 
 enum { SAMPLE_POINTS = 32, SAMPLE_KEYS = 8, DEPTH_MAX = 16 };
@@ -112,6 +114,10 @@ enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span poi
     {
         void *entry = json_object_iter_at(r->keys, json_string_value(name));
         const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
+        if (r->field[0] != '\0') {
+            *key = strcmp(path, r->field) == 0 ? named : *key;
+            continue;
+        }
         if (rc == DR_OK && json_is_true(json_object_iter_value(entry))) {
             rc = sample_key(r, named, err);
         }

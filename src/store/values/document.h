@@ -27,6 +27,8 @@ struct dr_document_ops {
     bool (*add_key)(const void *document, size_t bytes, struct dr_str *out);
     /* The same for the _id of the file that a chunk belongs to. */
     bool (*add_owner_key)(const void *document, size_t bytes, struct dr_str *out);
+    /* How many chunks a file has, by its length. */
+    double (*count_attached)(const void *document, size_t bytes);
     /* Gives the canonical key of each _id that a typed text may mean. */
     enum dr_code (*parse_key)(const char *text, const struct dr_document_keys *keys,
                               struct dr_err *err);

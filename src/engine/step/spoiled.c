@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the owners that cannot come back with all the items attached to them (attached.c), so that
+ * none of these items does. Runs on the step's thread. */
+#include <string.h>
+
+#include "engine/step/step_private.h"
+#include "store/values/document.h"
+
+void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    dr_str_clear(out);
+    if (ops != NULL) {
+        (void)(is_attached ? ops->add_owner_key : ops->add_key)(item->value, item->value_len, out);
+    }
+}
+
+enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
+    struct dr_range range = dr_step_frame_range(run);
+    struct dr_tally ignored;
+    range.restore = &trying;
+    return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
+}
+
+static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
+                          enum dr_fate fate, struct dr_err *err)
+{
+    struct dr_str key = {0};
+    dr_step_read_group(item, is_attached, &key);
+    const bool is_noted =
+        !key.is_short &&
+        (key.len == 0 ||
+         json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0);
+    dr_str_fini(&key);
+    return is_noted ? DR_OK : dr_fail_nomem(err);
+}
+
+/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. */
+static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
+                              struct dr_err *err)
+{
+    const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
+    const struct dr_batch *b = run->env->batch;
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    enum dr_code rc = erased == NULL ? DR_OK : dr_archive_read(run->reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
+        rc = dr_choice_has_item(erased, i) ? spoil(run, &one, is_attached, DR_FATE_CONFLICT, err)
+                                           : DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = dr_step_try_batch(run, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        const struct dr_reject *reject = b->item[i].reject;
+        if (reject != NULL &&
+            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables)) {
+            rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
+        }
+    }
+    return rc;
+}
+
+/* A damaged frame counts as an empty one of attached items. It is listed in its turn. */
+static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_attached_out,
+                                struct dr_err *err)
+{
+    static const struct dr_chosen_frame none;
+    const struct dr_chosen_frame *chosen =
+        dr_step_is_partial(run) ? dr_choice_frame(run->env->undo->choice, run->lease->step_id, n)
+                                : NULL;
+    const enum dr_code rc = dr_step_load_items(
+        run->reader, n, dr_step_is_partial(run) && chosen == NULL ? &none : chosen, run->env->batch,
+        err);
+    *is_attached_out = rc == DR_CORRUPT || dr_document_is_attached(run->env->batch->schema);
+    if (rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* Adds the attached items of frame `n` to the counts of their owners. */
+static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *counts,
+                                   struct dr_err *err)
+{
+    const struct dr_archive_item *item = NULL;
+    struct dr_str key = {0};
+    uint64_t count = 0;
+    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        dr_step_read_group(
+            &(struct dr_item){.value = item[i].value, .value_len = item[i].value_len}, true, &key);
+        const json_int_t seen =
+            json_integer_value(json_object_getn(counts, dr_str_text(&key), key.len));
+        if (json_object_setn_new_nocheck(counts, dr_str_text(&key), key.len,
+                                         json_integer(seen + 1)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    dr_str_fini(&key);
+    if (rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* The batch has the owners of frame `n`. If somebody else has erased some, their attached items may
+ * never have reached the archive. An owner that drover surely erased comes back as it was. */
+static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64_t upto,
+                                     struct dr_err *err)
+{
+    const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
+    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    const struct dr_batch *b = run->env->batch;
+    if (ops == NULL || frame.deleted + frame.stayed == frame.count || b->schema == NULL ||
+        strncmp(b->schema, DR_STEP_OWNERS, strlen(DR_STEP_OWNERS)) != 0) {
+        return DR_OK;
+    }
+    json_t *counts = json_object();
+    struct dr_str key = {0};
+    enum dr_code rc = DR_OK;
+    for (uint64_t later = n + 1; rc == DR_OK && later < upto; later++) {
+        rc = count_attached(run, later, counts, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        const struct dr_item *owner = &b->item[i];
+        dr_step_read_group(owner, false, &key);
+        if (json_number_value(json_object_getn(counts, dr_str_text(&key), key.len)) <
+            ops->count_attached(owner->value, owner->value_len)) {
+            rc = spoil(run, owner, false, DR_FATE_CONFLICT, err);
+        }
+    }
+    dr_str_fini(&key);
+    json_decref(counts);
+    return rc;
+}
+
+enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    const char *schema_end = strchr(run->spec.range.collection, '.');
+    if (schema_end == NULL || (run->spoiled != NULL && n >= run->spoiled_from) ||
+        undo->restore.mode == DR_RESTORE_COMPARE ||
+        (dr_step_is_partial(run) &&
+         dr_choice_frame(undo->choice, run->lease->step_id, n) == NULL) ||
+        dr_document_attached_name(schema_end + 1, run->env->batch->arena) == NULL) {
+        return DR_OK;
+    }
+    json_decref(run->spoiled);
+    run->spoiled = json_object();
+    bool is_attached = true;
+    uint64_t upto = n + 1;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && is_attached && upto < dr_archive_frame_count(run->reader)) {
+        rc = load_member(run, upto, &is_attached, err);
+        upto += is_attached;
+    }
+    run->spoiled_from = upto;
+    for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
+        rc = load_member(run, --run->spoiled_from, &is_attached, err);
+        if (rc == DR_OK && (is_attached || run->spoiled_from + 1 < upto)) {
+            rc = try_frame(run, run->spoiled_from, is_attached, err);
+        }
+    }
+    return rc == DR_OK && !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : rc;
+}
