@@ -122,7 +122,7 @@ class Judge:
             wanted = self.plain.ask(statement.removeprefix("fails: "))
             if isinstance(got, SqlError) and isinstance(wanted, SqlError):
                 if got.code != wanted.code:
-                    return "refused", f"{got} in place of {wanted}"
+                    return "refused", f"{got}, wanted {wanted}"
             elif got != wanted:
                 return "different", difference(got, wanted)
         return "equal", ""
@@ -139,7 +139,7 @@ class Judge:
             if rows != self.rows:
                 side.restore()
         if got != wanted and verdict != "different":
-            return "different", f"the table has {difference(got, wanted)} {why}"
+            return "different", f"stored: {difference(got, wanted)} {why}"
         return verdict, why
 
     def restart(self):
@@ -170,8 +170,8 @@ class Judge:
 def difference(got, wanted):
     if isinstance(got, list) and isinstance(wanted, list):
         extra, missing = ([row for row in one if row not in other][:1] for one, other in ((got, wanted), (wanted, got)))
-        return f"{len(got)} rows with {extra} in place of {len(wanted)} with {missing}"
-    return f"{got} in place of {wanted}"
+        return f"{len(got)} rows with {extra}, wanted {len(wanted)} with {missing}"
+    return f"{got}, wanted {wanted}"
 
 
 def judge_site(site, name, words, seeds):
