@@ -319,7 +319,9 @@ def a_file_is_restored_and_in_conflict_as_a_whole(site):
         left = read_files(site)
         site.drover.run("restore", str(n), "--key", "9", "--yes")
         same(read_files(site), {**left, 9: 3})
-        site.drover.run("restore", str(n), "--table", "fs.files", "--into", "old.files", "--yes")
+        into = "restore", str(n), "--table", "fs.files", "--into", "old.files"
+        same(site.drover.json(*into, "--dry-run")["preview"]["differences"], [])
+        site.drover.run(*into, "--yes")
         same(len(read_files(site, "old")), 20 - len(left))
         site.fill("fs.chunks", [{"files_id": id, "n": 0, "data": Bin(0, b"new")} for id in (10, 12)])
         newer = [{"_id": id, "length": length, "chunkSize": 1} for id, length in ((10, 1), (11, 0), (12, 1))]

@@ -204,11 +204,15 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
     return rc == DR_OK ? dr_batch_create(&p->env.batch, err) : rc;
 }
 
-static void forget_missing_tables(json_t *differences)
+/* A store takes a copy that is not there yet for a former name of the original. */
+static void forget_missing_tables(json_t *differences, bool is_copy)
 {
     for (size_t i = json_array_size(differences); i-- > 0;) {
-        const json_t *kind = json_object_get(json_array_get(differences, i), "kind");
-        if (strcmp(json_string_value(kind), dr_difference_name(DR_TABLE_MISSING)) == 0) {
+        const json_t *d = json_array_get(differences, i);
+        const char *kind = json_string_value(json_object_get(d, "kind"));
+        if (strcmp(kind, dr_difference_name(DR_TABLE_MISSING)) == 0 ||
+            (is_copy && strcmp(kind, dr_difference_name(DR_TABLE_RENAMED)) == 0 &&
+             !json_is_true(json_object_get(d, "settled")))) {
             (void)json_array_remove(differences, i);
         }
     }
@@ -219,7 +223,8 @@ static json_t *result_of(const struct preview *p)
     const struct dr_progress_mark *m = &p->sum;
     const uint64_t missing = p->undo.written < m->undone ? p->undo.written : m->undone;
     if (p->undo.creates_tables) {
-        forget_missing_tables(p->undo.restore.differences);
+        forget_missing_tables(p->undo.restore.differences,
+                              p->undo.choice != NULL && p->undo.choice->aim.is_copy);
     }
     return json_pack("{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O}",
                      "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
