@@ -20,7 +20,7 @@ TABLES = ("t", "r")
 SHARDS = 4
 LONG_ROUNDS = 5
 MANUAL = (pathlib.Path(__file__).parents[2] / "docs/table-fronts.md").read_text()
-TUNED = ["--spider-direct-order-limit=0", *("--%s=%s" % line for line in re.findall(r"(?m)^(\w+) = (\S+)$", MANUAL))]
+TUNED = ["--%s=%s" % line for line in re.findall(r"(?m)^(\w+) = (\S+)$", MANUAL)]
 
 
 def read_rules(engine):

@@ -140,6 +140,9 @@ def other_collations_are_refused(f):
 
 def a_migration_is_noticed(f):
     f.create("users", SERIAL[f.kind], says="warning*--accept snapshots")
+    if f.kind == "mariadb":
+        f.must("health", says="spider_direct_order_limit")
+        f.ask("SET GLOBAL spider_direct_order_limit = 0")
     migration = "ALTER TABLE users ADD age INT"
     if f.kind == "postgres":
         must("table exec users --do 'ALTER TABLE {shard} ADD age INT'" in str(fails(f.ask, migration)), "no advice")

@@ -34,4 +34,7 @@ UNION ALL SELECT 'outdated it lacks the triggers of this version, so statements 
     FROM t WHERE 2 > (SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE()
                       AND EVENT_OBJECT_TABLE = '{shard}' AND LEFT(TRIGGER_NAME, 15) IN ('drover_deletes_', 'drover_updates_'))
 /*M! UNION ALL SELECT CONCAT('settings aggregates give wrong results: add ', GROUP_CONCAT(line SEPARATOR ', '),
-                        ' to the configuration of the front, and restart it') FROM t, ({settings}) s WHERE NOT is_set */
+                        ' to the configuration of the front, and restart it') FROM t, ({settings}) s WHERE NOT is_set
+UNION ALL SELECT CONCAT('settings a LIMIT can miss rows: add spider_direct_order_limit = 0 to the configuration of the front, ',
+                        'or a high number to keep such queries fast (docs/table-fronts.md)')
+    FROM t, information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = 'SPIDER_DIRECT_ORDER_LIMIT' AND GLOBAL_VALUE_ORIGIN = 'COMPILE-TIME' */

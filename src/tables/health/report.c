@@ -117,13 +117,11 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
         tell(h->fronts, table, node,
              json_sprintf("%s: run drover table node up %s", outdated, node));
     }
-    json_t *settings = json_array_get(json_object_get(front, "settings"), 0);
-    if (settings != NULL) {
-        tell(h->fronts, table, node, json_copy(settings));
-    }
-    const json_t *flaws = json_object_get(front, "flaws");
-    for (size_t i = 0; i < json_array_size(flaws); i++) {
-        tell(h->fronts, table, node, json_copy(json_array_get(flaws, i)));
+    const json_t *lists[] = {json_object_get(front, "settings"), json_object_get(front, "flaws")};
+    for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
+        for (size_t i = 0; i < json_array_size(lists[k]); i++) {
+            tell(h->fronts, table, node, json_copy(json_array_get(lists[k], i)));
+        }
     }
 }
 
