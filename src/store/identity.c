@@ -8,6 +8,7 @@
 #include "base/url.h"
 
 enum { RUN, INSTALLATION, HOST, SERVER_ID, STARTED, MAY_BE_STANDBY, FACT_COUNT };
+enum { WAL_STARTED = 1, WAL_NOW, WAL_WRITABLE_SINCE, WAL_TIMELINE, WAL_POSITION };
 enum { CLOCK_DOUBT_S = 600 };
 
 bool dr_identity_shares_word(const char *a, const char *b)
@@ -23,9 +24,9 @@ bool dr_identity_shares_word(const char *a, const char *b)
     return false;
 }
 
-static bool read_server(const char *words, uint64_t fact_out[FACT_COUNT])
+static bool read_facts(const char *words, const char *prefix, uint64_t fact_out[FACT_COUNT])
 {
-    const char *at = strstr(words, " " DR_IDENTITY_SERVER);
+    const char *at = strstr(words, prefix);
     for (size_t i = 0; at != NULL && i < FACT_COUNT; i++) {
         at = strchr(at + 1, ':');
         fact_out[i] = at != NULL ? strtoull(at + 1, NULL, 16) : 0;
@@ -43,17 +44,56 @@ static bool is_other_server(const uint64_t *planned, dr_wall_ms planned_at, cons
     return (found[INSTALLATION] != planned[INSTALLATION] || is_older) && !may_be_standby;
 }
 
+/* After a restart or a failover, the server has become writable since the plan, and its log goes on
+ * from there. Only a promoted standby, which begins a timeline, may have lost the end of it. */
+static bool is_copy(const uint64_t *planned, const uint64_t *found)
+{
+    if (found[WAL_STARTED] == planned[WAL_STARTED]) {
+        return false;
+    }
+    if (found[WAL_TIMELINE] == planned[WAL_TIMELINE]) {
+        return found[WAL_STARTED] < planned[WAL_NOW] || found[WAL_POSITION] < planned[WAL_POSITION];
+    }
+    return found[WAL_TIMELINE] < planned[WAL_TIMELINE] ||
+           found[WAL_WRITABLE_SINCE] < planned[WAL_NOW];
+}
+
 /* An SQLite file is known by its path, since a backup that is copied there gets a new inode. */
 bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char *found)
 {
     static const char *const lasting[] = {
         "postgresql:", "redis:", "qdrant:", "mongodb-set:", "mongodb-cluster:", "mongodb-server:"};
     uint64_t before[FACT_COUNT], now[FACT_COUNT];
-    bool is_other = read_server(planned, before) && read_server(found, now) &&
+    if (read_facts(planned, " " DR_IDENTITY_WAL, before) &&
+        read_facts(found, " " DR_IDENTITY_WAL, now) && is_copy(before, now)) {
+        return true;
+    }
+    bool is_other = read_facts(planned, " " DR_IDENTITY_SERVER, before) &&
+                    read_facts(found, " " DR_IDENTITY_SERVER, now) &&
                     is_other_server(before, planned_at, now);
     for (size_t i = 0; i < sizeof lasting / sizeof lasting[0]; i++) {
         is_other =
             is_other || (strstr(planned, lasting[i]) != NULL && strstr(found, lasting[i]) != NULL);
     }
     return is_other && !dr_identity_shares_word(planned, found);
+}
+
+bool dr_identity_is_same(const char *planned, dr_wall_ms planned_at, const char *found)
+{
+    return dr_identity_shares_word(planned, found) &&
+           !dr_identity_is_other(planned, planned_at, found);
+}
+
+void dr_identity_drop_changing(char *text)
+{
+    static const char start[] = " " DR_IDENTITY_WAL;
+    char *to = strstr(text, start);
+    for (const char *from = to; from != NULL;) {
+        from += strlen(start);
+        from += strspn(from, "0123456789abcdefABCDEF:");
+        const char *next = strstr(from, start);
+        const size_t bytes = next != NULL ? (size_t)(next - from) : strlen(from) + 1;
+        to = (char *)memmove(to, from, bytes) + bytes;
+        from = next;
+    }
 }

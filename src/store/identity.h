@@ -10,16 +10,24 @@
  * "server:RUN:INSTALLATION:HOST:SERVER_ID:STARTED:MAY_BE_STANDBY", in hexadecimal numbers. RUN
  * keeps other databases from having that word. */
 #define DR_IDENTITY_SERVER "server:"
+/* A copy of PostgreSQL's files has the id of its source, so one word says where in its history the
+ * server is: "wal:DATABASE:STARTED:NOW:WRITABLE_SINCE:TIMELINE:POSITION", with microseconds of its
+ * own clock. It differs on every call. */
+#define DR_IDENTITY_WAL "wal:"
 
 /* Whether two lists of words, separated by spaces, have one in common. Pure. */
 bool dr_identity_shares_word(const char *a, const char *b);
 /* Whether the words show another database than that of the plan, which was made at `planned_at`.
  * False where a restart, a failover or another login could explain the difference. Pure. */
 bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char *found);
+/* Whether they show that it is the same one. Pure. */
+bool dr_identity_is_same(const char *planned, dr_wall_ms planned_at, const char *found);
+/* Removes the words that differ on every call from any text, such as JSON. Pure. */
+void dr_identity_drop_changing(char *text);
 
 /* As dr_store_identify, on a connection to an SQL server outside a transaction. Fills a zeroed
- * *out. *is_reduced remembers that the login may not ask for everything. Blocks. */
-DR_MUST enum dr_code dr_identity_read_sql(struct dr_sqldb *db, bool *is_reduced,
+ * *out. *refusals starts at 0, and remembers how much the login may not ask for. Blocks. */
+DR_MUST enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
                                           struct dr_store_identity *out, struct dr_err *err);
 
 #endif

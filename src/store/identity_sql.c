@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <text/store/identity_postgres.sql.h>
+
 #include "base/hash.h"
 #include "store/identity.h"
 
-enum { UUID_BYTES = 36, WORD_BYTES = 96 };
+enum { UUID_BYTES = 36, WORD_BYTES = 128 };
 
 /* The columns of each statement. */
 enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT };
@@ -48,16 +50,21 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT 
 
 struct engine {
     const char *name;
-    const char *sql;
-    const char *reduced_sql; /* where a part of `sql` is forbidden */
+    const char *facts;  /* the prefix of their word */
+    const char *sql[4]; /* each leaves out a part that a login may be refused; then NULL */
 };
 static const struct engine postgres = {
-    "postgresql", POSTGRES("(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"),
-    POSTGRES("NULL::text")};
-static const struct engine mysql = {"mysql", MYSQL(STARTED("performance_schema.global_status")),
-                                    MYSQL("UUID_SHORT() >> 24")};
-static const struct engine mariadb = {"mariadb",
-                                      MARIADB(STARTED("information_schema.GLOBAL_STATUS")), NULL};
+    "postgresql",
+    DR_IDENTITY_WAL,
+    {identity_postgres_sql,
+     POSTGRES("(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"),
+     POSTGRES("NULL::text")}};
+static const struct engine mysql = {
+    "mysql",
+    DR_IDENTITY_SERVER,
+    {MYSQL(STARTED("performance_schema.global_status")), MYSQL("UUID_SHORT() >> 24")}};
+static const struct engine mariadb = {
+    "mariadb", DR_IDENTITY_SERVER, {MARIADB(STARTED("information_schema.GLOBAL_STATUS"))}};
 
 struct reading {
     const struct engine *engine;
@@ -110,7 +117,7 @@ static void add_server_word(const struct reading *r, const struct dr_value *v)
     char *words = r->out->database;
     const size_t used = strlen(words);
     if (v[SERVER_FACTS].len > 0 && used + WORD_BYTES < sizeof r->out->database) {
-        (void)snprintf(words + used, WORD_BYTES, " " DR_IDENTITY_SERVER "%" PRIx64 ":%.*s",
+        (void)snprintf(words + used, WORD_BYTES, " %s%" PRIx64 ":%.*s", r->engine->facts,
                        dr_fnv1a(DR_FNV_START, words, strcspn(words, " ")), (int)v[SERVER_FACTS].len,
                        (const char *)v[SERVER_FACTS].data);
     }
@@ -134,7 +141,7 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
     return DR_OK;
 }
 
-enum dr_code dr_identity_read_sql(struct dr_sqldb *db, bool *is_reduced,
+enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
                                   struct dr_store_identity *out, struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
@@ -142,19 +149,16 @@ enum dr_code dr_identity_read_sql(struct dr_sqldb *db, bool *is_reduced,
                                   : info->is_mysql                 ? &mysql
                                                                    : &mariadb,
                         .out = out};
-    enum dr_code rc = DR_OK;
-    if (!*is_reduced) {
-        rc = dr_sqldb_query(db, r.engine->sql, NULL, 0, take_identity, &r, err);
-        *is_reduced =
+    for (; r.engine->sql[*refusals] != NULL; ++*refusals) {
+        const enum dr_code rc =
+            dr_sqldb_query(db, r.engine->sql[*refusals], NULL, 0, take_identity, &r, err);
+        const bool is_refused =
             rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED || rc == DR_INPUT;
         /* A login that fails on a new connection is also DR_DENIED. */
-        *is_reduced = *is_reduced && dr_sqldb_is_alive(db);
+        if (!is_refused || !dr_sqldb_is_alive(db)) {
+            return rc;
+        }
+        dr_err_clear(err);
     }
-    if (!*is_reduced) {
-        return rc;
-    }
-    dr_err_clear(err);
-    return r.engine->reduced_sql == NULL
-               ? DR_OK
-               : dr_sqldb_query(db, r.engine->reduced_sql, NULL, 0, take_identity, &r, err);
+    return DR_OK;
 }

@@ -271,7 +271,8 @@ enum { DR_STORE_IDENTITY_BYTES = 2048 };
 /* Which database this is. Each field holds words separated by spaces, and is "" if unknown. */
 struct dr_store_identity {
     /* Two URLs lead to the same database if they share a word. Some word should outlast a restart,
-     * a failover and a new address, and no other database may ever have one of them. */
+     * a failover and a new address, and no other database may ever have one of them. A copy of a
+     * server's files is the exception; see identity.h. */
     char database[DR_STORE_IDENTITY_BYTES];
     /* Changes whenever the node may have lost acknowledged writes: restart, failover, restore. */
     char history[DR_STORE_IDENTITY_BYTES];

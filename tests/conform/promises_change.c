@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "conform/conform.h"
+#include "store/identity.h"
 
 enum { ALLOCATIONS_MAX = 20000 };
 
@@ -459,7 +460,8 @@ static void identity_is_the_same_after_writes_and_for_another_handle(void **stat
     assert_ok(c, dr_store_identify(other, range.node, &after, &c->err));
     dr_store_close(other);
     assert_string_equal(before.history, after.history);
-    assert_string_equal(before.database, after.database);
+    assert_true(strcmp(before.database, after.database) == 0 ||
+                dr_identity_is_same(before.database, 0, after.database));
 }
 
 static void restore_without_values_is_refused(void **state)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Rows come back exactly as they were: every type, identities, computed columns, odd bytes. */
 #include "sql/sql_store_help.h"
+#include "store/identity.h"
 
 /* Everything of a table as one text, as the server itself writes it. */
 struct dump {
@@ -362,15 +363,15 @@ static void identity_tells_databases_apart_and_history_shows_a_restart(void **st
     struct dr_store_identity first = identify(s, s->server.admin_url, "drover");
     make_numbers(s, "written", 10);
     struct dr_store_identity now = identify(s, s->server.url, "drover");
-    assert_string_equal(first.database, now.database);
+    assert_true(dr_identity_is_same(first.database, 0, now.database));
     assert_string_equal(first.history, now.history);
     now = identify(s, s->server.admin_url, "other");
-    assert_null(strstr(first.database, now.database));
+    assert_false(dr_identity_shares_word(first.database, now.database));
     sql_tell(&s->server, "crash");
     sql_tell(&s->server, "again");
     now = identify(s, s->server.url, "drover");
     assert_string_not_equal(first.history, now.history);
-    assert_true(!s->is_pg || strcmp(first.database, now.database) == 0);
+    assert_true(!s->is_pg || dr_identity_is_same(first.database, 0, now.database));
 }
 
 int main(void)

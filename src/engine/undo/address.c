@@ -29,8 +29,8 @@ enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_a
     return rc;
 }
 
-static enum dr_code compare(const struct dr_address_plan *plan,
-                            const struct dr_store_identity *found, struct dr_err *err)
+enum dr_code dr_address_compare(const struct dr_address_plan *plan,
+                                const struct dr_store_identity *found, struct dr_err *err)
 {
     if (!dr_identity_is_other(plan->identity.database, plan->at, found->database)) {
         return DR_OK;
@@ -50,14 +50,14 @@ enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_st
     const enum dr_code rc = store == NULL || plan->identity.database[0] == '\0'
                                 ? DR_OK
                                 : dr_store_identify(store, NULL, &found, err);
-    return rc == DR_OK ? compare(plan, &found, err) : rc;
+    return rc == DR_OK ? dr_address_compare(plan, &found, err) : rc;
 }
 
 enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db, struct dr_err *err)
 {
     struct dr_store_identity found = {0};
-    const enum dr_code rc = dr_identity_read_sql(db, &(bool){false}, &found, err);
-    return rc == DR_OK ? compare(plan, &found, err) : rc;
+    const enum dr_code rc = dr_identity_read_sql(db, &(unsigned){0}, &found, err);
+    return rc == DR_OK ? dr_address_compare(plan, &found, err) : rc;
 }
 
 enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
@@ -86,9 +86,10 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
 }
 
 /* Legal holds and erasures may still know the operation by its earlier words. */
-static void join_words(const char *found, const char *planned, char out[DR_STORE_IDENTITY_BYTES])
+static void join_words(const char *found, const char *planned, dr_wall_ms planned_at,
+                       char out[DR_STORE_IDENTITY_BYTES])
 {
-    const bool is_new = found[0] != '\0' && !dr_identity_shares_word(planned, found);
+    const bool is_new = found[0] != '\0' && !dr_identity_is_same(planned, planned_at, found);
     if (snprintf(out, DR_STORE_IDENTITY_BYTES, "%s%s%s", is_new ? found : "", is_new ? " " : "",
                  planned) >= DR_STORE_IDENTITY_BYTES) {
         dr_copy_text(out, DR_STORE_IDENTITY_BYTES, found);
@@ -117,11 +118,11 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
         rc = dr_store_identify(store, NULL, &found, err);
     }
     dr_store_close(store);
-    join_words(is_trusted ? found.database : "", planned->database, words_out);
+    join_words(is_trusted ? found.database : "", planned->database, op->created_at, words_out);
     if (rc != DR_OK || is_trusted ||
         (dr_url_is_same_place(op->store_url, url) &&
          !dr_identity_is_other(planned->database, op->created_at, found.database)) ||
-        dr_identity_shares_word(planned->database, found.database)) {
+        dr_identity_is_same(planned->database, op->created_at, found.database)) {
         return rc;
     }
     return dr_fail(err, DR_REFUSED,

@@ -15,7 +15,10 @@ struct dr_address_plan {
 };
 DR_MUST enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id,
                                           struct dr_address_plan *out, struct dr_err *err);
-/* DR_REFUSED if the store, which may be NULL, shows that it is another database. */
+/* DR_REFUSED if the words show another database. Pure. */
+DR_MUST enum dr_code dr_address_compare(const struct dr_address_plan *plan,
+                                        const struct dr_store_identity *found, struct dr_err *err);
+/* The same for a store, which may be NULL. */
 DR_MUST enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_store *store,
                                         struct dr_err *err);
 /* The same as a check for dr_sqldb_set_gate. */

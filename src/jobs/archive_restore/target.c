@@ -60,7 +60,8 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
         rc = dr_store_identify(t->store, NULL, &found, err);
     }
     const char *planned = facts.store.database;
-    if (rc != DR_OK || job->is_same_database || dr_identity_shares_word(planned, found.database)) {
+    if (rc != DR_OK || job->is_same_database ||
+        dr_identity_is_same(planned, s->source.created_at, found.database)) {
         return rc;
     }
     t->is_other = job->has_url && !dr_url_is_same_place(s->source.store_url, r->store_url);

@@ -143,9 +143,9 @@ struct sql_store {
     uint32_t takes_skipped; /* batches until sql_store_take tries again */
     struct sql_store_table *table[SQL_STORE_TABLES_MAX];
     uint32_t table_next;
-    char *last_table;         /* schema.name that was changed last: its autovacuum is a brake */
-    uint32_t blind;           /* enum sql_store_brake bits that the server does not let us read */
-    bool is_identity_reduced; /* a part of the statement in identity.c is forbidden */
+    char *last_table;           /* schema.name that was changed last: its autovacuum is a brake */
+    uint32_t blind;             /* enum sql_store_brake bits that the server does not let us read */
+    unsigned identity_refusals; /* for dr_identity_read_sql */
     struct sql_store_pace pace;
     struct dr_legal_holds *holds;  /* NULL until there are any */
     struct dr_key_list keys;       /* of a listed walk */

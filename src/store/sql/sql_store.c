@@ -151,7 +151,7 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 {
     struct sql_store *s = impl;
     const enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
-    return rc == DR_OK ? dr_identity_read_sql(s->db, &s->is_identity_reduced, out, err) : rc;
+    return rc == DR_OK ? dr_identity_read_sql(s->db, &s->identity_refusals, out, err) : rc;
 }
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
