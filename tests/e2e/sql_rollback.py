@@ -5,15 +5,14 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import shutil
 import sqlite3
 import subprocess
 import sys
 
-from sql_site import BLOCKED, DROVER, KILLED, REFUSED, SUPPORT, Site, open_site, running, until
+from sql_site import BLOCKED, DROVER, KILLED, REFUSED, Site, open_site, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
-from tcp_proxy import TcpProxy
+import other_database  # noqa: F401 (it registers its cases)
 
 
 def password_words(db):
@@ -42,10 +41,6 @@ def listed(db):
     """The key and the cause of each row that is not back."""
     lines = pathlib.Path(db.data, "archive/op-1/conflicts.jsonl").read_text().splitlines()
     return sorted((*entry["key"].values(), entry["cause"]) for entry in map(json.loads, filter(None, lines)))
-
-
-def tell(db, verb):
-    subprocess.run([SUPPORT / "sql_server.sh", verb, db.folder], check=True, stdout=subprocess.DEVNULL)
 
 
 # ---- the plan ----
@@ -385,10 +380,10 @@ def a_failover_during_the_rollback_loses_no_row(db):
             application.query("INSERT INTO events VALUES (1, '')")
             with running(DROVER, "--data", primary.data, "rollback", "1", "--yes") as rollback:
                 until(lambda: len(primary.rows("events")) > 1500)
-                tell(primary, "crash")
+                primary.tell("crash")
                 shutil.rmtree(data)
                 standby.rename(data)
-                tell(primary, "again")
+                primary.tell("again")
                 primary.admin("SELECT pg_promote();")
                 assert rollback.wait(300) == 0
         assert (primary.rows("events"), primary.items()["undone"]) == (whole, 1200)
@@ -415,61 +410,6 @@ def a_new_password_or_address_is_taken_and_another_database_is_not(db):
     db.admin(f"ALTER USER mover {password_words(db)} 'third';")
     os.environ["SHOP_PASSWORD"] = "third"
     assert roll_back(db) == (10, 0, 0)
-
-
-@case("postgres", "mariadb", long=SERVERS)
-def another_server_at_the_same_address_is_left_alone(db):
-    if db.kind == "postgres":  # a copy of the same files would pass as a standby
-        os.environ.pop("SQL_SERVER_TEMPLATES", None)
-    with contextlib.closing(Site(db.kind, db.folder + "3")) as other, contextlib.closing(TcpProxy(db.port)) as tunnel:
-        url = db.url.replace(f":{db.port}/", f":{tunnel.port}/")
-        for site in (db, other):
-            site.fill("tunnelled", "id int PRIMARY KEY, port int", f"n, {site.port}", 300)
-        whole, untouched = db.rows("tunnelled"), other.rows("tunnelled")
-        for options, fault in (((), "erase.after"), (("--with-children",), "family.committed")):
-            tunnel.target = ("127.0.0.1", db.port)
-            db.purge("tunnelled", "id <= 200", *options, url=url, batch=20, fault=f"{fault}=kill", code=KILLED)
-            tunnel.target = ("127.0.0.1", other.port)
-            db.drover("run", "1", code=BLOCKED)
-            db.drover("rollback", "1", "--dry-run", code=REFUSED)
-            db.drover("rollback", "1", "--yes", "--url", url, code=REFUSED)
-            db.drover("rollback", "1", "--yes", code=BLOCKED)
-            tunnel.target = ("127.0.0.1", db.port)
-            db.drover("rollback", "1", "--yes")
-            assert (db.rows("tunnelled"), other.rows("tunnelled")) == (whole, untouched)
-
-        # The server closes an idle connection, and the next one leads elsewhere.
-        with running(DROVER, "--data", db.data, *db.job("tunnelled", "id <= 290", url), "--rate", "10",
-                     "--batch-max", "2") as purge:
-            until(lambda: len(db.rows("tunnelled")) < 300)
-            tunnel.target = ("127.0.0.1", other.port)
-            db.admin("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'drover';"
-                     if db.kind == "postgres" else
-                     db.admin("SELECT CONCAT('KILL ', id, ';') FROM information_schema.processlist"
-                              " WHERE user = 'drover' AND command = 'Sleep';") if db.kind == "mysql" else
-                     "KILL USER drover;")
-            assert purge.wait(300) == BLOCKED
-        assert other.rows("tunnelled") == untouched
-
-        other.sql("DELETE FROM tunnelled;")
-        db.drover("rollback", "1", "--yes", "--url", url, "--same-database")
-        assert set(other.rows("tunnelled") + db.rows("tunnelled")) == set(whole)
-
-        # The other server stands for an upgraded one, which has the temporary index too.
-        tunnel.target = ("127.0.0.1", db.port)
-        db.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
-        other.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
-        db.drover("purge", "--store", url, "--database", "public" if db.kind == "postgres" else url.split("/")[-1],
-                  "--collection", "upgraded", "--filter", '{"due": {"lt": 9}}', "--temp-index", "--yes",
-                  fault="erase.after=kill", code=KILLED)
-        tunnel.target = ("127.0.0.1", other.port)
-        db.drover("stop", "2")
-        db.drover("work")
-        index = re.search(r'"index":"(\w+)"', db.drover("cleanup", "--dry-run"))[1]
-        other.sql(f"CREATE INDEX {index} ON upgraded (due);")
-        db.drover("cleanup", code=REFUSED)
-        db.drover("cleanup", "--same-database", "2")
-        other.sql(f"CREATE INDEX {index} ON upgraded (due);")
 
 
 @case("postgres", "pgbouncer-transaction")

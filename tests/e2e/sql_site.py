@@ -49,6 +49,9 @@ class Site(Database):
         return subprocess.run([*self.shell, user], input=text, env=self.env, stdout=subprocess.PIPE, text=True,
                               check=True).stdout
 
+    def tell(self, verb):
+        subprocess.run([SUPPORT / "sql_server.sh", verb, self.folder], check=True, stdout=subprocess.DEVNULL)
+
     def fill(self, table, columns, values, rows=600):
         self.sql(f"CREATE TABLE {table} ({columns}); INSERT INTO {table} WITH RECURSIVE s(n) AS"
                  f" (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {rows}) SELECT {values} FROM s;")

@@ -55,6 +55,7 @@
 
 #include "engine/queue/erasures.h"
 
+struct dr_address_plan;
 struct dr_expiry;
 struct dr_rows;
 
@@ -79,6 +80,10 @@ DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *eras
 DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
+/* The database that the erasure's plan found at `url`. Its identity is empty if that is not known,
+ * or if the operation is not an erasure. */
+DR_MUST enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,
+                                          struct dr_address_plan *out, struct dr_err *err);
 /* Whether the record with that id compares the same columns as each of `places`. */
 DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
                                            bool *has_out, struct dr_err *err);

@@ -5,6 +5,7 @@
 
 #include "base/json_build.h"
 #include "base/secret.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/undo/address.h"
@@ -298,6 +299,9 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
         return dr_fail_nomem(err);
     }
     enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &m->stored, err);
+    if (rc == DR_OK) {
+        dr_identity_drop_changing(m->stored.places); /* or no two records would merge */
+    }
     m->stored.record = *e;
     if (rc == DR_OK) {
         rc = unpack_hashes(m, err);
@@ -415,22 +419,53 @@ static bool has_place(const json_t *places, const json_t *wanted, json_t *match)
     return has;
 }
 
+static enum dr_code read_places(struct dr_queue *q, int64_t id, json_t **out, struct dr_err *err)
+{
+    struct dr_erasure_draft d = {0};
+    enum dr_code rc = dr_queue_erasure_hashes(q, id, &d, err);
+    if (rc == DR_OK) {
+        rc = parse_stored(d.places, out, err);
+    }
+    dr_erasure_draft_fini(&d);
+    return rc;
+}
+
+enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,
+                                  struct dr_address_plan *out, struct dr_err *err)
+{
+    struct dr_erasure e;
+    struct dr_op op = {0};
+    json_t *places = NULL;
+    enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    } else if (rc == DR_OK && (rc = dr_queue_op(q, op_id, &op, err)) == DR_OK) {
+        rc = read_places(q, e.id, &places, err);
+    }
+    *out = (struct dr_address_plan){.op_id = op_id, .at = op.created_at};
+    for (size_t i = 0; out->identity.database[0] == '\0' && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        const char *id = json_string_value(json_object_get(place, "database_id"));
+        if (id != NULL && is_nearby(place, &(struct erasure_origin){.url = url})) {
+            dr_copy_text(out->identity.database, sizeof out->identity.database, id);
+        }
+    }
+    json_decref(places);
+    return rc;
+}
+
 enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
                                    bool *has_out, struct dr_err *err)
 {
-    struct dr_erasure_draft d = {0};
     json_t *own = NULL;
-    enum dr_code rc = dr_queue_erasure_hashes(q, id, &d, err);
-    if (rc == DR_OK) {
-        rc = parse_stored(d.places, &own, err);
-    }
+    const enum dr_code rc = read_places(q, id, &own, err);
     *has_out = true;
     for (size_t i = 0; *has_out && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
         *has_out = has_place(own, place, json_object_get(place, "match"));
     }
     json_decref(own);
-    dr_erasure_draft_fini(&d);
     return rc;
 }
 

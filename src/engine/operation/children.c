@@ -10,10 +10,12 @@
 #include "base/json_scan.h"
 #include "engine/custody/custody.h"
 #include "engine/custody/secrecy.h"
+#include "engine/erasure/erasure.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/children.h"
 #include "engine/step/step.h"
+#include "engine/undo/address.h"
 #include "store/connection/sqldb_catalog.h"
 
 #define JOB_KEY "child"
@@ -201,6 +203,16 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
     return wait_for(c, &child, err);
 }
 
+/* The job names items that its parent has found, and another database may have the same ids. */
+static enum dr_code confirm_store(const struct call *c, const json_t *job,
+                                  const struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_address_plan plan;
+    const enum dr_code rc = dr_erasure_read_plan(
+        c->queue, c->lease->op_id, json_string_value(json_object_get(job, "store")), &plan, err);
+    return rc == DR_OK ? dr_address_compare(&plan, &p->identity, err) : rc;
+}
+
 /* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
 static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
                                 json_t **summary_out, struct dr_err *err)
@@ -210,6 +222,9 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
     enum dr_code rc = read_tuning(c, &tuning, err);
     if (rc == DR_OK) {
         rc = prepare(c->context, job, tuning, purpose, &p, err);
+    }
+    if (rc == DR_OK) {
+        rc = confirm_store(c, job, &p, err);
     }
     if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
         rc = summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);

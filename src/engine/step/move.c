@@ -223,8 +223,11 @@ static enum dr_code take_stayers(struct dr_step_run *run, uint64_t erased, struc
 enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
 {
     struct copying c = {.run = run, .frame = dr_archive_frames(run->writer)};
-    enum dr_code rc =
-        dr_dest_prepare(run->move->dest, run->lease->store_url, run->env->batch->schema, err);
+    /* Once rows have gone there, the address must still lead to the same destination. */
+    enum dr_code rc = c.frame > 0 ? dr_dest_recognise(run->move->dest, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_dest_prepare(run->move->dest, run->lease->store_url, run->env->batch->schema, err);
+    }
     if (rc == DR_OK) {
         rc = begin_part(run->move, run->env->batch, err);
     }

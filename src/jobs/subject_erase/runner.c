@@ -13,6 +13,7 @@
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
 #include "engine/step/step.h"
+#include "engine/undo/address.h"
 #include "jobs/subject_erase/kind_private.h"
 
 enum { BLOCK_BYTES = 1024, NAME_BYTES = 96, WHEN_BYTES = 40 };
@@ -87,12 +88,30 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
     return rc;
 }
 
+/* Finding nothing in another database proves nothing. */
+static enum dr_code confirm_store(struct dr_queue *q, int64_t op_id, const char *url,
+                                  struct dr_err *err)
+{
+    struct dr_address_plan plan;
+    struct dr_store *store = NULL;
+    enum dr_code rc = dr_erasure_read_plan(q, op_id, url, &plan, err);
+    if (rc == DR_OK && (rc = dr_store_open(url, &store, err)) == DR_OK) {
+        rc = dr_address_confirm(&plan, store, err);
+    }
+    dr_store_close(store);
+    return rc;
+}
+
 static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease, json_t *command,
                                struct dr_err *err)
 {
     char name[NAME_BYTES];
     json_t *left = NULL;
-    enum dr_code rc = subject_verify(command, &left, err);
+    enum dr_code rc =
+        confirm_store(q, lease->op_id, json_string_value(json_object_get(command, "store")), err);
+    if (rc == DR_OK) {
+        rc = subject_verify(command, &left, err);
+    }
     char *text = rc == DR_OK ? dr_json_text_in_order(left) : NULL;
     if (rc == DR_OK) {
         rc = text == NULL ? dr_fail_nomem(err)

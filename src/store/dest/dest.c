@@ -222,7 +222,9 @@ static enum dr_code recognise(struct dr_dest *d, struct dr_err *err)
     return rc != DR_OK || d->is_recognised
                ? rc
                : dr_fail(err, DR_REFUSED,
-                         "the table " DEST_LEDGER " there has no record of this operation");
+                         "the table " DEST_LEDGER
+                         " there has no record of this operation; check that the address still "
+                         "leads to the same database");
 }
 
 enum dr_code dr_dest_recognise(struct dr_dest *d, struct dr_err *err)
