@@ -306,6 +306,8 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     if (rc == DR_OK) {
         rc = read_action(r, action, p);
     }
+    p->only_lists_mentions = p->root != NULL && p->mentions != NULL && p->owners == NULL &&
+                             action == NULL && p->mask == NULL;
     if (rc == DR_OK && p->mask != NULL) {
         rc = check_mask(r, p->mask);
     }

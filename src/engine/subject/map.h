@@ -94,6 +94,7 @@ struct dr_subject_place {
     const json_t *people;            /* true or false; NULL: the search decides */
     /* SQL, each a list or NULL. The first two name columns of the table's references. */
     const json_t *owners, *mentions;
+    bool only_lists_mentions; /* a child without owners or an action of its own */
     const json_t
         *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
 };

@@ -24,11 +24,19 @@ static bool leads_back(const struct subject_search *s, const struct subject_link
     return false;
 }
 
+/* A child that only lists mentions says nothing about the rows that a staying parent owns. */
+static bool speaks_for(const struct subject_site *site, const struct subject_link *l)
+{
+    return site->table == l->table &&
+           (l->parent->action == DR_SUBJECT_DELETE || !site->place->only_lists_mentions ||
+            json_object_size(site->wanted) > 0);
+}
+
 static struct subject_site *find_listed(const struct subject_search *s,
                                         const struct subject_link *l)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->root == l->parent->root) {
+        if (speaks_for(s->site[i], l) && s->site[i]->root == l->parent->root) {
             return s->site[i];
         }
     }
@@ -40,7 +48,7 @@ static struct subject_site *find_listed(const struct subject_search *s,
 static bool is_decided_elsewhere(const struct subject_search *s, const struct subject_link *l)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table == l->table && !s->site[i]->is_mention &&
+        if (speaks_for(s->site[i], l) && !s->site[i]->is_mention &&
             (s->site[i]->action != DR_SUBJECT_DELETE || l->parent->action != DR_SUBJECT_DELETE)) {
             return true;
         }
