@@ -3,10 +3,11 @@
 import json
 import shutil
 import sys
+import time
 
 from erasure_final import Shop, forum, ids, open_site, part_with
 from sql_cases import case, cases, run_cases
-from sql_site import KILLED, REFUSED
+from sql_site import KILLED, REFUSED, until
 
 cases.clear()  # those of erasure_final
 
@@ -68,6 +69,30 @@ def the_former_owner_of_an_archived_id_keeps_her_items(site):
     his = purge(shop, "users", 3)
     erase(shop, "email=dan@x")
     assert roll_back(shop, his, hers) == [2, 0]
+
+
+@case("sqlite")
+def what_was_archived_before_the_person_signed_up_is_not_theirs(site):
+    for joined, left_out in ("strftime('%Y-%m-%d %H:%M:%f')", [1, 0]), ("'2020-01-01'", [1, 1]):
+        shop = open_shop(site, ORDERS + "ALTER TABLE users ADD created_at TEXT;")
+        hers, second = shop.purge("orders", "id = 3"), int(time.time())
+        until(lambda: time.time() >= second + 1)
+        shop.db.sql(f"DELETE FROM users WHERE id = 3; INSERT INTO users VALUES (3, 'dan@x', {joined});"
+                    "INSERT INTO orders VALUES (8, 3), (9, 1);")
+        his = shop.purge("orders", "id > 7")
+        erase(shop, "email=dan@x")
+        shop.db.sql("INSERT INTO users (id) VALUES (3);")
+        assert roll_back(shop, his, hers) == left_out
+
+
+@case("sqlite")
+def a_person_whose_address_was_masked_is_not_certified_as_absent(site):
+    shop = open_shop(site)
+    shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id = 3", "--mask", "email=null",
+              "--allow-scan", "--yes")
+    for person, is_verified in ("email=cy@x", True), ("email=ann@x", False), ("id=3", True):
+        assert shop.json("status", erase(shop, person))["verdict"]["verified"] == is_verified, person
+    assert ids(shop, "orders") == [1]
 
 
 @case("sqlite")

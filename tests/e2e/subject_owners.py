@@ -157,3 +157,32 @@ def a_row_in_two_places_is_counted_once(s):
     assert "7 to delete" in s.subject("erase", "email=a@d", "--dry-run")
     s.subject("erase", "email=a@d", "--max-items", "6", "--yes", code=REFUSED)
     assert s.erase_and_undo(["email=a@d", "--max-items", "7"], {"suppers": ""})["deleted"] == 7
+
+
+@case("sqlite")
+def an_id_and_an_address_of_two_kinds_of_people_are_refused(s):
+    s.sql("""CREATE TABLE voyagers (id int PRIMARY KEY, email text); INSERT INTO voyagers VALUES (1, 'a@p'), (2, 'c@p');
+        CREATE TABLE stewards (id int PRIMARY KEY, email text); INSERT INTO stewards VALUES (1, 'b@p'), (2, 'c@p');""")
+    s.write_map("""
+      voyagers: {store: db, people: true, find: [{id: id}, {email: email}]}
+      stewards: {store: db, people: true, find: {email: email}}""")
+    s.subject("erase", "id=1", "email=b@p", "--yes", code=REFUSED)
+    assert s.find("id=1")["warnings"] == []
+    assert ["voyagers" in text and "stewards" in text for text in s.find("id=2")["warnings"]] == [True]
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def a_child_that_only_lists_mentions_shares_the_fate_of_its_owner(s):
+    s.sql("""CREATE TABLE renters (id int PRIMARY KEY); INSERT INTO renters VALUES (1), (2);
+        CREATE TABLE rentals (id int PRIMARY KEY, renter_id int, FOREIGN KEY (renter_id) REFERENCES renters (id));
+        CREATE TABLE rental_notes (id int PRIMARY KEY, rental_id int NOT NULL, clerk int, body text,
+            FOREIGN KEY (rental_id) REFERENCES rentals (id), FOREIGN KEY (clerk) REFERENCES renters (id));
+        INSERT INTO rentals VALUES (1, 1), (2, 2);
+        INSERT INTO rental_notes VALUES (1, 1, 2, 'hers'), (2, 2, 1, 'his');""")
+    notes, mask = "rental_notes: {mentions: [clerk]}", "mask: {renter_id: null}, reason: tax"
+    as_place = f"}}}}\n  rentals: {{store: db, find: {{renter_id: renters.id}}, {mask}}}"
+    for rest in as_place, f", rentals: {{{mask}}}}}}}":
+        s.write_map(f"\n  renters: {{store: db, find: {{id: id}}, children: {{{notes}{rest}")
+        report = s.subject("export", "id=1")
+        assert '"hers"' in report and '"his"' not in report
+        assert s.erase_and_undo(["id=1"], {"renters": "2", "rental_notes": "1 2"})["kept"] == 1

@@ -23,6 +23,7 @@
  *   They do not claim an item of that place with another key.
  * - again: like `shared`, the identities of people whose earlier erasure this one completes.
  * - unowned: like `shared`, ids in archived items that no live or archived person has.
+ * - former: {IDENTIFIER: {VALUE: TIME}}, until when a key was not the person's.
  * - key: the column of the primary key, if that has only one.
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
@@ -65,14 +66,24 @@ DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
 /* Adds to the records what only archives know of their people. Call it before an archive goes. It
  * reads every archive that can have such identifiers, once for each erasure. */
 DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
-/* Whether any operation has an archive that dr_erasure_recollect might read. */
-DR_MUST enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err);
+/* When the oldest archive began that dr_erasure_recollect might read; 0 if there is none. */
+DR_MUST enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out,
+                                               struct dr_err *err);
+/* What dr_erasure_recollect notices on its way. The caller owns the objects; each may be NULL. */
+struct dr_recollection {
+    json_t *leads; /* gets the values that have led to further ones, as keys */
+    /* Is {IDENTIFIER: {}}, and gets as keys the ids of other owners of the people's items, except
+     * those whose own item is in an archive. */
+    json_t *rivals;
+    /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back. */
+    json_t *live;
+    bool has_unread; /* an archive could not be read */
+};
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
- * `leads` gets the values that have led to them, as keys. `rivals` is {IDENTIFIER: {}}, and gets
- * as keys the ids of other owners of their items, except those whose own item is in an archive. */
-DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
-                                          json_t *rivals, json_t **out, bool *has_unread_out,
+ */
+DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+                                          struct dr_recollection *r, json_t **out,
                                           struct dr_err *err);
 /* Takes people off the record whose own items are back. `restored` selects those items in the
  * archive of `part`, which is a child of the erasure. Those that the operation `restore_id` has

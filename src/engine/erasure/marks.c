@@ -147,6 +147,23 @@ static bool hash_values(const json_t *identifiers, const char *key, json_t *sets
     return is_fine;
 }
 
+static json_t *hash_times(json_t *times, const char *key)
+{
+    const char *name = NULL, *value = NULL;
+    json_t *sets = json_object(), *set = NULL, *at = NULL;
+    json_object_foreach(times, name, set)
+    {
+        json_object_foreach(set, value, at)
+        {
+            if (!erasure_sets_add(sets, name, key, value, strlen(value), json_integer_value(at))) {
+                json_decref(sets);
+                return NULL;
+            }
+        }
+    }
+    return sets;
+}
+
 static char *hash_identifiers(const json_t *erasure, const char *key)
 {
     const char *name = NULL;
@@ -159,7 +176,8 @@ static char *hash_identifiers(const json_t *erasure, const char *key)
     {
         is_fine = is_fine && hash_values(json_object_get(erasure, name), key, part);
     }
-    char *text = is_fine ? sets_text(sets, others) : NULL;
+    dr_json_put(&others, "former", hash_times(json_object_get(erasure, "former"), key));
+    char *text = is_fine && others != NULL ? sets_text(sets, others) : NULL;
     json_decref(others);
     json_decref(sets);
     return text;

@@ -19,13 +19,12 @@ enum pass {
 struct tracing {
     struct dr_queue *queue;
     struct erasure_marks *list;
-    uint64_t work;  /* a hash of the erasures in the list */
-    json_t *plain;  /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
-    json_t *leads;  /* and as keys, the values by which a person's item was found */
-    json_t *rivals; /* see dr_erasure_recollect; it has a member for each key of people */
+    uint64_t work; /* a hash of the erasures in the list */
+    json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    struct dr_recollection noticed; /* with an unread archive, it is tried again the next time */
+    bool is_live;                   /* the table's rows were only masked, or have come back */
     enum pass pass;
     bool has_added;
-    bool has_unread; /* so it is tried again the next time */
 };
 
 bool erasure_is_in_force(const struct dr_erasure *e)
@@ -50,17 +49,19 @@ bool erasure_may_have_items(const struct dr_op *op)
            op->source_op == 0 && op->started_at != 0 && !op->has_children;
 }
 
-static enum dr_code note_archive(void *has_any, const struct dr_op *op,
-                                 DR_UNUSED struct dr_err *err)
+static enum dr_code note_archive(void *arg, const struct dr_op *op, DR_UNUSED struct dr_err *err)
 {
-    *(bool *)has_any |= erasure_may_have_items(op);
+    dr_wall_ms *oldest = arg;
+    if (erasure_may_have_items(op) && (*oldest == 0 || op->started_at < *oldest)) {
+        *oldest = op->started_at;
+    }
     return DR_OK;
 }
 
-enum dr_code dr_erasure_has_archives(struct dr_queue *q, bool *has_out, struct dr_err *err)
+enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, struct dr_err *err)
 {
-    *has_out = false;
-    return dr_each_op(q, note_archive, has_out, err);
+    *at_out = 0;
+    return dr_each_op(q, note_archive, at_out, err);
 }
 
 struct gift {
@@ -155,14 +156,24 @@ static void add_combinations(struct gift *g)
     }
 }
 
-static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct erasure_item *item,
-                       const json_t *place)
+static void note_live(struct gift *g, json_t *live, const char *name, int64_t op_id)
+{
+    const char *key = json_string_value(json_object_get(g->values, name));
+    if (key != NULL) {
+        json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
+        (void)json_object_update_recursive(live, more);
+        json_decref(more);
+    }
+}
+
+static void take_gifts(const struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
+                       struct erasure_item *item, const json_t *place)
 {
     json_t *gives = json_object_get(place, "gives");
     const char *key = json_string_value(json_object_get(place, "key"));
     struct gift g = {.marks = m,
                      .plain = t->plain,
-                     .rivals = t->rivals,
+                     .rivals = t->noticed.rivals,
                      .name = json_string_value(json_object_get(gives, key)),
                      .place = json_string_value(json_object_get(place, "name")),
                      .pass = t->pass,
@@ -181,6 +192,9 @@ static void take_gifts(const struct tracing *t, struct erasure_marks *m, struct 
         }
     }
     add_combinations(&g);
+    if (t->is_live && op->parent_id == 0 && json_is_true(json_object_get(place, "person"))) {
+        note_live(&g, t->noticed.live, json_string_value(json_object_get(gives, key)), op->id);
+    }
     item->is_short |= g.is_short;
     json_decref(g.values);
 }
@@ -223,7 +237,7 @@ static bool take_rival(void *set, const char *value, size_t bytes)
 /* Whether the place finds items by an identity, although an id may name another owner. */
 static bool may_have_rivals(const struct tracing *t, const json_t *place)
 {
-    return json_object_size(t->rivals) > 0 && t->pass == PASS_OWN &&
+    return json_object_size(t->noticed.rivals) > 0 && t->pass == PASS_OWN &&
            json_object_get(place, "distance") != NULL &&
            !json_is_true(json_object_get(place, "owner"));
 }
@@ -237,8 +251,9 @@ static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct
         json_object_foreach(json_object_get(way, "match"), path, template)
         {
             const char *text = json_string_value(template);
-            json_t *set =
-                text[0] == '{' ? json_object_getn(t->rivals, text + 1, strlen(text) - 2) : NULL;
+            json_t *set = text[0] == '{'
+                              ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
+                              : NULL;
             if (set != NULL && erasure_item_names_other(item, m, way)) {
                 item->is_short |= erasure_item_values(item, path, take_rival, set);
             }
@@ -262,8 +277,8 @@ static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure
         }
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
-            take_gifts(t, m, item, place);
-            note_lead(is_stranger ? NULL : t->leads, item, m, place);
+            take_gifts(t, op, m, item, place);
+            note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
         }
     }
     t->has_added |= m->added > before;
@@ -299,7 +314,8 @@ static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, stru
     enum dr_code rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
     for (uint64_t n = 0;
          rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
-        if (n == 0 && t->pass != PASS_OWN && (op->status == DR_O_ROLLED_BACK || is_masked(row))) {
+        t->is_live = n == 0 ? op->status == DR_O_ROLLED_BACK || is_masked(row) : t->is_live;
+        if (t->is_live && t->pass != PASS_OWN) {
             break;
         }
         struct erasure_item item = {
@@ -331,7 +347,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     }
     dr_rows_close(rows);
     if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
-        t->has_unread |= rc != DR_CORRUPT;
+        t->noticed.has_unread |= rc != DR_CORRUPT;
         dr_err_clear(err);
         rc = DR_OK;
     }
@@ -396,25 +412,23 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
     enum dr_code rc = follow_all(t, err);
     for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
-        const bool is_complete = !t->has_unread && m->stored.record.done_at != 0;
+        const bool is_complete = !t->noticed.has_unread && m->stored.record.done_at != 0;
         rc = m->added > 0 || is_complete ? erasure_marks_store(t->queue, m, is_complete, err)
                                          : DR_OK;
     }
     return rc;
 }
 
-enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure, json_t *leads,
-                                  json_t *rivals, json_t **out, bool *has_unread_out,
-                                  struct dr_err *err)
+enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+                                  struct dr_recollection *r, json_t **out, struct dr_err *err)
 {
-    struct tracing t = {
-        .queue = q, .leads = leads, .rivals = rivals, .plain = *out = json_object()};
+    struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
     enum dr_code rc =
         *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
     if (rc == DR_OK) {
         rc = follow_all(&t, err);
     }
-    *has_unread_out = t.has_unread;
+    r->has_unread = t.noticed.has_unread;
     erasure_marks_destroy(t.list);
     return rc;
 }

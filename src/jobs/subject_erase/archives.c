@@ -3,9 +3,12 @@
  * reads. Runs on the thread of the search. */
 #include <string.h>
 
+#include "base/date.h"
 #include "engine/erasure/erasure.h"
 #include "engine/erasure/recall.h"
 #include "jobs/subject_erase/kind_private.h"
+
+enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
 
 /* An older archive may have reached the same database by another URL. */
 static void identify_stores(struct subject_search *s, json_t *known, const json_t *places)
@@ -171,6 +174,7 @@ json_t *subject_archives_record(struct subject_search *s, struct subject_archive
     if (a->reused != NULL) {
         subject_put(s, record, "unowned", json_incref(a->unowned));
         subject_put(s, record, "reused", json_incref(a->reused));
+        subject_put(s, record, "former", json_incref(a->former));
     }
     return record;
 }
@@ -200,39 +204,137 @@ static void mark_found(struct subject_search *s, const json_t *leads)
     }
 }
 
+/* ---- keys that had another owner, whom no archive shows ---- */
+
+/* Neither a sequence nor a UUID gives a key out twice. */
+const char *subject_find_joined(const struct dr_sql_table *t)
+{
+    const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : NULL;
+    const bool may_recur = key != NULL && key->logical != DR_LOGICAL_UUID &&
+                           !(t->dialect == DR_SQL_POSTGRES && key->has_default);
+    for (uint32_t i = 0; may_recur && !t->has_unreadable_column && i < t->column_count; i++) {
+        if (!t->column[i].is_stamped &&
+            dr_sql_is_listed(t->column[i].name, "created_at created_on created inserted_at "
+                                                "date_joined joined_at user_registered")) {
+            return t->column[i].name;
+        }
+    }
+    return NULL;
+}
+
+/* The earliest moment that the row's time can mean, or 0. */
+static dr_wall_ms joined_at(const struct subject_site *site, const json_t *row)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(site->table, site->joined);
+    const char *text = json_string_value(json_object_get(row, site->joined));
+    struct dr_date date;
+    if (text == NULL || !dr_parse_date(text, &date)) {
+        return 0;
+    }
+    const bool has_zone = date.is_unix || c->logical == DR_LOGICAL_TIMESTAMPTZ ||
+                          (site->table->dialect == DR_SQL_SQLITE && !date.is_whole_day);
+    const int64_t seconds = date.seconds - (has_zone ? 0 : ZONE_AHEAD_S_MAX);
+    return seconds <= dr_wall_now() / DR_SECOND_MS ? seconds * DR_SECOND_MS : 0;
+}
+
+/* What was archived before a person's row was created is not theirs. */
+static void note_former(struct subject_search *s, const struct subject_site *site,
+                        const json_t *places, dr_wall_ms oldest)
+{
+    const char *key = site->table->column[site->table->key.at[0]].name;
+    json_t *times = json_object();
+    for (size_t n = 0; n < json_array_size(site->rows); n++) {
+        const json_t *row = json_array_get(site->rows, n);
+        const char *id = json_string_value(json_object_get(row, key));
+        if (id != NULL && joined_at(site, row) > oldest) {
+            subject_put(s, times, id, json_integer(joined_at(site, row) - 1));
+        }
+    }
+    for (size_t i = 0; json_object_size(times) > 0 && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        const char *name = json_string_value(json_object_get(json_object_get(place, "gives"), key));
+        if (name != NULL &&
+            strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0) {
+            subject_put(s, s->archives->former, name, json_incref(times));
+        }
+    }
+    if (json_object_size(times) > 0) { /* the search may be repeated */
+        json_t *warning = json_sprintf("%s: what was archived with the person's id before their %s "
+                                       "counts as somebody else's",
+                                       site->name, site->joined);
+        (void)subject_have(s,
+                           json_array_insert_new(s->warnings, s->lasting_warnings++, warning) == 0);
+    }
+    json_decref(times);
+}
+
+/* ---- asking ---- */
+
+/* The search has left such a row alone, because its key may be a newcomer's by now. */
+static void doubt_live(struct subject_search *s, json_t *live)
+{
+    const char *name;
+    json_t *keys;
+    json_object_foreach(s->archives->reused, name, keys)
+    {
+        for (size_t i = 0; i < json_array_size(keys); i++) {
+            const json_t *op = json_object_get(json_object_get(live, name),
+                                               json_string_value(json_array_get(keys, i)));
+            if (op != NULL) {
+                s->site[0]->is_partial = true;
+                subject_push(
+                    s, s->warnings,
+                    json_sprintf("operation %" JSON_INTEGER_FORMAT " has archived the person "
+                                 "with a %s that is still in use, but no longer with the "
+                                 "given identifiers; if that is the person, name them by it",
+                                 json_integer_value(op), name));
+                return;
+            }
+        }
+    }
+}
+
 static void ask_archives(struct subject_search *s, struct dr_queue *q, struct subject_archives *a)
 {
-    bool has_archives = false, has_unread = false;
-    s->rc = dr_erasure_has_archives(q, &has_archives, &s->err);
-    if (!has_archives) {
+    dr_wall_ms oldest = 0;
+    s->rc = dr_erasure_oldest_archive(q, &oldest, &s->err);
+    if (oldest == 0) {
         return;
     }
-    json_t *record = subject_archives_record(s, a);
-    json_t *leads = json_object();
-    const uint64_t live_items = count_items(s);
     a->shared = json_object();
     a->reused = json_object();
     a->unowned = json_object();
-    json_t *rivals = json_object();
-    (void)note_unowned(s, a, record, rivals);
+    a->former = json_object();
+    json_t *record = subject_archives_record(s, a);
+    const uint64_t live_items = count_items(s);
+    struct dr_recollection r = {
+        .leads = json_object(), .rivals = json_object(), .live = json_object()};
+    (void)note_unowned(s, a, record, r.rivals);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->joined != NULL) {
+            note_former(s, s->site[i], json_object_get(record, "places"), oldest);
+        }
+    }
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
     for (bool is_first = true;
          subject_ok(s) && (is_first || note_shared(s, a, record) ||
-                           (!has_unread && note_unowned(s, a, record, rivals)));
+                           (!r.has_unread && note_unowned(s, a, record, r.rivals)));
          is_first = false) {
         json_decref(a->recalled);
-        s->rc = dr_erasure_recollect(q, record, leads, rivals, &a->recalled, &has_unread, &s->err);
+        s->rc = dr_erasure_recollect(q, record, &r, &a->recalled, &s->err);
         s->recalled = a->recalled;
         if (subject_ok(s) && (!is_first || json_object_size(s->recalled) > 0)) {
             subject_search_repeat(s);
         }
     }
     if (count_items(s) > live_items) {
-        mark_found(s, leads);
+        mark_found(s, r.leads);
     }
-    json_decref(leads);
-    json_decref(rivals);
-    if (has_unread) {
+    doubt_live(s, r.live);
+    json_decref(r.leads);
+    json_decref(r.rivals);
+    json_decref(r.live);
+    if (r.has_unread) {
         s->site[0]->is_partial = true;
         subject_push(
             s, s->warnings,
@@ -251,11 +353,11 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
     json_t *record = subject_archives_record(s, s->archives), *recalled = NULL, *ignored;
     json_t *rivals = json_pack("{s:o}", name, json_copy(keys)),
            *rest = json_object_get(rivals, name);
-    bool has_unread = false;
+    struct dr_recollection r = {.rivals = rivals};
     const char *key;
     void *next;
     if (subject_have(s, rivals != NULL)) {
-        s->rc = dr_erasure_recollect(q, record, NULL, rivals, &recalled, &has_unread, &s->err);
+        s->rc = dr_erasure_recollect(q, record, &r, &recalled, &s->err);
     }
     const json_t *own = json_object_get(recalled, name);
     for (size_t i = 0; i < json_array_size(own); i++) {
@@ -263,7 +365,7 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
     }
     json_object_foreach_safe(keys, next, key, ignored)
     {
-        if (has_unread || json_object_get(rest, key) == NULL) {
+        if (r.has_unread || json_object_get(rest, key) == NULL) {
             (void)json_object_del(keys, key);
         }
     }
@@ -312,6 +414,7 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     json_decref(a->shared);
     json_decref(a->reused);
     json_decref(a->unowned);
+    json_decref(a->former);
     json_decref(a->recalled);
     json_decref(a->databases);
 }

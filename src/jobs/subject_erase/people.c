@@ -110,6 +110,8 @@ void subject_people_choose_sites(struct subject_search *s)
         site->is_person = (p->kind == DR_SUBJECT_SQL || p->kind == DR_SUBJECT_MONGODB) &&
                           subject_site_starts_at_identity(site) &&
                           (p->people != NULL ? json_is_true(p->people) : seems_people(site));
+        site->joined =
+            site->is_person && site->table != NULL ? subject_find_joined(site->table) : NULL;
         for (uint32_t k = p->lookup_count; k < p->lookup_count + p->lead_count; k++) {
             if (subject_key_lookup(site) == NULL || !subject_compares_key(site, &p->lookup[k])) {
                 subject_fail(s, DR_INPUT,
@@ -432,9 +434,9 @@ static void check_reused(struct resolver *r, const struct subject_site *site, si
 }
 
 /* The item of a line may have another address, because that has changed. But it is somebody else's
- * if the line also leads to a second item with several identities, or if its id was erased before
- * and may have been given out again. And the address is a guest's if it is in use, but never with
- * this account. */
+ * if the line also leads to a second account, which has several identities or the map's word, or if
+ * its id was erased before and may have been given out again. And the address is a guest's if it is
+ * in use, but never with this account. */
 static void check_given(struct resolver *r, const struct subject_site *site)
 {
     struct subject_search *s = r->search;
@@ -451,8 +453,9 @@ static void check_given(struct resolver *r, const struct subject_site *site)
             continue;
         }
         for (size_t i = 0; i < s->map->place_count; i++) {
-            items += s->site[i]->is_person && s->site[i]->own[person] != 0 &&
-                     s->site[i]->place->lookup_count > 1;
+            items +=
+                s->site[i]->is_person && s->site[i]->own[person] != 0 &&
+                (s->site[i]->place->lookup_count > 1 || json_is_true(s->site[i]->place->people));
         }
         r->mismatches++;
         r->is_refused[person] =
@@ -673,6 +676,28 @@ static bool run_round(struct resolver *r)
     return r->is_new;
 }
 
+/* Such as a customer who has given an employee's address. They may also be one person. */
+static void doubt_two_accounts(struct subject_search *s)
+{
+    for (size_t n = 0; n < json_array_size(s->people); n++) {
+        const struct subject_site *first = NULL;
+        for (size_t i = 0; i < s->map->place_count; i++) {
+            const struct subject_site *site = s->site[i];
+            if (!site->is_person || site->own[n] == 0 || !json_is_true(site->place->people)) {
+                continue;
+            }
+            if (first != NULL && strcmp(first->place->url, site->place->url) == 0) {
+                subject_push(s, s->warnings,
+                             json_sprintf("person %zu is in both %s and %s; check that these are "
+                                          "the same person",
+                                          n + 1, first->name, site->name));
+                return;
+            }
+            first = site;
+        }
+    }
+}
+
 static void report(const struct resolver *r)
 {
     struct subject_search *s = r->search;
@@ -747,6 +772,7 @@ void subject_people_resolve(struct subject_search *s)
         while (subject_ok(s) && run_round(&r)) {
         }
         report(&r);
+        doubt_two_accounts(s);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         forget_asked(s, s->site[i]);

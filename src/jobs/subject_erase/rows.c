@@ -269,6 +269,9 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     {
         add_path(q, path, true);
     }
+    if (site->joined != NULL) {
+        add_path(q, site->joined, false);
+    }
 }
 
 /* The key comes first. */

@@ -43,12 +43,14 @@ struct subject_site {
     /* For each lookup. Keys, patterns and prefixes are gathered in the first of their kind. */
     struct subject_values *values;
 
-    json_t *asked;    /* a person's site: the tuples of each lookup that compares its key, from the
-                         request */
-    size_t *own;      /* a person's site: for each person, the number of their item from 1, or 0 */
-    json_t *absent;   /* a person's site: {KEY: POSITION} of requested keys that no item has */
-    json_t *wanted;   /* as keys: the paths that other places take values from */
-    json_t *seen;     /* the items that were read by their ids: the row, or else true */
+    json_t *asked;  /* a person's site: the tuples of each lookup that compares its key, from the
+                       request */
+    size_t *own;    /* a person's site: for each person, the number of their item from 1, or 0 */
+    json_t *absent; /* a person's site: {KEY: POSITION} of requested keys that no item has */
+    const char *joined; /* a person's site whose keys may be given out again: the column with the
+                           time of a row's creation, or NULL */
+    json_t *wanted;     /* as keys: the paths that other places take values from */
+    json_t *seen;       /* the items that were read by their ids: the row, or else true */
     json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
     json_t *withheld; /* as keys: the ids of rows that all passes leave out */
     json_t *avoided;  /* as keys: the ids of items that this pass has left out */
@@ -357,6 +359,7 @@ const char *subject_shown_name(struct subject_search *s, const struct subject_si
 
 /* ---- archives.c ---- */
 
+const char *subject_find_joined(const struct dr_sql_table *t); /* for subject_site.joined */
 /* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. */
 void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,
                            const char *const *path, uint32_t count, bool is_shared, json_t *values,
