@@ -81,6 +81,7 @@ static void disconnect(struct dr_sqldb *db)
 static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
+    sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
     return db->driver->run(db->impl, sql, NULL, 0, &affected, NULL, NULL, err);
 }
 
@@ -311,6 +312,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
         return;
     }
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
+    db->opened.needs_reset |= db->tx != TX_NONE || db->is_enclosed;
     if (db->impl != NULL && !db->is_borrowed && !sqldb_spare_keep(db->url, &db->opened)) {
         disconnect(db);
     }
@@ -413,6 +415,7 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         rc = run_plain(db, enter, err);
     }
     if (rc == DR_OK) {
+        sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
         rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
     }
     if (rc == DR_OK && is_shielded) {
@@ -715,7 +718,9 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
         }
         rc = ensure_ready(target[i], err);
         impl[i] = target[i]->impl;
+        target[i]->opened.needs_reset = true;
     }
+    source->opened.needs_reset = true;
     if (rc != DR_OK) {
         return rc;
     }
@@ -748,6 +753,7 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
     if (rc != DR_OK) {
         return rc;
     }
+    sqldb_spare_note(&db->opened, sql, true);
     rc = db->driver->feed(db->impl, sql, input, affected_out, err);
     if (rc == DR_BUSY) {
         dr_sqldb_rollback(db);
@@ -763,6 +769,7 @@ enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size
                            struct dr_err *err)
 {
     assert(db->impl != NULL && db->driver->send != NULL);
+    db->opened.needs_reset = true;
     return db->driver->send(db->impl, call, count, err);
 }
 

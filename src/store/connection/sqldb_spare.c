@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "store/connection/sqldb_memory_private.h"
+#include "store/sql_text/sqltext.h"
 
 /* After AGE_MS_MAX, the address and the password are looked up again. */
 enum { SPARES_MAX = 4, AGE_MS_MAX = 5000 };
@@ -52,6 +53,33 @@ void dr_sqldb_spare_close(bool takes_all)
     (void)pthread_mutex_unlock(&mutex);
 }
 
+/* Reading changes nothing in a session. On PostgreSQL a rollback also takes back settings and
+ * temporary tables, and whatever triggers have done. */
+void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction)
+{
+    static const char *const reading[] = {
+        "SELECT", "WITH", "EXPLAIN", "SHOW", "START TRANSACTION", "ROLLBACK", NULL};
+    static const char *const lasting[] = {"COMMIT", "PREPARE", NULL};
+    while (strncmp(sql, "--", 2) == 0 && strchr(sql, '\n') != NULL) {
+        sql = strchr(sql, '\n') + 1;
+    }
+    const bool is_undone = is_in_transaction && spare->info.dialect == DR_SQL_POSTGRES &&
+                           !dr_sql_begins_with(sql, lasting);
+    spare->needs_reset =
+        spare->needs_reset || !is_used || strcasestr(sql, "_lock(") != NULL ||
+        (!is_undone && (!dr_sql_begins_with(sql, reading) || strstr(sql, ":=") != NULL ||
+                        strstr(sql, "set_config(") != NULL));
+}
+
+static bool make_like_new(const struct sqldb_spare *spare)
+{
+    if (spare->needs_reset) {
+        return spare->driver->reset != NULL && spare->driver->reset(spare->impl);
+    }
+    return spare->info.dialect != DR_SQL_SQLITE && !spare->info.is_pooled &&
+           !spare->info.is_read_only && spare->driver->is_alive(spare->impl);
+}
+
 bool sqldb_spare_take(const char *url, struct sqldb_spare *out)
 {
     bool is_taken = false;
@@ -72,8 +100,7 @@ bool sqldb_spare_take(const char *url, struct sqldb_spare *out)
 bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare)
 {
     bool is_kept = false;
-    if (!is_used || spare->driver->reset == NULL || !is_young(spare) ||
-        !spare->driver->reset(spare->impl)) {
+    if (!is_used || !is_young(spare) || !make_like_new(spare)) {
         return false;
     }
     dr_sqldb_spare_close(false);
@@ -82,6 +109,7 @@ bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare)
         if (slots[i].url == NULL) {
             slots[i].url = dr_strdup(url);
             slots[i].spare = *spare;
+            slots[i].spare.needs_reset = false;
             is_kept = slots[i].url != NULL;
         }
     }

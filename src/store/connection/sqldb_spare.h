@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Spare connections. An operation of many small jobs would spend most of its time on logging in to
- * PostgreSQL, so there a closed connection is reset and serves the next one. Any thread. */
+/* Spare connections. An operation of many small jobs would spend most of its time on logging in, so
+ * a closed connection serves the next one if its session is like a new one. Any thread. */
 #ifndef DR_STORE_CONNECTION_SQLDB_SPARE_H
 #define DR_STORE_CONNECTION_SQLDB_SPARE_H
 
@@ -20,7 +20,10 @@ struct sqldb_spare {
     void *impl;
     struct dr_sqldb_info info; /* as the driver gave it */
     dr_mono_ms opened_at;
+    bool needs_reset; /* the session may differ from a new one */
 };
+/* Call it for every statement of the connection. */
+void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction);
 bool sqldb_spare_take(const char *url, struct sqldb_spare *out);
 /* If this returns true, the connection is no longer the caller's. */
 bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare);
