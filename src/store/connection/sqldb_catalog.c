@@ -356,6 +356,29 @@ json_t *dr_sqldb_catalog_notes(struct dr_sqldb *db)
     return sqldb_memory(db, "notes");
 }
 
+enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
+                                   const struct dr_value *param, uint32_t param_count,
+                                   struct dr_arena *a, const char **out, struct dr_err *err)
+{
+    const struct dr_value query = statement_value(sql);
+    json_t *answers = member(dr_sqldb_catalog_notes(db), &query, 1, json_object);
+    json_t *known = member(answers, param, param_count, json_array);
+    const char *text = json_string_value(json_array_get(known, 0));
+    if (text == NULL) {
+        struct dr_value value;
+        bool is_found = false;
+        const enum dr_code rc =
+            dr_sqldb_value(db, sql, param, param_count, a, &value, &is_found, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        text = value.type == DR_V_TEXT || value.type == DR_V_BLOB ? value.data : "";
+        (void)json_array_append_new(known, json_string_nocheck(text));
+    }
+    *out = dr_arena_strdup(a, text);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 /* ---- expected tables ---- */
 
 static enum dr_code take_number(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,

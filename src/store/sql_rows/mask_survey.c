@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_rows/mask_private.h"
 #include "store/sql_text/sqltext.h"
 
@@ -38,16 +39,13 @@ static enum dr_code ask(struct surveying *x, const char *a, const char *b, const
 {
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = a, .len = strlen(a)},
                                      {.type = DR_V_TEXT, .data = b, .len = b ? strlen(b) : 0}};
-    struct dr_value v = {0};
-    bool is_found = false;
-    enum dr_code rc = x->sql.is_short ? dr_fail_nomem(x->err)
-                                      : dr_sqldb_value(x->db, x->sql.data, param, b == NULL ? 1 : 2,
-                                                       x->arena, &v, &is_found, x->err);
+    *out = "";
+    enum dr_code rc = x->sql.is_short
+                          ? dr_fail_nomem(x->err)
+                          : dr_sqldb_catalog_text(x->db, x->sql.data, param, b == NULL ? 1 : 2,
+                                                  x->arena, out, x->err);
     dr_str_clear(&x->sql);
-    *out = is_found && sql_rows_has_bytes(&v) && v.len > 0
-               ? dr_arena_printf(x->arena, "%.*s", (int)v.len, (const char *)v.data)
-               : "";
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(x->err) : rc;
+    return rc;
 }
 
 /* ---- the table ---- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/zone.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_selection/sql_selection_private.h"
 #include "store/sql_text/purge_spec.h"
 
@@ -47,11 +48,8 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
 static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql, struct dr_arena *a,
                                  const char **out, struct dr_err *err)
 {
-    struct dr_value value;
-    bool is_found = false;
-    enum dr_code rc = dr_sqldb_value(m->db, sql, NULL, 0, a, &value, &is_found, err);
-    *out = is_found && value.type == DR_V_TEXT ? value.data : "";
-    return rc;
+    *out = "";
+    return dr_sqldb_catalog_text(m->db, sql, NULL, 0, a, out, err);
 }
 
 /* The zone that is named, as the server spells it, or else the one in which a new session of this
