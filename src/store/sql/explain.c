@@ -213,6 +213,11 @@ static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store
     if (rc != DR_OK || out->uses_index || !is_small) {
         return rc;
     }
+    if (w->spec.is_slice && w->index != NULL && w->index->is_strict) { /* it can only be this way */
+        out->uses_index = true;
+        dr_copy_text(out->plan, sizeof out->plan, "look-up of the fixed keys");
+        return DR_OK;
+    }
     struct sql_store_explained large = {0};
     rc = ask_postgres_forced(s, w, at, &large, err);
     if (rc == DR_OK && large.uses_index) {

@@ -316,7 +316,9 @@ static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_er
     if (f->walk.ref_count == 0) {
         return DR_OK;
     }
-    rc = read_end(s, &f->walk, false, &f->first, err);
+    /* A slice lists its keys, so a batch that continues after one of them is read like the first.
+     */
+    rc = f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err);
     if (rc == DR_OK) {
         rc = read_end(s, &f->walk, true, &f->last, err);
     }
@@ -513,13 +515,13 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (rc == DR_OK) {
         rc = sql_store_walk_by_spec(w, err);
     }
-    if (rc == DR_OK) {
-        rc = read_ends(s, f, err);
-    }
-    if (rc == DR_OK && w->spec.where != NULL && strcmp(w->spec.where, DR_PURGE_NO_ROW) == 0) {
+    if (rc == DR_OK && w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
         f->explained =
             (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
         return count_all(s, f, c, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_ends(s, f, err);
     }
     if (rc == DR_OK) {
         rc = explain_both(s, f, err);
