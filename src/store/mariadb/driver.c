@@ -124,30 +124,30 @@ static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, 
     return DR_OK;
 }
 
-static enum dr_code note_flag(void *arg, const struct dr_value *value, uint32_t count,
-                              struct dr_err *err)
+struct server_facts {
+    bool logs_statements, is_read_only;
+};
+
+static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
+                               DR_UNUSED struct dr_err *err)
 {
-    bool *flag = arg;
-    (void)err;
-    assert(count == 1);
-    *flag = value[0].type == DR_V_INT && value[0].i != 0;
+    struct server_facts *facts = arg;
+    assert(count == 2);
+    facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
+    facts->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
     return DR_OK;
 }
 
 /* A time limit would end the same statement on every try; the URL's read_timeout applies instead.
  * InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
  * works, and plans are refused with the reason. */
-static enum dr_code override_defaults(struct mariadb_link_conn *c, struct dr_err *err)
+static enum dr_code override_defaults(struct mariadb_link_conn *c, bool logs_statements,
+                                      struct dr_err *err)
 {
     uint64_t affected = 0;
-    bool logs_statements = false;
     enum dr_code rc = mariadb_link_run_text(
         c, mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0" : mysql_setup,
         &affected, NULL, NULL, err);
-    if (rc == DR_OK) {
-        rc = mariadb_link_run_text(c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'",
-                                   &affected, note_flag, &logs_statements, err);
-    }
     if (rc == DR_OK && logs_statements) {
         rc = mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL,
                                    err);
@@ -164,20 +164,23 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
 {
     char sql[sizeof session_setup + 32];
     uint64_t affected = 0;
+    struct server_facts facts = {0};
     uint32_t lock_s = dr_sqldb_url_lock_s(u);
     (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s);
     enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
     if (rc == DR_OK) {
-        rc = override_defaults(c, err);
+        rc = mariadb_link_run_text(
+            c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only", &affected,
+            note_facts, &facts, err);
+    }
+    if (rc == DR_OK) {
+        rc = override_defaults(c, facts.logs_statements, err);
     }
     if (rc == DR_OK) {
         rc = mariadb_link_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
                                    &affected, NULL, NULL, err);
     }
-    if (rc == DR_OK) {
-        rc = mariadb_link_run_text(c, "SELECT @@global.read_only", &affected, note_flag,
-                                   &info->is_read_only, err);
-    }
+    info->is_read_only = facts.is_read_only;
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
     }
