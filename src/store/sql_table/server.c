@@ -188,5 +188,4 @@ void sql_table_read_privileges(struct sql_reading *r)
     }
     t->privileges.may_insert = may_run(r, "INSERT INTO", sql_table_keep(r, &values));
     t->privileges.may_delete = may_run(r, "DELETE FROM", "WHERE FALSE");
-    t->privileges.may_create = may_run(r, "CREATE TABLE", "(a int)");
 }

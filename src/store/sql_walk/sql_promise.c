@@ -267,10 +267,16 @@ enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_
         return rc;
     }
     /* A login that only reads may still look at a plan. */
-    const struct dr_sql_privileges *may = &table->privileges;
-    if (may->may_delete && (!may->may_insert || (is_recreated && !may->may_create))) {
+    struct dr_sql_privileges *may = &table->privileges;
+    if (is_recreated && table->dialect == DR_SQL_MARIADB) { /* its catalog cannot tell */
+        rc = dr_sql_promise_may_prepare(
+            t->db, dr_arena_printf(table->arena, "CREATE TABLE %s (a int)", table->quoted),
+            &may->may_create, err);
+    }
+    if (rc == DR_OK && may->may_delete &&
+        (!may->may_insert || (is_recreated && !may->may_create))) {
         rc = refuse_privileges(table, err);
-    } else {
+    } else if (rc == DR_OK) {
         *obstacle_out = find_obstacle(dr_sqldb_info(t->db), table);
     }
     dr_sql_table_destroy(table);
