@@ -301,6 +301,15 @@ static uint64_t count_children(const struct family_model *m, const struct family
                                is_reached(m, l, NULL), stays);
 }
 
+static bool loses_references(const struct family_table *t)
+{
+    const struct family_link *l = t->links_up;
+    while (l != NULL && (l->action < FAMILY_SET_NULL || !leads_to_rows(l))) {
+        l = l->next_up;
+    }
+    return l != NULL;
+}
+
 /* A table without children needs no set. Returns the condition for its rows that stay. */
 static const char *count_leaf(const struct family_model *m, struct family_table *t)
 {
@@ -342,10 +351,11 @@ void family_census_count(struct family_model *m)
     }
     for (size_t i = 0; i < m->table_count; i++) {
         struct family_table *t = m->table[i];
-        const char *stays = t->links == NULL ? count_leaf(m, t)
-                            : t->rows == 0   ? "1 = 1"
-                                             : is_not_in(m->db, &t->key, &t->key,
-                                                         second_name(m, t, REACHED, COPY_TARGET), "");
+        const char *stays =
+            t->links == NULL ? count_leaf(m, t)
+            : t->rows == 0 || !loses_references(t)
+                ? "1 = 1"
+                : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
         for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
             if (l->action >= FAMILY_SET_NULL && leads_to_rows(l)) {
                 l->rows = count_children(m, l, stays);

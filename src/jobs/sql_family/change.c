@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/fault.h"
 #include "base/json_build.h"
+#include "store/connection/sqldb_catalog.h"
 
 #define HASH_SUM_MODULUS (UINT64_C(1) << 62)
 
@@ -49,20 +50,39 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     }
 }
 
-/* For a table with locked rows: a foreign key that is added later has to wait for those locks. */
-static void check_definition(struct family_db *db, const struct family_table *t)
+/* The changed tables are locked until the commit, so their definitions cannot change any more, and
+ * a foreign key that is added later has to wait. All stamps come first: reading the children makes
+ * the catalog expect those too. */
+void family_check_definitions(struct family_run *r)
 {
-    bool has_changed = family_table_stamp(db, t->schema, t->name) != t->stamp;
-    if (!has_changed && t->is_purged && family_ok(db)) {
-        db->rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
+    struct family_db *db = &r->db;
+    const struct family_model *m = r->model;
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; family_ok(db) && i < m->table_count; i++) {
+        if (m->table[i]->needs_check) {
+            dr_sqldb_catalog_expect(db->server, m->table[i]->schema, m->table[i]->name);
+        }
     }
-    if (has_changed) {
-        family_fail(db, DR_STALE, "the definition of %s has changed; it is read again", t->shown);
+    for (size_t n = 0; family_ok(db) && n < 2 * m->table_count; n++) {
+        struct family_table *t = m->table[n % m->table_count];
+        const bool is_stamp_round = n < m->table_count;
+        bool has_changed = false;
+        if (t->needs_check && is_stamp_round) {
+            has_changed = family_table_stamp(db, t->schema, t->name) != t->stamp;
+        } else if (t->needs_check && t->is_purged) {
+            db->rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
+        }
+        if (has_changed) {
+            family_fail(db, DR_STALE, "the definition of %s has changed; it is read again",
+                        t->shown);
+        }
+        t->needs_check = t->needs_check && is_stamp_round;
     }
+    dr_sqldb_catalog_end();
 }
 
 /* Describes the last `count` rows of the frame. `is_joined`: they were deleted together with the
- * section before. The rows are locked by now, so the table's definition cannot change any more. */
+ * section before. */
 static void add_section(const struct recording *what, uint64_t count, bool is_joined, json_t *reset)
 {
     struct family_run *r = what->run;
@@ -70,9 +90,7 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
     if (count == 0) {
         return;
     }
-    if (r->lease != NULL) { /* not in a rehearsal */
-        check_definition(&r->db, t);
-    }
+    r->model->table[t->number]->needs_check = true;
     size_t entry = 0;
     while (entry < json_array_size(r->frame.tables) &&
            json_array_get(r->frame.tables, entry) != what->layout->entry) {
@@ -127,14 +145,13 @@ static bool prevent_cascades(struct family_run *r, const struct family_table *t,
  * find one where a comparison with a literal does not. */
 static bool can_skip_checks(const struct family_model *m, const struct family_table *t)
 {
-    bool can_skip =
-        m->db->may_skip_checks && t->described->child_count > 0 && !family_has_triggers(m);
+    bool can_skip = t->described->child_count > 0 && !family_has_triggers(m);
     for (const struct family_link *l = t->links; can_skip && l != NULL; l = l->next) {
         for (size_t i = 0; can_skip && l->is_declared && i < l->to.count; i++) {
             can_skip = l->to.at[i]->is_number || l->to.at[i]->described->logical == DR_LOGICAL_UUID;
         }
     }
-    return can_skip;
+    return can_skip && family_may_skip_checks(m->db);
 }
 
 static void delete_recorded(struct family_db *db, const struct family_table *t,

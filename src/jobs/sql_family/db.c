@@ -25,12 +25,6 @@ static void open_server(struct family_db *db, const char *url)
     db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
-    db->may_skip_checks =
-        is_postgres &&
-        family_number(db, "SELECT %s",
-                      info->version >= POSTGRES_GRANTS_SETTINGS
-                          ? "has_parameter_privilege('session_replication_role', 'SET')"
-                          : "current_setting('is_superuser')::bool") > 0;
     /* Long lists of keys should not be turned into subqueries. */
     family_set(db, is_postgres ? NULL
                                : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
@@ -53,6 +47,19 @@ void family_db_open(struct family_db *db, const char *url)
     family_set(db, "PRAGMA cache_size = -32000");
     family_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
     db->data_version = family_number(db, "PRAGMA data_version");
+}
+
+bool family_may_skip_checks(struct family_db *db)
+{
+    if (db->sql->engine == DR_SQL_POSTGRES && !db->knows_privilege) {
+        db->may_skip_checks =
+            family_number(db, "SELECT %s",
+                          dr_sqldb_info(db->server)->version >= POSTGRES_GRANTS_SETTINGS
+                              ? "has_parameter_privilege('session_replication_role', 'SET')"
+                              : "current_setting('is_superuser')::bool") > 0;
+        db->knows_privilege = family_ok(db);
+    }
+    return db->may_skip_checks;
 }
 
 void family_db_close(struct family_db *db)

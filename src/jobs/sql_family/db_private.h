@@ -28,7 +28,7 @@ struct family_db {
     const struct family_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
-    bool may_skip_checks;               /* PostgreSQL: this login may switch its foreign keys off */
+    bool knows_privilege, may_skip_checks;
     bool commits_nothing;               /* so its model needs no stamps */
     bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
@@ -45,6 +45,8 @@ struct family_db {
 const struct family_dialect *family_dialect_of(enum dr_dialect engine);
 void family_db_open(struct family_db *db, const char *url);
 void family_db_close(struct family_db *db); /* accepts a zeroed one */
+/* Whether this login may switch PostgreSQL's foreign keys off. The first call asks the server. */
+bool family_may_skip_checks(struct family_db *db);
 
 static inline bool family_ok(const struct family_db *db)
 {

@@ -185,6 +185,7 @@ static void erase(struct family_run *r, const struct family_rows *keys,
     erase_families(r, keys);
     bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
     if (r->stop == FAMILY_GOING || is_part) {
+        family_check_definitions(r);
         family_originals_complete(r);
     }
     if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {

@@ -85,10 +85,11 @@ struct family_table {
     uint64_t stamp;
     bool is_kept, is_purged;
     bool is_cyclic;
-    unsigned sets_made;                /* census: a bit for each of its temporary tables */
-    size_t component;                  /* shared by the tables of one cycle */
-    size_t visit, low;                 /* of the search for cycles */
-    struct family_table *below;        /* on that search's stack */
+    bool needs_check;           /* a batch has changed rows since the stamp was last compared */
+    unsigned sets_made;         /* census: a bit for each of its temporary tables */
+    size_t component;           /* shared by the tables of one cycle */
+    size_t visit, low;          /* of the search for cycles */
+    struct family_table *below; /* on that search's stack */
     uint64_t chosen, kept, held, rows; /* census */
     uint64_t unrestorable, under_hold; /* of the chosen rows; they count as kept */
 };

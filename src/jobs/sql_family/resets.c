@@ -331,11 +331,10 @@ static void mute_triggers(struct family_restorer *x, bool is_muted)
     }
 }
 
-void family_resets_undo(struct family_restorer *x, struct family_section *s)
+static void undo_section(struct family_restorer *x, struct family_section *s)
 {
     bool has_work = false;
     family_find_parents(x, s, x->follows_damage); /* without triggers, PostgreSQL does not check */
-    mute_triggers(x, true);
     const struct undoing u = undoing_of(x, s, s->reset);
     const struct dr_reject reject = compare(&u, &has_work);
     for (size_t i = 0; family_ok(x->db) && reject.reason != NULL && i < s->count; i++) {
@@ -346,6 +345,16 @@ void family_resets_undo(struct family_restorer *x, struct family_section *s)
     }
     if (reject.reason == NULL && has_work) {
         update_section(&u);
+    }
+}
+
+void family_resets_undo(struct family_restorer *x, const struct family_sections *all)
+{
+    mute_triggers(x, true);
+    for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
+        if (all->at[i].reset != NULL) {
+            undo_section(x, &all->at[i]);
+        }
     }
     mute_triggers(x, false);
 }

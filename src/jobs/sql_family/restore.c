@@ -312,10 +312,8 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
         has_resets |= all->at[i].reset != NULL;
     }
     restore_deleted(x, all, is_dry || has_resets || x->follows_damage);
-    for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
-        if (all->at[i].reset != NULL && (!x->is_void || x->written > 0)) {
-            family_resets_undo(x, &all->at[i]);
-        }
+    if (has_resets && (!x->is_void || x->written > 0)) {
+        family_resets_undo(x, all);
     }
     if (is_dry) {
         assume_frame(x, all);

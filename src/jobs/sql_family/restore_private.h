@@ -136,7 +136,7 @@ void family_twins_add(struct family_restorer *x, const struct family_section *s,
 /* ---- resets.c ---- */
 
 void family_resets_compare(struct family_restorer *x, const struct family_section *s);
-void family_resets_undo(struct family_restorer *x, struct family_section *s);
+void family_resets_undo(struct family_restorer *x, const struct family_sections *all);
 /* Adds a section of changed rows to x->reset_rows. */
 void family_resets_note(struct family_restorer *x, const struct family_section *s);
 /* Finds those deleted rows that are back, and have their references back as well. */

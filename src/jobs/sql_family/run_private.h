@@ -209,6 +209,8 @@ void family_orphans_erase(struct family_run *r, const struct family_rows *parent
 
 /* `condition` may end in a LIMIT. Returns the number of rows. */
 uint64_t family_delete_where(struct family_run *r, struct family_table *t, const char *condition);
+/* Before a commit: DR_STALE if a table whose rows were changed differs from its description. */
+void family_check_definitions(struct family_run *r);
 /* SQLite. False if more than `rows_max` rows match; the batch must then be rolled back. */
 bool family_delete_if_few(struct family_run *r, struct family_table *t, const char *condition,
                           uint64_t rows_max);
