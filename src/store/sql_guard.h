@@ -8,6 +8,11 @@
 
 #include "store/sql_table.h"
 
+/* Nothing shows in which zone the entries were made, and a write in another one corrupts them. */
+#define DR_SQL_ZONED_INDEX                                                                         \
+    "an indexed virtual column depends on the session's time zone, so a change could corrupt "     \
+    "that index; make the column STORED"
+
 enum dr_sql_obstacle_kind {
     DR_OBSTACLE_UNFIT,   /* no row of it may be changed */
     DR_OBSTACLE_DELETE,  /* a DELETE would fail, or not delete */

@@ -224,8 +224,13 @@ void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
 /* Whether an enabled trigger or rule runs for one of the events. */
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
-/* MariaDB lets a generated column read a TIMESTAMP, and does that in the session's time zone. */
-bool dr_sql_table_may_derive_times(const struct dr_sql_table *t);
+/* The time zone in which to change rows, so that triggers and MariaDB's generated columns see the
+ * application's time. NULL if UTC will do. */
+const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                              unsigned events);
+/* The same for a statement with this text. MariaDB would take an instant in it for local time. */
+const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                                  unsigned events, const char *text);
 bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 

@@ -5,6 +5,7 @@
 A twin database is never purged, and gets the same migrations, triggers and writes. After a rollback each row equals its
 twin or is listed, and the next INSERT works. With --long, a subscriber or replica must have the same rows."""
 import contextlib
+import functools
 import itertools
 import os
 import pathlib
@@ -563,14 +564,73 @@ def test_generated_columns_and_new_defaults_use_the_zone_of_the_server(site):
 
 @case(*INNODB)
 def test_an_index_that_depends_on_the_zone_is_not_corrupted(site):
-    site.sql("CREATE TABLE t (id int PRIMARY KEY, at timestamp NULL, d date AS (date(at)) VIRTUAL, INDEX day (d),"
-             "live int AS (IF(at IS NULL, 1, NULL)) VIRTUAL, INDEX (live));"
-             "INSERT INTO t (id, at) VALUES (1, '2024-01-01 22:00'), (9, NULL)")
-    for more in (), ("--with-children",):
-        assert "STORED" in site.purge("--table", "t", "--where", "id < 9", *more, code=REFUSED)
-    site.sql("DROP INDEX day ON t")
-    site.purge("--table", "t", "--where", "id < 9")
+    site.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9);"
+             "CREATE TABLE t (id int PRIMARY KEY, u int, ip text, at timestamp NULL, clock int, local datetime,"
+             "live int AS (IF(at IS NULL, 1, NULL)) VIRTUAL, INDEX (live), later int AS (clock + 1) VIRTUAL,"
+             "INDEX (later), FOREIGN KEY (u) REFERENCES u (id) ON DELETE SET NULL);"
+             "INSERT INTO t (id, u, ip, at) VALUES (1, 1, 'a', '2024-01-01 22:00'), (9, 9, 'b', NULL)")
+    where = "--where", "id < 9"
+    other = "date AS (date(from_unixtime(clock)))" if site.kind == "mysql" else "bigint AS (unix_timestamp(local))"
+    for column in "date AS (date(at))", other:
+        site.sql(f"ALTER TABLE t ADD d {column} VIRTUAL; CREATE INDEX day ON t (d)")
+        for more in ("t",), ("t", "--dry-run"), ("t", "--with-children"), ("u", "--with-children"):
+            assert "STORED" in site.purge(*where, "--table", *more, code=REFUSED)
+        assert "STORED" in mask(site, "--table", "t", *where, "--mask", "ip=null", code=REFUSED)
+        site.sql("ALTER TABLE t DROP d")
+    site.purge("--table", "t", *where)
     assert site.db.query("CHECK TABLE t")[0][3] == "OK"
+
+
+def mask(site, *words, **more):
+    return site.drover("sql", "mask", "--url", site.url, "--yes", *words, **more)
+
+
+def make_daily_counts(site):
+    """Tables t and c, whose rows are counted by their local day. 01:30 occurs twice on 3 November."""
+    is_postgres = site.kind == "postgres"
+    times = "at timestamptz, day date" if is_postgres else "at timestamp, day date AS (date(at)) STORED"
+    site.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9);"
+             f"CREATE TABLE t (id int, ip text, {times}, PRIMARY KEY (id, at));"
+             f"CREATE TABLE c (id int PRIMARY KEY, u int, v int, {times.replace('stamp,', 'stamp NULL,')},"
+             "FOREIGN KEY (u) REFERENCES u (id) ON DELETE CASCADE,"
+             "FOREIGN KEY (v) REFERENCES u (id) ON DELETE SET NULL);"
+             "CREATE TABLE days (day date PRIMARY KEY, n int);"
+             "INSERT INTO days VALUES ('2024-01-01', 0), ('2024-01-02', 0), ('2024-11-03', 0)")
+    for table in "tc":
+        for event, row, sign in ("INSERT", "NEW", "+"), ("DELETE", "OLD", "-"):
+            site.each(site.trigger(f"{table}_{event}", f"AFTER {event}", table,
+                                   f"UPDATE days SET n = n {sign} 1 WHERE day = date({row}.at)"))
+        if is_postgres:
+            site.each(site.trigger(f"{table}_day", "BEFORE INSERT OR UPDATE", table, "NEW.day = date(NEW.at)"))
+    site.sql("INSERT INTO c (id, u, v, at) VALUES (1, 1, 9, '2024-01-01 22:00'), (2, 9, 1, '2024-01-01 23:00');"
+             "INSERT INTO t (id, ip, at) VALUES (1, 'a', '2024-01-01 22:00'), (9, 'b', '2024-01-02 12:00')")
+    for hours in 4, 5:
+        site.db.query(f"SET timezone = -{hours}" if is_postgres else f"SET time_zone = '-0{hours}:00'")
+        site.db.query(f"INSERT INTO t (id, ip, at) VALUES (1, '{hours}', '2024-11-03 01:30')")
+    site.db.query("SET timezone = DEFAULT" if is_postgres else "SET time_zone = DEFAULT")
+
+
+@case(*SERVERS)
+def test_triggers_and_generated_columns_see_the_zone_of_the_application(site):
+    def look(columns="*", tables=("t", "c", "days")):
+        return [sorted(map(tuple, site.db.query(f"SELECT {columns} FROM {table}")), key=str) for table in tables]
+
+    def check(run, *words, counts, derives=True):
+        before, days = look(), look("id, day", "tc")
+        run("--where", "id < 2", "--allow-triggers", "--allow-scan", "--table", *words)
+        assert [int(n) for n, in site.db.query("SELECT n FROM days ORDER BY day")] == counts, words
+        assert not derives or all(set(now) <= set(old) for now, old in zip(look("id, day", "tc"), days)), words
+        site.drover("rollback", str(next(operations)), "--yes")
+        assert look() == before, words
+
+    make_daily_counts(site)
+    operations = itertools.count(1)
+    check(site.purge, "t", counts=[2, 1, 0])
+    check(site.purge, "u", "--with-children", counts=[2, 1, 2])
+    check(functools.partial(mask, site), "t", "--mask", "ip=null", counts=[3, 1, 2])
+    check(functools.partial(mask, site), "c", "--mask", "at=null", counts=[3, 1, 2], derives=False)
+    site.sql("DROP TRIGGER c_day ON c" if site.kind == "postgres" else "ALTER TABLE c MODIFY day date")
+    check(site.purge, "c", "--where-timezone", "UTC", counts=[3, 0, 2])
 
 
 @case("postgres")

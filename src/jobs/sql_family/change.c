@@ -154,10 +154,17 @@ static bool can_skip_checks(const struct family_model *m, const struct family_ta
     return can_skip && family_may_skip_checks(m->db);
 }
 
+static uint64_t send_delete(struct family_db *db, const struct family_table *t,
+                            const char *condition)
+{
+    return family_change(db, t->described, DR_SQL_ON_DELETE,
+                         family_text(db, "DELETE FROM %s", t->quoted), condition);
+}
+
 static void delete_recorded(struct family_db *db, const struct family_table *t,
                             const char *condition, uint64_t count)
 {
-    if (count > 0 && family_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition) != count) {
+    if (count > 0 && send_delete(db, t, condition) != count) {
         bool is_by_trigger =
             db->sql->engine != DR_SQL_MARIADB && dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
         family_fail(db, is_by_trigger ? DR_REFUSED : DR_BUSY,
@@ -173,9 +180,13 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     struct recording what = recording_of(r, t);
     uint64_t count = 0;
     bool is_unchecked = prevent_cascades(r, t, condition);
+    /* Rows are archived in UTC. The condition is then asked twice, so it must have no LIMIT. */
+    const bool is_zoned =
+        dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
+        t->key.count > 0;
     bool is_muted = can_skip_checks(r->model, t);
     family_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
-    if (db->has_returning) {
+    if (db->has_returning && !is_zoned) {
         count = family_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
                              condition, what.layout->reads);
     } else {
@@ -290,7 +301,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
                         g == groups ? "WITH" : ",", t->number, t->quoted, condition);
             dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
         } else {
-            deleted += family_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
+            deleted += send_delete(db, t, condition);
         }
     }
     if (db->sql->engine == DR_SQL_POSTGRES) {
@@ -335,8 +346,9 @@ static void update(struct recording *what, const struct family_link *l, const ch
     }
     family_add_unstamped(l->child, &set);
     family_have(db, reset != NULL);
-    if (family_exec(db, "UPDATE %s SET %s WHERE %s", l->child->quoted, family_take(db, &set),
-                    condition) != count) {
+    if (family_change(db, l->child->described, DR_SQL_ON_UPDATE,
+                      family_text(db, "UPDATE %s SET %s", l->child->quoted, family_take(db, &set)),
+                      condition) != count) {
         family_fail(
             db, DR_CONFLICT,
             "locked rows of %s were not updated; check for triggers that prevent it, and for "

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/backoff.h"
+#include "store/sql_table.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
 enum { POSTGRES_GRANTS_SETTINGS = 150000 };
@@ -255,6 +256,26 @@ void family_enter_zone(struct family_db *db, const char *zone)
 void family_leave_zone(struct family_db *db, const char *zone)
 {
     family_enter_zone(db, zone == NULL ? NULL : db->sql->utc);
+}
+
+uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsigned event,
+                       const char *head, const char *condition)
+{
+    const char *zone = dr_sql_table_zone_for(db->server, t, event, condition);
+    if (zone == NULL) {
+        return family_exec(db, "%s WHERE %s", head, condition);
+    }
+    const struct dr_sqldb_setting setting = {
+        family_text(db, "%s = '%s'", db->sql->set_zone, zone),
+        family_text(db, "%s = '%s'", db->sql->set_zone, db->sql->utc)};
+    const char *sql = family_text(db, "%s WHERE %s", head, condition);
+    uint64_t count = 0;
+    if (family_is_connected(db)) {
+        db->rc = dr_sqldb_run_with(db->server, &setting, sql, db->param, (uint32_t)db->param_count,
+                                   &count, NULL, NULL, &db->err);
+    }
+    db->param_count = 0;
+    return count;
 }
 
 /* How long SQLite's default busy handler sleeps once it has waited for `waited_ms`. */

@@ -24,6 +24,8 @@ struct family_dialect {
     const char *checks_off, *checks_on; /* of foreign keys */
 };
 
+struct dr_sql_table;
+
 struct family_db {
     const struct family_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
@@ -91,6 +93,10 @@ void family_set(struct family_db *db, const char *statement);
 /* Statements between these two run in `zone` (NULL: UTC, like all others). */
 void family_enter_zone(struct family_db *db, const char *zone);
 void family_leave_zone(struct family_db *db, const char *zone);
+/* Sends a DELETE or UPDATE, `head` followed by WHERE `condition`, in the zone that the table needs.
+ */
+uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsigned event,
+                       const char *head, const char *condition);
 /* On SQLite this first waits up to 0.1 s, so that other writers get their turn. */
 void family_begin(struct family_db *db);
 void family_commit(struct family_db *db);

@@ -269,7 +269,8 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
 {
     struct family_db *db = &r->db;
     uint64_t room = room_of(r);
-    if (db->sql->engine == DR_SQL_MARIADB && db->has_returning && room > 0) {
+    if (db->sql->engine == DR_SQL_MARIADB && db->has_returning && room > 0 &&
+        dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE) == NULL) {
         if (family_delete_where(r, t, family_text(db, "%s LIMIT %" PRIu64, condition, room)) ==
             room) {
             stop(r, FAMILY_FULL);

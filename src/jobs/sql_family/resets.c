@@ -183,8 +183,10 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
         back = count_where(u, rows, family_view(db, &t.is_unchanged));
     } else {
-        updated = family_exec(db, "%s %s SET %s WHERE (%s)%s", db->sql->update, own_rows(u),
-                              family_view(db, &t.set), rows, family_view(db, &t.is_unchanged));
+        updated = family_change(
+            db, u->place.table, DR_SQL_ON_UPDATE,
+            family_text(db, "%s %s SET %s", db->sql->update, own_rows(u), family_view(db, &t.set)),
+            family_text(db, "(%s)%s", rows, family_view(db, &t.is_unchanged)));
     }
     back += count_where(u, rows, family_view(db, &t.is_back));
     bool is_done = family_ok(db) && back == count;

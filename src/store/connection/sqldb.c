@@ -33,6 +33,7 @@ struct dr_sqldb {
     char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
     struct dr_sqldb_info info;
+    char named_zone[DR_SQLDB_ZONE_BYTES];
     enum tx_state tx;
     enum dr_code gone_code;
     dr_sqldb_watch_fn watch;
@@ -165,6 +166,9 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     db->info = info;
     db->info.database = db->database;
     db->info.schema = db->schema;
+    if (dr_sqldb_is_utc(info.zone) || strpbrk(info.zone, "'\\") != NULL) {
+        db->info.zone[0] = '\0';
+    }
     return pass_gate(db, err);
 }
 
@@ -331,6 +335,22 @@ const char *sqldb_url_of(const struct dr_sqldb *db)
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db)
 {
     return &db->info;
+}
+
+bool dr_sqldb_is_utc(const char *zone)
+{
+    return strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
+}
+
+const char *dr_sqldb_zone(const struct dr_sqldb *db)
+{
+    const char *zone = db->named_zone[0] != '\0' ? db->named_zone : db->info.zone;
+    return zone[0] == '\0' || dr_sqldb_is_utc(zone) ? NULL : zone;
+}
+
+void dr_sqldb_name_zone(struct dr_sqldb *db, const char *zone)
+{
+    dr_copy_text(db->named_zone, sizeof db->named_zone, zone != NULL ? zone : "");
 }
 
 bool dr_sqldb_is_alive(const struct dr_sqldb *db)

@@ -20,6 +20,7 @@
 enum dr_dialect { DR_SQL_MARIADB, DR_SQL_POSTGRES, DR_SQL_SQLITE };
 
 struct dr_sqldb; /* opaque */
+enum { DR_SQLDB_ZONE_BYTES = 72 };
 
 /* What a session knows of its server. */
 struct dr_sqldb_info {
@@ -32,6 +33,7 @@ struct dr_sqldb_info {
     /* PostgreSQL through PgBouncer or the like. SET and RESET work as usual; other state of a
      * session (temporary tables, locks) must end with its transaction. */
     bool is_pooled;
+    char zone[DR_SQLDB_ZONE_BYTES]; /* in which this login's sessions begin; "" for UTC */
 };
 
 /* Takes the URLs of docs/connecting.md, and skips their drover.* options. DR_INPUT for a bad URL,
@@ -47,6 +49,11 @@ DR_MUST enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out,
 DR_MUST enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err);
 void dr_sqldb_close(struct dr_sqldb *db); /* accepts NULL */
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
+/* The time zone of the application's sessions, or NULL for UTC. It is the server's, unless the job
+ * has named one. drover's own sessions are in UTC. */
+const char *dr_sqldb_zone(const struct dr_sqldb *db);
+void dr_sqldb_name_zone(struct dr_sqldb *db, const char *zone); /* NULL: the server's again */
+bool dr_sqldb_is_utc(const char *zone);
 
 /* Parameters are ? in both dialects (outside of quotes and comments). Values: NULL, INT, REAL,
  * TEXT, BLOB. A column type may decide how PostgreSQL reads a TEXT parameter: write ?::bigint

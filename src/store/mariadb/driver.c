@@ -125,16 +125,19 @@ static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, 
 }
 
 struct server_facts {
-    bool logs_statements, is_read_only;
+    bool logs_statements;
+    struct dr_sqldb_info *info;
 };
 
 static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
                                DR_UNUSED struct dr_err *err)
 {
     struct server_facts *facts = arg;
-    assert(count == 2);
+    assert(count == 3);
     facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
-    facts->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
+    facts->info->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
+    (void)snprintf(facts->info->zone, sizeof facts->info->zone, "%.*s", (int)value[2].len,
+                   (const char *)value[2].data);
     return DR_OK;
 }
 
@@ -164,14 +167,17 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
 {
     char sql[sizeof session_setup + 32];
     uint64_t affected = 0;
-    struct server_facts facts = {0};
+    struct server_facts facts = {.info = info};
     uint32_t lock_s = dr_sqldb_url_lock_s(u);
     (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s);
     enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
     if (rc == DR_OK) {
         rc = mariadb_link_run_text(
-            c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only", &affected,
-            note_facts, &facts, err);
+            c,
+            "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "
+            "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
+            "@@global.time_zone)",
+            &affected, note_facts, &facts, err);
     }
     if (rc == DR_OK) {
         rc = override_defaults(c, facts.logs_statements, err);
@@ -180,7 +186,6 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
         rc = mariadb_link_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
                                    &affected, NULL, NULL, err);
     }
-    info->is_read_only = facts.is_read_only;
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
     }

@@ -161,6 +161,8 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     c->is_pooled = u.is_pooled;
     rc = postgres_connect(c, &u, err);
     if (rc == DR_OK) {
+        const char *zone = PQparameterStatus(c->pq, "TimeZone");
+        dr_copy_text(info->zone, sizeof info->zone, zone != NULL ? zone : "");
         rc = set_session(c, &u, err);
     }
     if (rc != DR_OK) {

@@ -69,6 +69,11 @@ enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc,
     return rc;
 }
 
+static const char *zone_of_triggers(const struct sql_store_change *c)
+{
+    return dr_sql_table_zone(c->store->db, c->table->described, DR_SQL_ON_DELETE);
+}
+
 /* ---- a range of the key ---- */
 
 /* Whether the batch can be expressed as one range of the key. */
@@ -77,7 +82,8 @@ static bool is_span(const struct sql_store_change *c)
     const struct sql_store_table *t = c->table;
     uint64_t count = c->batch->count;
     bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
-                    t->is_transactional && !c->walk.checks_references && c->range->mask == NULL;
+                    t->is_transactional && !c->walk.checks_references && c->range->mask == NULL &&
+                    zone_of_triggers(c) == NULL;
     for (uint64_t i = 0; is_plain && i < count; i++) {
         is_plain = !c->is_double[i];
     }
@@ -252,6 +258,7 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
     struct sql_store_query q;
     uint64_t affected = 0;
     sql_store_query_init(&q, c->store);
+    q.zone = zone_of_triggers(c);
     sql_store_add_delete(c, &q);
     dr_str_add(&q.text, " WHERE ");
     sql_store_add_keys(&q, c->table, c->key, pick, 0, count);

@@ -268,6 +268,16 @@ static void lock(struct dr_partition *p, const char *table, const char *other)
                   table, other == NULL ? "" : partition_text(p, ", %s WRITE", other));
 }
 
+/* The server computes the generated columns of copied rows again, in the session's zone. */
+static void copy_rows(struct dr_partition *p, const char *sql)
+{
+    static const struct dr_sqldb_setting zone = {"SET time_zone = @@global.time_zone",
+                                                 "SET time_zone = '+00:00'"};
+    if (p->rc == DR_OK) {
+        p->rc = dr_sqldb_run_with(p->store->db, &zone, sql, NULL, 0, NULL, NULL, NULL, p->err);
+    }
+}
+
 static void unlock(struct dr_partition *p)
 {
     static const char *const statements[] = {
@@ -406,8 +416,9 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
         const struct partition_entry *e = &level.entry[i];
         if (is_range || strncmp(e->bound, "DEFAULT", 7) == 0) {
             const char *name = partition_quote(p, e->name);
-            partition_run(p, "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",
-                          table_name(p), name, own, name, e->bound);
+            copy_rows(p, partition_text(
+                             p, "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",
+                             table_name(p), name, own, name, e->bound));
             is_made = !partition_forgive(p, NULL);
         }
     }

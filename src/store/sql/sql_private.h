@@ -210,6 +210,7 @@ bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_stor
 void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c);
 void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
+void sql_store_name_zone(struct sql_store *s, const struct dr_purge_spec *spec); /* for writes */
 enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_query *q,
                                    uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                                    struct dr_err *err);

@@ -136,12 +136,12 @@ static const struct sql_pair *find_culprit(const struct sql_item *item, bool *ca
 }
 
 /* Without the privilege, or if the server refuses the UPDATE, the row just stays different. */
-static void repair(struct sql_run *r, const struct sql_item *item, bool is_local)
+static void repair(struct sql_run *r, struct sql_item *item, const char *zone)
 {
     const struct sql_target *t = item->target;
     const char *comma = "";
     sql_rows_try(r);
-    sql_rows_use_zone(r, is_local);
+    (void)sql_rows_enter_zone(r, zone, (struct sql_list){&item, 1}, &t->key);
     dr_str_addf(&r->text, "UPDATE %s%s SET ", r->dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
                 t->from);
     for (uint32_t i = 0; i < t->pair_count; i++) {
@@ -164,18 +164,18 @@ static void repair(struct sql_run *r, const struct sql_item *item, bool is_local
 }
 
 /* True if it tried to repair any. */
-static bool repair_all(struct sql_run *r, struct sql_list items, bool is_local)
+static bool repair_all(struct sql_run *r, struct sql_list items, const char *zone)
 {
     bool has_tried = false;
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
-        const struct sql_item *item = items.at[i];
+        struct sql_item *item = items.at[i];
         bool can_repair = false;
         if (item->found == 0 && item->differs != NULL && find_culprit(item, &can_repair) != NULL &&
             can_repair) {
             if (r->dialect == DR_SQL_SQLITE) {
                 sql_rows_mute(r, item->target->table->firm_triggers == NULL);
             }
-            repair(r, item, is_local);
+            repair(r, item, zone);
             has_tried = true;
         }
     }
@@ -186,10 +186,11 @@ static bool repair_all(struct sql_run *r, struct sql_list items, bool is_local)
 void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
     sql_rows_scan(r, t, items);
-    if (sql_rows_needs_zone(r, t) && repair_all(r, items, true)) {
+    const char *zone = sql_rows_zone_of(r, t);
+    if (zone != NULL && repair_all(r, items, zone)) {
         sql_rows_scan(r, t, items);
     }
-    if (!shares_keys(r, t) && repair_all(r, items, false)) {
+    if (!shares_keys(r, t) && repair_all(r, items, NULL)) {
         sql_rows_scan(r, t, items);
     }
 }

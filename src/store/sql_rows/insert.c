@@ -223,27 +223,33 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
     t->needs_reading = t->needs_reading || (sql_rows_ok(r) && affected != items.count);
 }
 
-/* The server must fill a column in the zone in which it filled the other rows. MariaDB then
- * takes instants as local times, and the hour that occurs twice needs a repair, which needs a key.
- */
-bool sql_rows_needs_zone(const struct sql_run *r, const struct sql_target *t)
+/* The server must fill a column in the zone in which it filled the other rows. On MariaDB, the hour
+ * that occurs twice then needs a repair, which needs a key. */
+const char *sql_rows_zone_of(const struct sql_run *r, const struct sql_target *t)
 {
-    bool can = r->dialect == DR_SQL_POSTGRES || t->key.count > 0;
-    for (uint32_t k = 0; r->dialect == DR_SQL_MARIADB && k < t->key.count; k++) {
-        can = can && t->pair[t->key.at[k]].to->logical != DR_LOGICAL_TIMESTAMPTZ;
+    const char *server = dr_sqldb_info(r->db)->zone;
+    const char *zone = t->fires || r->dialect == DR_SQL_MARIADB
+                           ? dr_sql_table_zone(r->db, t->table, DR_SQL_ON_INSERT)
+                           : NULL;
+    if (t->pair->is_foreign || r->load->is_history ||
+        (r->dialect != DR_SQL_POSTGRES && t->key.count == 0)) {
+        return NULL;
     }
-    return can && !t->pair->is_foreign && !r->load->is_history &&
-           (t->has_default || (t->has_added && t->fires) || t->needs_triggers ||
-            dr_sql_table_may_derive_times(t->table));
+    const bool is_filled =
+        t->has_default || (t->has_added && t->fires) || (t->needs_triggers && t->key.count == 0);
+    return zone == NULL && is_filled && server[0] != '\0' ? server : zone;
 }
 
 static void insert_in_zone(struct sql_run *r, struct sql_list items)
 {
     struct sql_target *t = items.at[0]->target;
-    sql_rows_use_zone(r, sql_rows_needs_zone(r, t));
-    t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
-    insert_into_one(r, items);
-    sql_rows_use_zone(r, false);
+    while (sql_rows_ok(r) && items.count > 0) {
+        const size_t count = sql_rows_enter_zone(r, sql_rows_zone_of(r, t), items, &t->key);
+        t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
+        insert_into_one(r, (struct sql_list){items.at, count});
+        sql_rows_use_zone(r, false);
+        items = (struct sql_list){items.at + count, items.count - count};
+    }
 }
 
 static void insert_with_triggers(struct sql_run *r, struct sql_list items)

@@ -125,7 +125,6 @@ static const struct dr_value *wanted(struct sql_item *item, uint32_t column)
 static void add_assignment(struct masking *m, struct sql_list items, uint32_t column)
 {
     struct sql_run *r = &m->run;
-    const struct dr_sql_table *table = m->target.table;
     const struct sql_pair *p = &m->target.pair[m->column[column].pair];
     const struct dr_value *first = wanted(items.at[0], column);
     size_t equal = 1;
@@ -135,7 +134,7 @@ static void add_assignment(struct masking *m, struct sql_list items, uint32_t co
     }
     dr_str_addf(&r->text, "%s%s = ", column == 0 ? " SET " : ", ", p->to->quoted);
     if (equal == items.count) {
-        sql_rows_add_value(r, table, p->to, p->charset, first);
+        sql_rows_add_in_zone(r, &m->target, p, first);
         return;
     }
     dr_str_add(&r->text, "CASE");
@@ -143,7 +142,7 @@ static void add_assignment(struct masking *m, struct sql_list items, uint32_t co
         dr_str_add(&r->text, " WHEN ");
         sql_rows_add_key_match(r, items.at[i]);
         dr_str_add(&r->text, " THEN ");
-        sql_rows_add_value(r, table, p->to, p->charset, wanted(items.at[i], column));
+        sql_rows_add_in_zone(r, &m->target, p, wanted(items.at[i], column));
     }
     dr_str_addf(&r->text, r->dialect == DR_SQL_POSTGRES ? " END::%s" : " END", p->to->cast_type);
 }
@@ -195,17 +194,36 @@ static struct sql_list first_items(struct masking *m, struct sql_list items)
     return (struct sql_list){items.at, count};
 }
 
+/* Those whose archived values an UPDATE has: the key, and in an undo the masked ones. */
+static struct dr_sql_columns pairs_in_update(struct masking *m)
+{
+    const struct dr_sql_columns *key = &m->target.key;
+    struct dr_sql_columns all = {
+        .at = dr_arena_alloc(m->run.arena, (key->count + m->count) * sizeof *all.at)};
+    for (; sql_rows_have(&m->run, all.at != NULL) &&
+           all.count < key->count + (m->is_undo ? m->count : 0);
+         all.count++) {
+        all.at[all.count] =
+            all.count < key->count ? key->at[all.count] : m->column[all.count - key->count].pair;
+    }
+    return all;
+}
+
 /* Returns the number of rows that it has changed. */
 static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
+    const char *zone = dr_sql_table_zone(r->db, m->target.table, DR_SQL_ON_UPDATE);
+    const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
     uint64_t affected = 0;
     while (sql_rows_ok(r) && items.count > 0) {
-        const struct sql_list some = first_items(m, items);
+        struct sql_list some = first_items(m, items);
+        some.count = sql_rows_enter_zone(r, zone, some, &pairs);
         sql_mask_add_update(m, some);
         dr_str_add(&r->text, " WHERE ");
         sql_rows_add_keys(r, some);
         affected += sql_rows_send(r, NULL, NULL);
+        sql_rows_use_zone(r, false);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
     return affected;

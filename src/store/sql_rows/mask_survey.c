@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/connection/sqldb_catalog.h"
+#include "store/sql_guard.h"
 #include "store/sql_rows/mask_private.h"
 #include "store/sql_text/sqltext.h"
 
@@ -58,6 +59,7 @@ static enum dr_code check_table(struct surveying *x)
         : t->key.count == 0 && dr_sql_table_fires(t, DR_SQL_ON_UPDATE)
             ? "it has UPDATE triggers and no key, so a rollback could not find the rows again; add "
               "a primary key"
+        : t->has_zoned_index   ? DR_SQL_ZONED_INDEX
         : !t->is_transactional ? "its engine has no transactions; convert it to InnoDB"
         : t->is_versioned ? "it is system-versioned, so its history would keep the values; drop "
                             "the versioning first"

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "store/sql_rows/sql_rows_private.h"
 
+enum { ZONE_ITEMS_MAX = 500 };
 enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
 
 void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
@@ -102,16 +103,25 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
     }
 }
 
+static bool is_instant(const struct sql_run *r, const struct sql_pair *p, const struct dr_value *v)
+{
+    return r->dialect == DR_SQL_MARIADB && p->to != NULL &&
+           p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT && v->len > 0 &&
+           *(const char *)v->data != '0';
+}
+
+void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
+                          const struct dr_value *v)
+{
+    const bool is_shifted = r->is_local && is_instant(r, p, v);
+    dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
+    sql_rows_add_value(r, t->table, p->to, p->charset, v);
+    dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
+}
+
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair)
 {
-    const struct sql_pair *p = &item->target->pair[pair];
-    const struct dr_value *v = &item->value[pair];
-    const bool is_shifted = r->is_local && r->dialect == DR_SQL_MARIADB &&
-                            p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT &&
-                            v->len > 0 && *(const char *)v->data != '0';
-    dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
-    sql_rows_add_value(r, item->target->table, p->to, p->charset, v);
-    dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
+    sql_rows_add_in_zone(r, item->target, &item->target->pair[pair], &item->value[pair]);
 }
 
 static void clear_statement(struct sql_run *r)
@@ -123,42 +133,40 @@ static void clear_statement(struct sql_run *r)
 }
 
 #define LENIENT                                                                                    \
-    "SET @drover_mode = @@sql_mode, "                                                              \
-    "sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'"
-#define STRICT "SET sql_mode = @drover_mode"
-#define LOCAL "time_zone = @@global.time_zone"
-#define UTC "time_zone = '+00:00'"
+    "@drover_mode = @@sql_mode, sql_mode = "                                                       \
+    "'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES',"
+#define USUAL "foreign_key_checks = 1, time_zone = '+00:00'"
 
-/* MariaDB's settings hold for one statement, so that no failure can leave them behind. */
-static const struct dr_sqldb_setting *choose_setting(const struct sql_run *r, bool is_query)
+/* MariaDB's settings hold for one statement, so that no failure can leave them behind. Returns
+ * whether there are any. */
+static bool choose_setting(struct sql_run *r, struct dr_sqldb_setting *out)
 {
-    static const struct dr_sqldb_setting settings[] = {
-        {LENIENT, STRICT},
-        {"SET foreign_key_checks = 0", "SET foreign_key_checks = 1"},
-        {LENIENT ", foreign_key_checks = 0", STRICT ", foreign_key_checks = 1"},
-        {"SET " LOCAL, "SET " UTC},
-        {LENIENT ", " LOCAL, STRICT ", " UTC},
-        {"SET foreign_key_checks = 0, " LOCAL, "SET foreign_key_checks = 1, " UTC},
-        {LENIENT ", foreign_key_checks = 0, " LOCAL, STRICT ", foreign_key_checks = 1, " UTC},
-    };
-    int which = r->is_lenient + 2 * r->checks_itself + 4 * r->is_local;
-    return r->dialect != DR_SQL_MARIADB || is_query || which == 0 ? NULL : &settings[which - 1];
+    if (r->dialect != DR_SQL_MARIADB || !(r->is_lenient || r->checks_itself || r->is_local)) {
+        return false;
+    }
+    const char *zone = r->zone != NULL ? sql_rows_format(r, "'%s'", r->zone) : "@@global.time_zone";
+    out->enter = sql_rows_format(r, "SET %s foreign_key_checks = %d, time_zone = %s",
+                                 r->is_lenient ? LENIENT : "", !r->checks_itself,
+                                 r->is_local ? zone : "'+00:00'");
+    out->leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
+    return true;
 }
 
 uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
 {
-    const struct dr_sqldb_setting *setting = choose_setting(r, row != NULL);
+    struct dr_sqldb_setting setting;
+    const bool has_setting = row == NULL && choose_setting(r, &setting);
     const char *sql = dr_str_text(&r->text);
     uint32_t count = (uint32_t)r->param_count;
     uint64_t affected = 0;
     r->refusal.kind = DR_REFUSAL_NONE; /* an earlier failure can no longer be forgiven */
     if (sql_rows_have(r, !r->text.is_short) && sql_rows_ok(r)) {
         struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
-        enum dr_code rc =
-            setting != NULL
-                ? dr_sqldb_run_with(r->db, setting, sql, r->param, count, &affected, row, arg, &err)
-            : row != NULL ? dr_sqldb_query(r->db, sql, r->param, count, row, arg, &err)
-                          : dr_sqldb_exec(r->db, sql, r->param, count, &affected, &err);
+        enum dr_code rc = has_setting ? dr_sqldb_run_with(r->db, &setting, sql, r->param, count,
+                                                          &affected, row, arg, &err)
+                          : row != NULL
+                              ? dr_sqldb_query(r->db, sql, r->param, count, row, arg, &err)
+                              : dr_sqldb_exec(r->db, sql, r->param, count, &affected, &err);
         if (rc != DR_OK && sql_rows_ok(r)) {
             r->rc = rc;
             r->err = err;
@@ -265,12 +273,67 @@ const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *
     return text[0] == '\0' ? NULL : text;
 }
 
-void sql_rows_use_zone(struct sql_run *r, bool is_local)
+static void set_zone(struct sql_run *r, bool is_local, const char *zone)
 {
     if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
-        sql_rows_exec(r, is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
+        sql_rows_exec(r, zone != NULL ? sql_rows_format(r, "SET LOCAL TimeZone = '%s'", zone)
+                         : is_local   ? "SET LOCAL TimeZone = DEFAULT"
+                                      : "SET LOCAL TimeZone = 'UTC'");
     }
     r->is_local = is_local;
+    r->zone = zone;
+}
+
+void sql_rows_use_zone(struct sql_run *r, bool is_local)
+{
+    set_zone(r, is_local, NULL);
+}
+
+/* A character for each of the first items: 1 if local time names its instants exactly. NULL if they
+ * have none. */
+static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql_list items,
+                                 const struct dr_sql_columns *pairs)
+{
+    struct dr_str answer = {0};
+    bool has_instant = false;
+    dr_str_add(&r->text, "SELECT CONCAT(''");
+    for (size_t i = 0; i < items.count && i < ZONE_ITEMS_MAX; i++) {
+        dr_str_add(&r->text, ", TRUE");
+        for (uint32_t k = 0; k < pairs->count; k++) {
+            if (is_instant(r, &items.at[i]->target->pair[pairs->at[k]],
+                           &items.at[i]->value[pairs->at[k]])) {
+                dr_str_add(&r->text, " AND CONVERT_TZ(CONVERT_TZ(");
+                sql_rows_add_cell(r, items.at[i], pairs->at[k]);
+                dr_str_addf(&r->text, ", '+00:00', '%s'), '%s', '+00:00') <=> ", zone, zone);
+                sql_rows_add_cell(r, items.at[i], pairs->at[k]);
+                has_instant = true;
+            }
+        }
+    }
+    dr_str_addc(&r->text, ')');
+    if (!has_instant) {
+        clear_statement(r);
+        return NULL;
+    }
+    (void)sql_rows_send(r, take_text, &answer);
+    return sql_rows_take(r, &answer);
+}
+
+size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
+                           const struct dr_sql_columns *pairs)
+{
+    bool may_repeat = false;
+    for (uint32_t k = 0; zone != NULL && r->dialect == DR_SQL_MARIADB && k < pairs->count; k++) {
+        const struct dr_sql_column *c = items.at[0]->target->pair[pairs->at[k]].to;
+        may_repeat |=
+            c != NULL && c->logical == DR_LOGICAL_TIMESTAMPTZ && strchr("+-", zone[0]) == NULL;
+    }
+    const char *marks = may_repeat ? ask_exactness(r, zone, items, pairs) : NULL;
+    const bool is_exact = marks == NULL || marks[0] != '0';
+    set_zone(r, zone != NULL && is_exact, is_exact ? zone : NULL);
+    return marks != NULL && marks[0] != '\0'            ? strspn(marks, is_exact ? "1" : "0")
+           : may_repeat && items.count > ZONE_ITEMS_MAX ? ZONE_ITEMS_MAX
+                                                        : items.count;
 }
 
 /* ---- reasons ---- */

@@ -151,7 +151,8 @@ struct sql_run {
     struct dr_value *param;
     size_t param_count, param_room, param_bytes;
     bool is_lenient; /* MariaDB runs it without strict mode */
-    bool is_local;   /* statements run in the server's time zone */
+    bool is_local;   /* statements run in `zone`, or if that is NULL, in the server's */
+    const char *zone;
     bool is_writing;
 
     struct sql_target *target; /* one for each part */
@@ -192,6 +193,8 @@ const char *sql_rows_text(struct sql_run *r, const struct dr_value *v); /* a cop
 void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
                         const struct dr_value *v);
+void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
+                          const struct dr_value *v); /* an archived value, also while is_local */
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
 /* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
 uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
@@ -204,7 +207,11 @@ void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 /* Attempts r->text and then `sql` as one query, with parameters. Returns its text, or NULL. */
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
 /* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
-void sql_rows_use_zone(struct sql_run *r, bool is_local);
+void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UTC again */
+/* Enters the zone, which may be NULL, to write the first so many items. MariaDB then takes instants
+ * as local times, so an item stays in UTC if one of `pairs` lies in the hour that occurs twice. */
+size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
+                           const struct dr_sql_columns *pairs);
 void sql_rows_try(struct sql_run *r);
 /* Ends a try. False if a row made it fail: see r->refusal. It is taken back then, and unless
  * `is_wanted`. Any other failure sticks. */
@@ -398,7 +405,8 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 /* ---- insert.c ---- */
 
 /* Whether the server derives values for the target's rows, and so must write them in its zone. */
-bool sql_rows_needs_zone(const struct sql_run *r, const struct sql_target *t);
+const char *sql_rows_zone_of(const struct sql_run *r,
+                             const struct sql_target *t); /* for INSERT; NULL: UTC */
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
 

@@ -53,9 +53,7 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
         {t->has_hidden_cascade, DR_OBSTACLE_DELETE,
          "deleting its rows would change a table that this login cannot see, and that change would "
          "not be archived; grant PROCESS, so that drover can name the table"},
-        {t->has_zoned_index, DR_OBSTACLE_DELETE,
-         "an indexed virtual column reads a TIMESTAMP as local time, so drover's deletions in UTC "
-         "would corrupt that index; make the column STORED"},
+        {t->has_zoned_index, DR_OBSTACLE_UNFIT, DR_SQL_ZONED_INDEX},
         {!t->is_transactional, DR_OBSTACLE_FAMILY, "its engine has no transactions"},
         {t->is_versioned, DR_OBSTACLE_FAMILY, "it is system-versioned"},
     };

@@ -103,14 +103,35 @@ static void take_zoned_index(struct sql_reading *r, const struct dr_value *v)
     r->table->has_zoned_index = sql_table_is_true(&v[0]);
 }
 
-bool dr_sql_table_may_derive_times(const struct dr_sql_table *t)
+static bool may_derive_times(const struct dr_sql_table *t)
 {
-    bool has_generated = false, has_instant = false;
+    bool has_generated = false;
     for (uint32_t i = 0; t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
         has_generated |= t->column[i].is_generated;
-        has_instant |= !t->column[i].is_generated && t->column[i].logical == DR_LOGICAL_TIMESTAMPTZ;
     }
-    return has_generated && has_instant;
+    return has_generated;
+}
+
+/* A row without a key is found by the text of all its values, which needs UTC. */
+const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                              unsigned events)
+{
+    const bool may_read =
+        dr_sql_table_fires_users(t, events) || (events != DR_SQL_ON_DELETE && may_derive_times(t));
+    return may_read && t->key.count > 0 && t->dialect != DR_SQL_SQLITE ? dr_sqldb_zone(db) : NULL;
+}
+
+const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                                  unsigned events, const char *text)
+{
+    const char *zone = dr_sql_table_zone(db, t, events);
+    for (uint32_t i = 0; zone != NULL && t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
+        if (t->column[i].logical == DR_LOGICAL_TIMESTAMPTZ &&
+            strstr(text, t->column[i].quoted) != NULL) {
+            return NULL;
+        }
+    }
+    return zone;
 }
 
 static void take_readable(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
@@ -140,7 +161,7 @@ void sql_table_read_storage(struct sql_reading *r)
     if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
         t->has_unreadable_column = !sql_table_is_readable(r, t->schema, t->name);
     }
-    if (dr_sql_table_may_derive_times(t)) {
+    if (may_derive_times(t) && dr_sqldb_info(r->db)->zone[0] != '\0') {
         sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);
     }
     if (t->may_miss_children) {

@@ -121,9 +121,7 @@ static enum dr_code read_zone(const json_t *object, const char *key, struct dr_a
 
 const char *dr_purge_zone(const char *zone)
 {
-    bool is_utc =
-        strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
-    return is_utc ? NULL : zone;
+    return dr_sqldb_is_utc(zone) ? NULL : zone;
 }
 
 enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
