@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses the columns in which the independent search looks for each kind of value. Pure. */
+#include <string.h>
+
+#include "engine/subject/guess.h"
+#include "jobs/subject_erase/verify_private.h"
+#include "store/outline.h"
+
+static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
+                     const char *name, const json_t *kind)
+{
+    const char *own = text_in(column, "name");
+    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
+    if (json_is_true(json_object_get(kind, "is_id"))) {
+        return compared != NULL ? json_object_get(compared, name) != NULL
+                                : json_object_get(kind, "of") != NULL &&
+                                      dr_guess_is_loose_reference(v->tables, t->table, column,
+                                                                  text_in(kind, "of"));
+    }
+    return json_object_get(compared, name) != NULL ||
+           (strcmp(name, SUBJECT_ADDRESSES) == 0
+                ? (dr_guess_has_class(column, "text other") &&
+                   dr_outline_has_word(own, "email emails e_mail")) ||
+                      dr_guess_may_hide_values(text_in(t->table, "name"), column)
+                : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
+                      dr_guess_has_class(column, "text number other"));
+}
+
+/* The "when" of a polymorphic reference that the map lacks, such as owner_type = User; or NULL. */
+static json_t *guess_when(struct verifier *v, const struct target *t, const json_t *column,
+                          const char *people)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : NULL;
+    if (type == NULL) {
+        return NULL;
+    }
+    subject_put(&v->memory, t->conditions, type, json_null());
+    return json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
+}
+
+static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
+                      const char *name, const json_t *kind)
+{
+    const char *own = text_in(column, "name");
+    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
+    json_t *when = NULL;
+    bool is_suggested = false, is_free = false;
+    if (v->is_excluding) {
+        is_suggested = strcmp(text_in(t->mapped, "key"), own) == 0 &&
+                       strcmp(text_in(t->mapped, "ids"), name) == 0;
+    } else if (!is_set(kind, "is_id") || number_in(t->mapped, "kept") == 0 ||
+               json_is_object(json_object_get(t->mapped, "kept_ids"))) {
+        is_suggested = may_hold(v, t, column, name, kind);
+        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
+                                                : guess_when(v, t, column, text_in(kind, "of"));
+        is_free = !is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
+                  dr_guess_has_class(column, "text other");
+    }
+    if (is_suggested || is_free || when != NULL) {
+        subject_push(&v->memory, t->probes,
+                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:i, s:i}", "column", own, "class",
+                               text_in(column, "class"), "kind", name, "when", when, "is_free",
+                               is_free, "items", 0, "strays", 0));
+    }
+}
+
+void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank)
+{
+    json_t *missing = json_copy(mapped), *ignored;
+    const char *name;
+    (void)subject_have(&v->memory, missing != NULL || mapped == NULL);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        (void)json_object_del(missing, text_in(json_array_get(list, i), "name"));
+    }
+    json_object_foreach(missing, name, ignored)
+    {
+        subject_put(&v->memory, blank, "name", json_string(name));
+        subject_push(&v->memory, list, json_deep_copy(blank));
+    }
+    json_decref(missing);
+    json_decref(blank);
+}
+
+void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped)
+{
+    const struct target t = {.table = table,
+                             .mapped = mapped,
+                             .probes = json_array(),
+                             .conditions = json_object(),
+                             .is_large = number_in(table, "rows") > SAMPLE_ROWS,
+                             .has_candidates = true};
+    json_t *columns = json_object_get(table, "columns"), *kind;
+    const char *name;
+    (void)json_object_update(t.conditions, json_object_get(mapped, "conditions"));
+    verify_add_missing(v, columns, json_object_get(mapped, "columns"),
+                       json_pack("{s:s}", "class", "other"));
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        json_object_foreach(v->kinds, name, kind)
+        {
+            if (json_object_size(json_object_get(kind, "set")) > 0) {
+                add_probe(v, &t, json_array_get(columns, i), name, kind);
+            }
+        }
+    }
+    if (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding)) {
+        v->target[v->target_count++] = t;
+    } else {
+        json_decref(t.probes);
+        json_decref(t.conditions);
+    }
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of the independent search share. verify.c describes its command. */
+#ifndef DR_JOBS_SUBJECT_ERASE_VERIFY_PRIVATE_H
+#define DR_JOBS_SUBJECT_ERASE_VERIFY_PRIVATE_H
+
+#include "jobs/subject_erase/kind_private.h"
+
+enum { SAMPLE_ROWS = 10000, TABLES_PER_SAMPLE = 16 };
+
+/* A table or collection that is searched. */
+struct target {
+    const json_t *table, *mapped; /* from the outline and from the command */
+    /* [{"column", "class", "kind", "when", "is_free", "items", "strays"}]. Neither the map nor its
+     * name suggests a free column. Strays are the items that the map does not keep. */
+    json_t *probes;
+    json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
+    bool is_large, has_candidates, has_addresses, may_hide_rows; /* from the sample */
+};
+
+struct verifier {
+    struct subject_search memory; /* only remembers that memory was short */
+    const json_t *command;
+    json_t *kinds; /* each gets "set", whose keys are its folded values */
+    json_t *result;
+    struct dr_sqldb *db;  /* NULL: MongoDB */
+    const json_t *tables; /* of the database that is being searched */
+    struct target target[TABLES_PER_SAMPLE];
+    size_t target_count;
+    const struct target *current; /* the one that is being read */
+    bool is_excluding; /* a value that is found belongs to a row that exists, so it is dropped */
+    struct dr_str text, folded, id;
+};
+
+static inline const char *text_in(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+static inline bool is_set(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+static inline json_int_t number_in(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+/* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
+ * So what is gone or hidden fails to be read, instead of being skipped. */
+void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank);
+/* Adds the table to v->target, unless there is nothing to look for in it. */
+void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
+
+#endif
